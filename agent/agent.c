@@ -514,7 +514,9 @@ static int open_components(struct agent *agent, struct tt_err *err)
                                                   .devices = agent->devices};
         r = cri_driver_new(agent->loop, &runtime, &agent->driver, err);
     }
-    r = r != TT_OK ? r : open_network(agent, err);
+    if (r == TT_OK) {
+        r = open_network(agent, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -51,7 +51,9 @@ static int add_ca(const struct identity_files *files, struct tt_str ca, struct t
     TT_AUTO_BUF struct tt_buf known = {0};
     TT_AUTO_BUF struct tt_buf both = {0};
     int r = tt_file_read(files->ca_path, TT_PKI_PEM_SIZE_MAX, &known, err);
-    r = r == TT_OK ? tt_pki_bundle(tt_buf_view(&known), ca, &both, err) : r;
+    if (r == TT_OK) {
+        r = tt_pki_bundle(tt_buf_view(&known), ca, &both, err);
+    }
     return r == TT_OK && !tt_str_eq(tt_buf_view(&known), tt_buf_view(&both))
                ? tt_file_write_atomic(files->ca_path, tt_buf_view(&both), CERT_MODE, err)
                : r;

@@ -77,7 +77,9 @@ static int read_list(struct tt_arena *arena, yyjson_val *root, struct list *list
     int r = TT_OK;
     yyjson_arr_foreach(identities, index, max, entry)
     {
-        r = r == TT_OK ? read_identity(arena, entry, list, err) : r;
+        if (r == TT_OK) {
+            r = read_identity(arena, entry, list, err);
+        }
     }
     return r;
 }

@@ -227,14 +227,18 @@ static int map_bytes(const struct tt_cold *cold, const struct tt_cold_extent *ex
 static int write_out(struct tt_cold *cold, struct tt_cold_extent *extent, struct tt_err *err)
 {
     int r = open_file(cold, err);
-    r = r == TT_OK ? check_disk_space(cold, err) : r;
+    if (r == TT_OK) {
+        r = check_disk_space(cold, err);
+    }
     if (r != TT_OK) {
         return r;
     }
     size_t slot = take_slot(cold);
     off_t at = (off_t)(slot * EXTENT_SIZE);
     r = write_bytes(cold, extent, at, err);
-    r = r == TT_OK ? map_bytes(cold, extent, at, err) : r;
+    if (r == TT_OK) {
+        r = map_bytes(cold, extent, at, err);
+    }
     if (r != TT_OK) {
         release_slot(cold, slot);
         return r;

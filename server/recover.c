@@ -106,7 +106,9 @@ static int read_entry_config(struct recovery *recovery, uint64_t index, struct t
         struct tt_str config = TT_STR_NONE;
         struct tt_str command; /* the command attached to the change; unused */
         r = tt_membership_split(tt_bytes_view(payload), &config, &command, err);
-        r = r == TT_OK ? tt_membership_decode(config, &recovery->last, err) : r;
+        if (r == TT_OK) {
+            r = tt_membership_decode(config, &recovery->last, err);
+        }
     }
     for (size_t i = 0; i < plan.count; i++) {
         tt_bytes_unref(entries[i].payload);

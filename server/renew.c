@@ -35,7 +35,9 @@ static int reissue(const struct server_options *options, struct tt_str current,
                                            .validity_s = tt_pki_renewal_validity_s(&info->identity),
                                            .store_id = info->identity.issued_store_id,
                                            .revision = info->identity.issued_revision};
-    r = r == TT_OK ? tt_pki_ca_load(options->ca, options->ca_key, &ca, err) : r;
+    if (r == TT_OK) {
+        r = tt_pki_ca_load(options->ca, options->ca_key, &ca, err);
+    }
     if (r == TT_OK) {
         r = tt_pki_reissue(ca, current, &subject, wall_ms, &renewed, err);
     }

@@ -318,7 +318,9 @@ static int parse_bootstrap(struct server_options *o, struct tt_err *err)
 static int check(struct server_options *o, struct tt_err *err)
 {
     int r = parse_values(o, err);
-    r = r != TT_OK ? r : check_required(o, err);
+    if (r == TT_OK) {
+        r = check_required(o, err);
+    }
     if (r == TT_OK) {
         r = tt_host_port(o->api_listen, o->api_host, sizeof o->api_host, &o->api_port, err);
     }

@@ -147,7 +147,9 @@ static int run_tutti(const char *command, struct tt_buf *response, struct tt_err
     tt_buf_init(&config, CONFIG_MAX);
     tt_buf_init(&request, REQUEST_MAX);
     int r = read_all(STDIN_FILENO, &config, err);
-    r = r != TT_OK ? r : tt_json_read(arena, tt_buf_view(&config), &doc, err);
+    if (r == TT_OK) {
+        r = tt_json_read(arena, tt_buf_view(&config), &doc, err);
+    }
     if (r != TT_OK) {
         return TT_WRAP(err, r, "read the CNI configuration");
     }

@@ -285,8 +285,12 @@ int attachments_add(struct attachments *table, struct tt_str sandbox,
     for (size_t i = 0; r == TT_OK && i < entry->port_count; i++) {
         r = check_port(table, &entry->ports[i], err);
     }
-    r = r != TT_OK ? r : choose_address(table, &entry->address, err);
-    r = r != TT_OK ? r : write_entry(table, entry, ports, err);
+    if (r == TT_OK) {
+        r = choose_address(table, &entry->address, err);
+    }
+    if (r == TT_OK) {
+        r = write_entry(table, entry, ports, err);
+    }
     if (r != TT_OK) {
         entry_free(entry);
         return r;
@@ -338,7 +342,9 @@ static int load_entry(struct attachments *table, const char *path, struct tt_str
     TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
     yyjson_doc *doc = NULL;
     int r = tt_file_read(path, FILE_SIZE_MAX, &text, err);
-    r = r != TT_OK ? r : tt_json_read(arena, tt_buf_view(&text), &doc, err);
+    if (r == TT_OK) {
+        r = tt_json_read(arena, tt_buf_view(&text), &doc, err);
+    }
     if (r != TT_OK) {
         return r;
     }

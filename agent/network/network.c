@@ -108,8 +108,12 @@ static int commit_rules(struct network *network, const struct isolation_target *
                         uint64_t began_ns, struct tt_err *err)
 {
     int r = throttle_apply(network->throttle, target->rules, target->is_new, err);
-    r = r != TT_OK ? r : isolation_apply(network->isolation, target, err);
-    r = r != TT_OK ? r : ruleset_commit(target->rules, err);
+    if (r == TT_OK) {
+        r = isolation_apply(network->isolation, target, err);
+    }
+    if (r == TT_OK) {
+        r = ruleset_commit(target->rules, err);
+    }
     uint64_t cpu_ms = target->is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
     uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
     network->is_dirty |= r != TT_OK || delay_ms > 0;
@@ -132,7 +136,9 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
     int r = services_apply(network->services, rules, network->table, is_new, err);
     const struct isolation_target target = target_of(network, rules);
     network->is_dirty = r != TT_OK;
-    r = r != TT_OK ? r : commit_rules(network, &target, began_ns, err);
+    if (r == TT_OK) {
+        r = commit_rules(network, &target, began_ns, err);
+    }
     if (r == TT_OK) {
         service_proxy_sync(network->proxy);
     }
@@ -169,7 +175,9 @@ static int connect_pod(struct network *network, const struct attachment *pod, st
     throttle_add_pod(network->throttle, pod->address, tt_str_c(pod->name));
     const struct isolation_target target = target_of(network, network->rules);
     int r = pod_rules_put(network->rules, network->table, pod, err);
-    r = r != TT_OK ? r : isolation_add_pod(network->isolation, pod, &target, err);
+    if (r == TT_OK) {
+        r = isolation_add_pod(network->isolation, pod, &target, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -343,7 +351,9 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
         (void)owners_set_pod(network->services, pod->address, pod->name); /* all are applied */
         r = pod_rules_put(rules, network->table, pod, err);
     }
-    r = r != TT_OK ? r : apply_changes(network, rules, true, err);
+    if (r == TT_OK) {
+        r = apply_changes(network, rules, true, err);
+    }
     if (r != TT_OK) {
         ruleset_free(rules);
         return r;
@@ -359,7 +369,9 @@ static int set_up(struct network *network, struct tt_err *err)
     if (r == TT_OK && network->own.address != 0) {
         r = overlay_set_up(network->own.address, network->mtu, err);
     }
-    r = r != TT_OK ? r : rebuild_rules(network, err);
+    if (r == TT_OK) {
+        r = rebuild_rules(network, err);
+    }
     network->is_set_up = r == TT_OK;
     return r;
 }

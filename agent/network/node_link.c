@@ -90,7 +90,9 @@ int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
     enable_sysctls(DISABLE_IPV6(POD_LINK_PREFIX "*"));
     enable_sysctls(ARP_FILTER(POD_LINK_PREFIX "*"));
     int r = enable_sysctl("/proc/sys/net/ipv4/ip_forward", err);
-    r = r != TT_OK ? r : node_link_add_address(gateway, err);
+    if (r == TT_OK) {
+        r = node_link_add_address(gateway, err);
+    }
     return r != TT_OK ? r : node_link_add_address(dns_address, err);
 }
 

@@ -84,7 +84,9 @@ int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
     int r = netlink_open(&netlink, err);
     if (r == TT_OK) {
         r = exists ? remove_link(&netlink, err) : TT_OK;
-        r = r != TT_OK ? r : add_link(&netlink, address, mtu, err);
+        if (r == TT_OK) {
+            r = add_link(&netlink, address, mtu, err);
+        }
         netlink_close(&netlink);
     }
     return r;
@@ -141,8 +143,12 @@ int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err
         return r;
     }
     r = send_neighbour(&netlink, node, AF_BRIDGE, true, err);
-    r = r != TT_OK ? r : send_neighbour(&netlink, node, AF_INET, true, err);
-    r = r != TT_OK ? r : send_route(&netlink, node, gateway, err);
+    if (r == TT_OK) {
+        r = send_neighbour(&netlink, node, AF_INET, true, err);
+    }
+    if (r == TT_OK) {
+        r = send_route(&netlink, node, gateway, err);
+    }
     netlink_close(&netlink);
     return r;
 }

@@ -97,7 +97,9 @@ static void add_peer(struct tt_str name, struct peer *peer, const struct peers_l
     tt_err_init(&err);
     bool is_local = peer->desired.address == own->node.address;
     int r = is_local ? TT_OK : overlay_add(&peer->desired, own->gateway, &err);
-    r = r != TT_OK ? r : put_rules(own, name, peer, &err);
+    if (r == TT_OK) {
+        r = put_rules(own, name, peer, &err);
+    }
     peer->applied = peer->desired;
     peer->is_applied = r == TT_OK;
     peer->is_changed = r != TT_OK;

@@ -49,8 +49,12 @@ static int install_binaries(const char *directory, struct tt_err *err)
     TT_AUTO_BUF struct tt_buf program = {.ptr = NULL};
     (void)snprintf(loopback, sizeof loopback, "%s/loopback", directory);
     int r = read_plugin(&program, err);
-    r = r != TT_OK ? r : tt_dir_create(directory, PROGRAM_MODE, err);
-    r = r != TT_OK ? r : install_binary(directory, PLUGIN, &program, err);
+    if (r == TT_OK) {
+        r = tt_dir_create(directory, PROGRAM_MODE, err);
+    }
+    if (r == TT_OK) {
+        r = install_binary(directory, PLUGIN, &program, err);
+    }
     if (r == TT_OK && !tt_path_exists(loopback)) { /* an existing one works too */
         r = install_binary(directory, "loopback", &program, err);
     }
@@ -64,7 +68,9 @@ int plugin_files_install(const char *plugin_dir, const char *config_dir, const c
     struct tt_json_writer json;
     char path[PATH_SIZE];
     int r = install_binaries(plugin_dir, err);
-    r = r != TT_OK ? r : tt_dir_create(config_dir, PROGRAM_MODE, err);
+    if (r == TT_OK) {
+        r = tt_dir_create(config_dir, PROGRAM_MODE, err);
+    }
     if (r != TT_OK) {
         return r;
     }

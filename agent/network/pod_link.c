@@ -139,11 +139,21 @@ static int configure_pod(struct netlink *pod, const struct pod_link *link, struc
 {
     int index = 0;
     int r = pod_ifindex(pod, link->pod_ifname, &index, err);
-    r = r != TT_OK ? r : set_up(pod, LOOPBACK_INDEX, err);
-    r = r != TT_OK ? r : set_up(pod, index, err);
-    r = r != TT_OK ? r : add_address(pod, index, link->address, err);
-    r = r != TT_OK ? r : add_neighbour(pod, index, link->gateway, err);
-    r = r != TT_OK ? r : add_route(pod, index, link->gateway, link->address, err);
+    if (r == TT_OK) {
+        r = set_up(pod, LOOPBACK_INDEX, err);
+    }
+    if (r == TT_OK) {
+        r = set_up(pod, index, err);
+    }
+    if (r == TT_OK) {
+        r = add_address(pod, index, link->address, err);
+    }
+    if (r == TT_OK) {
+        r = add_neighbour(pod, index, link->gateway, err);
+    }
+    if (r == TT_OK) {
+        r = add_route(pod, index, link->gateway, link->address, err);
+    }
     return r != TT_OK ? r : add_default_route(pod, link->gateway, err);
 }
 
@@ -176,9 +186,15 @@ static int configure(struct netlink *node, const struct pod_link *link, struct t
         return r;
     }
     r = add_neighbour(node, index, link->address, err);
-    r = r != TT_OK ? r : enable_route_localnet(node, index, err);
-    r = r != TT_OK ? r : add_route(node, index, link->address, link->gateway, err);
-    r = r != TT_OK ? r : netlink_open_in(&pod, link->namespace_fd, err);
+    if (r == TT_OK) {
+        r = enable_route_localnet(node, index, err);
+    }
+    if (r == TT_OK) {
+        r = add_route(node, index, link->address, link->gateway, err);
+    }
+    if (r == TT_OK) {
+        r = netlink_open_in(&pod, link->namespace_fd, err);
+    }
     if (r == TT_OK) {
         r = configure_pod(&pod, link, err);
         netlink_close(&pod);

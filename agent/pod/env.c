@@ -300,7 +300,9 @@ static int resolve(struct resolver *resolver, struct rt_container_config *config
 {
     yyjson_val *spec = resolver->container->spec;
     int r = add_services(resolver, err);
-    r = r != TT_OK ? r : add_api(resolver, err);
+    if (r == TT_OK) {
+        r = add_api(resolver, err);
+    }
     if (r == TT_OK) {
         r = add_list(resolver, yyjson_obj_get(spec, "envFrom"), add_all, err);
     }

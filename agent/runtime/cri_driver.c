@@ -155,7 +155,9 @@ static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
         config->linux_->cgroup_parent = op->pod_cgroup;
         r = pod_cgroup_apply(POD_CGROUP_MOUNT, driver->is_unified, pod, &cause);
         int pids = pids_limit_prepare(driver->is_unified, op->cgroup, r == TT_OK ? &cause : NULL);
-        r = r != TT_OK ? r : pids;
+        if (r == TT_OK) {
+            r = pids;
+        }
     }
     if (r != TT_OK && !driver->has_cgroup_warning) {
         driver->has_cgroup_warning = true;

@@ -237,7 +237,9 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
         return r;
     }
     r = take_share(sessions->shares, target.namespace, &session->share, err);
-    r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
+    if (r == TT_OK) {
+        r = sync_find_running(sessions->config.sync, &target, &session->target, err);
+    }
     if (r == TT_OK && session->target.address[0] == '\0') {
         r = TT_FAIL(err, TT_EUNAVAILABLE, "pod %.*s has no address yet", TT_STR_ARG(target.pod));
     }
@@ -269,9 +271,12 @@ static int open_session(struct session *session, enum rt_session_kind kind,
                                        .pod = path->segment[2],
                                        .container = has_container ? path->segment[3] : TT_STR("")};
     int r = take_share(sessions->shares, target.namespace, &session->share, err);
-    r = r != TT_OK ? r
-                   : session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
-    r = r != TT_OK ? r : sync_find_running(sessions->config.sync, &target, &session->target, err);
+    if (r == TT_OK) {
+        r = session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
+    }
+    if (r == TT_OK) {
+        r = sync_find_running(sessions->config.sync, &target, &session->target, err);
+    }
     if (r != TT_OK) {
         return r;
     }

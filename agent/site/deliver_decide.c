@@ -278,7 +278,9 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
         return TT_OK;
     }
     r = prepare(input, &desired, err);
-    r = r == TT_OK ? merge(input, live, desired, &merged, err) : r;
+    if (r == TT_OK) {
+        r = merge(input, live, desired, &merged, err);
+    }
     if (r == TT_OK) {
         bool is_same = input->kind != NULL
                            ? tt_object_equivalent(input->kind, input->arena, merged, object)

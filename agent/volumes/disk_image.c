@@ -235,7 +235,9 @@ static int write_image(const struct image *image, off_t size, struct tt_err *err
                 ? TT_FAIL(err, TT_EUNAVAILABLE, "the node's file system cannot preallocate files")
                 : TT_FAIL_ERRNO(err, errno, "%s", image->new_file);
     }
-    r = r == TT_OK ? loop_device_mount(fd, image->mount, err) : r;
+    if (r == TT_OK) {
+        r = loop_device_mount(fd, image->mount, err);
+    }
     (void)close(fd); /* it was synced */
     return r;
 }
@@ -248,9 +250,15 @@ static int prepare(const struct image *image, const struct disk_image_spec *spec
     int64_t size_mib = spec->capacity / MIB + JOURNAL_MIB;
     size_mib = size_mib > IMAGE_MIB_MIN ? size_mib : IMAGE_MIB_MIN;
     int r = check_share(image, spec, size_mib, err);
-    r = r == TT_OK ? tt_dir_create(image->mount, PRIVATE_MODE, err) : r;
-    r = r == TT_OK ? tt_file_write_atomic(label, tt_str_c(spec->namespace), FILE_MODE, err) : r;
-    r = r == TT_OK ? write_image(image, size_mib * MIB, err) : r;
+    if (r == TT_OK) {
+        r = tt_dir_create(image->mount, PRIVATE_MODE, err);
+    }
+    if (r == TT_OK) {
+        r = tt_file_write_atomic(label, tt_str_c(spec->namespace), FILE_MODE, err);
+    }
+    if (r == TT_OK) {
+        r = write_image(image, size_mib * MIB, err);
+    }
     if (r == TT_OK &&
         (mkdir(image->data, SHARED_MODE) != 0 || chmod(image->data, SHARED_MODE) != 0)) {
         r = TT_FAIL_ERRNO(err, errno, "%s", image->data);
@@ -287,8 +295,12 @@ int disk_image_create(const char *path, const struct disk_image_spec *spec, stru
 {
     struct image image = image_of(path);
     int r = tt_dir_create(image.images, PRIVATE_MODE, err);
-    r = r == TT_OK ? lock_images(&image, err) : r;
-    r = r == TT_OK ? create(&image, spec, err) : r;
+    if (r == TT_OK) {
+        r = lock_images(&image, err);
+    }
+    if (r == TT_OK) {
+        r = create(&image, spec, err);
+    }
     image_fini(&image);
     return r;
 }
@@ -368,13 +380,17 @@ int disk_image_remove(const char *path, struct tt_err *err)
         if (r == TT_OK) {
             r = lock_home(&image, err);
         }
-        r = r == TT_OK ? unmount_image(&image, err) : r;
+        if (r == TT_OK) {
+            r = unmount_image(&image, err);
+        }
         /* Deleting an image in use would free no space, but hide it from its namespace's share. */
         if (r == TT_OK && loop_device_is_attached(image.file, &is_attached, NULL) == TT_OK &&
             is_attached) {
             r = TT_FAIL(err, TT_EBUSY, "%s is still in use", image.file);
         }
-        r = r == TT_OK ? tt_dir_remove_tree(image.home, err) : r;
+        if (r == TT_OK) {
+            r = tt_dir_remove_tree(image.home, err);
+        }
     }
     image_fini(&image);
     return r;

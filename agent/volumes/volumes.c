@@ -479,7 +479,9 @@ static int provision(struct volumes *plan, const struct claimed *claimed, struct
                        claimed->directory);
     }
     int r = parent_of(claimed->directory, parent, err);
-    r = r == TT_OK ? tt_dir_create(parent, PRIVATE_MODE, err) : r;
+    if (r == TT_OK) {
+        r = tt_dir_create(parent, PRIVATE_MODE, err);
+    }
     if (r != TT_OK || spec.options == NULL || spec.options->volume_percent == 0) {
         return r != TT_OK ? r : create_directory(claimed, parent, err);
     }
@@ -518,7 +520,9 @@ static int link_to(const char *target, const char *link, struct tt_err *err)
         return TT_OK;
     }
     int r = parent_of(link, parent, err);
-    r = r == TT_OK ? tt_dir_create(parent, PROJECTED_MODE, err) : r;
+    if (r == TT_OK) {
+        r = tt_dir_create(parent, PROJECTED_MODE, err);
+    }
     if (r == TT_OK && ((size > 0 && unlink(link) != 0) || symlink(target, link) != 0)) {
         r = TT_FAIL_ERRNO(err, errno, "%s", link);
     }

@@ -126,7 +126,9 @@ static int check_specified(const struct charge *charge, yyjson_val *quota, struc
     for (size_t i = 0; r == TT_OK && i < sizeof names / sizeof names[0]; i++) {
         if (yyjson_obj_get(hard, names[i]) != NULL) {
             r = check_list(charge, quota, names[i], "spec.containers", err);
-            r = r == TT_OK ? check_list(charge, quota, names[i], "spec.initContainers", err) : r;
+            if (r == TT_OK) {
+                r = check_list(charge, quota, names[i], "spec.initContainers", err);
+            }
         }
     }
     return r;

@@ -448,7 +448,9 @@ static int evaluate(struct scan *scan, const struct tt_item *item, const struct 
                 ? TT_OK
                 : TT_TOO_LARGE(err, "the object");
         (void)compliance_observe(&object); /* a policy may also read the status itself */
-        r = r != TT_OK ? r : evaluate_state(scan, &review, true, err);
+        if (r == TT_OK) {
+            r = evaluate_state(scan, &review, true, err);
+        }
     }
     if (scan->violation_count == 0) {
         return r;

@@ -226,7 +226,9 @@ static int add_history(struct api_view_context *view, yyjson_val *execution,
         r = tt_json_read(scratch, rows.items[i]->value.bytes, &doc, err);
         yyjson_val *row = yyjson_doc_get_root(doc);
         tt_timeline_add(timeline, yyjson_obj_get(row, "events"), tt_json_get_i64(row, "timeMs", 0));
-        r = r == TT_OK ? api_view_check_time(view, err) : r;
+        if (r == TT_OK) {
+            r = api_view_check_time(view, err);
+        }
     }
     tt_scan_free(rows.scan);
     if (time_of(execution, "status.completionTime") > 0) {

@@ -484,7 +484,9 @@ static bool convert_to_task(struct test_state *test)
 /* Runs the remaining steps and responds. r is the result of the first step. */
 static void finish(struct test_state *test, struct tt_asl_run *run, int r, struct tt_err *err)
 {
-    r = r == TT_OK ? run_to_exit(test, run, err) : r;
+    if (r == TT_OK) {
+        r = run_to_exit(test, run, err);
+    }
     if (r == TT_OK) {
         respond(test);
     } else {

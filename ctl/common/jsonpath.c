@@ -65,7 +65,9 @@ int ctl_jsonpath(yyjson_val *root, struct tt_str path, struct tt_buf *buf, bool 
                        "empty JSONPath: specify a path such as {.status.phase}");
     }
     int r = begin(&f, root, &from);
-    r = r == TT_OK ? parse(&f, inside, &parsed) : r;
+    if (r == TT_OK) {
+        r = parse(&f, inside, &parsed);
+    }
     if (r == TT_OK && !tt_json_path_is_definite(parsed)) {
         r = TT_FAIL(err, TT_EBADREQUEST, "JSONPath \"%.*s\" may match more than one value",
                     TT_STR_ARG(path));
@@ -249,8 +251,9 @@ static int render(struct renderer *f, yyjson_mut_val *root, struct tt_str text, 
             write_quoted(tt_str(tag.ptr + 1, tag.len - 2), f->buf);
         } else if (tt_str_starts(tag, TT_STR("range "))) {
             r = cut_body(&rest, &body, f->err);
-            r = r == TT_OK ? render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth)
-                           : r;
+            if (r == TT_OK) {
+                r = render_range(f, root, tt_str_trim(tt_str_skip(tag, 6)), body, depth);
+            }
         } else if (tt_str_eq_c(tag, "end") || tag.len == 0) {
             return TT_FAIL(f->err, TT_EBADREQUEST, "unexpected {%.*s}", TT_STR_ARG(tag));
         } else {
@@ -265,7 +268,9 @@ int ctl_template(yyjson_val *root, struct tt_str text, struct tt_buf *buf, struc
     struct renderer f = {.buf = buf, .err = err};
     yyjson_mut_val *from = NULL;
     int r = begin(&f, root, &from);
-    r = r == TT_OK ? render(&f, from, text, 0) : r;
+    if (r == TT_OK) {
+        r = render(&f, from, text, 0);
+    }
     if (r == TT_OK && !tt_buf_ok(buf)) {
         r = TT_FAIL(err, TT_ETOOLARGE, "the output is too large");
     }

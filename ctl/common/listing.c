@@ -36,7 +36,9 @@ static int list_page(struct ctl_session *session, const struct ctl_listing *list
         return TT_OK;
     }
     yyjson_val *root = yyjson_doc_get_root(response.doc);
-    r = r == TT_OK ? listing->page(listing->ctx, root, err) : r;
+    if (r == TT_OK) {
+        r = listing->page(listing->ctx, root, err);
+    }
     tt_buf_reset(token);
     if (r == TT_OK) {
         tt_uri_encode(token, tt_json_get_str(root, "metadata.continue"));

@@ -436,7 +436,9 @@ int ctl_sites_list(struct ctl_session *session, const struct ctl_sites_query *qu
     fanout.sites = tt_xcalloc(SITES_MAX, sizeof *fanout.sites);
     tt_err_init(&fanout.failure);
     int r = find_sites(session, &fanout, err);
-    r = r == TT_OK ? run_fanout(&fanout, err) : r;
+    if (r == TT_OK) {
+        r = run_fanout(&fanout, err);
+    }
     if (r == TT_OK && fanout.unavailable > 0) {
         r = TT_FAIL(err, TT_EUNAVAILABLE, "%zu of %zu sites are unavailable", fanout.unavailable,
                     fanout.count);

@@ -95,7 +95,9 @@ static int run_waste(const struct ctl_args *args, struct tt_err *err)
     }
     tt_buf_c(&path, "/idlepolicies?");
     int r = ctl_format_parse(options->output, &format, err);
-    r = r == TT_OK ? ctl_list(args->session, tt_buf_view(&path), &response, err) : r;
+    if (r == TT_OK) {
+        r = ctl_list(args->session, tt_buf_view(&path), &response, err);
+    }
     if (r == TT_OK && format != CTL_FORMAT_TABLE) {
         ctl_print_value(format, yyjson_doc_get_root(response.doc));
     } else if (r == TT_OK) {

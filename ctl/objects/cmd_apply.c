@@ -439,7 +439,9 @@ static int apply_all(struct apply *apply, const struct ctl_manifest *manifest, s
         }
         r = apply_one(apply, &manifest->items[i]);
         failed += r != TT_OK;
-        first = first != TT_OK ? first : r;
+        if (first == TT_OK) {
+            first = r;
+        }
     }
     int r = print_results(apply);
     TT_ASSERT(r == TT_OK);
@@ -487,7 +489,9 @@ static int wait_ready(struct apply *apply, const struct ctl_manifest *manifest, 
         struct ctl_target target = {.name = ctl_object_str(subject.object, "metadata.name")};
         r = locate(apply, &subject, err);
         target.resource = subject.resource;
-        r = r == TT_OK ? ctl_progress_follow(&apply->progress, &target, subject.ns, err) : r;
+        if (r == TT_OK) {
+            r = ctl_progress_follow(&apply->progress, &target, subject.ns, err);
+        }
     }
     return r;
 }
@@ -543,7 +547,9 @@ static int run(struct apply *apply, const struct ctl_args *args, struct tt_err *
     int r = ctl_sources_read(args, &apply->files, apply->recursive, &apply->values, &manifest, err);
     if (r == TT_OK && apply->wants_prune) {
         r = ctl_prune_new(apply->labels, &apply->prune, err);
-        r = r == TT_OK ? ctl_prune_check(apply->prune, &manifest, err) : r;
+        if (r == TT_OK) {
+            r = ctl_prune_check(apply->prune, &manifest, err);
+        }
     }
     if (r == TT_OK) {
         r = tt_registry_new(&registry, err);

@@ -292,7 +292,9 @@ static int roll_back(const struct revisions *revisions, const struct ctl_target 
     if (r == TT_OK && yyjson_is_true(tt_json_get(workload, "spec.paused"))) {
         r = TT_FAIL(err, TT_EBADREQUEST, "%s is paused: set spec.paused to false first", label);
     }
-    r = r == TT_OK ? choose_revision(revisions, history, &revision, err) : r;
+    if (r == TT_OK) {
+        r = choose_revision(revisions, history, &revision, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -181,7 +181,9 @@ static int issue(const struct issue *issue, struct tt_err *err)
         .validity_s = issue->hours * 3600u,
         .store_id = as_of.store_id,
         .revision = as_of.revision};
-    r = r == TT_OK ? tt_dir_create(out, 0700, err) : r;
+    if (r == TT_OK) {
+        r = tt_dir_create(out, 0700, err);
+    }
     if (r == TT_OK) {
         r = ctl_pki_may_write(out, issue->role, issue->name, err);
     }

@@ -291,8 +291,12 @@ static int add_debug(struct options *options, struct debug *debug, struct tt_str
     struct ctl_follow follow = {
         .ns = ctl_session_namespace(session), .check = check_started, .ctx = debug};
     int r = ctl_send_json(session, &request, &response, err);
-    r = r != TT_OK ? r : ctl_deadline_parse(NULL, DEBUG_S, &follow.deadline_ms, err);
-    r = r != TT_OK ? r : ctl_follow(session, &target, &follow, err);
+    if (r == TT_OK) {
+        r = ctl_deadline_parse(NULL, DEBUG_S, &follow.deadline_ms, err);
+    }
+    if (r == TT_OK) {
+        r = ctl_follow(session, &target, &follow, err);
+    }
     return r != TT_OK || debug->has_started
                ? r
                : TT_FAIL(err, TT_EUNAVAILABLE, "the container failed to start: %s",

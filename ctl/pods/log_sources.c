@@ -80,7 +80,9 @@ static int add_pod(struct search *search, yyjson_val *pod, struct tt_err *err)
     yyjson_val *containers = tt_json_get(pod, "spec.containers");
     if (request->all_containers) {
         int r = add_all(search, pod, "spec.initContainers", err);
-        r = r == TT_OK ? add_all(search, pod, "spec.containers", err) : r;
+        if (r == TT_OK) {
+            r = add_all(search, pod, "spec.containers", err);
+        }
         return r == TT_OK ? add_all(search, pod, "spec.ephemeralContainers", err) : r;
     }
     if (request->container != NULL) {

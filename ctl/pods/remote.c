@@ -275,7 +275,9 @@ int ctl_remote_run(const struct ctl_remote *remote, struct tt_err *err)
     ctl_terminal_restore(&session.terminal);
     tt_loop_free(session.loop);
     ctl_link_fini(&session.link);
-    r = r == TT_OK ? exit_code_of(&session, err) : r;
+    if (r == TT_OK) {
+        r = exit_code_of(&session, err);
+    }
     tt_buf_fini(&session.status);
     return r;
 }

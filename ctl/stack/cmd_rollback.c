@@ -127,7 +127,9 @@ static int restore_with_retries(struct rollback *rollback, yyjson_val *revision,
 static int roll_back(struct rollback *rollback, struct tt_err *err)
 {
     int r = get(rollback, "stacks", rollback->name, &rollback->stack, err);
-    r = r == TT_OK ? get(rollback, "stackrevisions", TT_STR(""), &rollback->revisions, err) : r;
+    if (r == TT_OK) {
+        r = get(rollback, "stackrevisions", TT_STR(""), &rollback->revisions, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -183,7 +183,9 @@ static int start(struct ctl_call *call, struct tt_workflow_target choice, const 
     const struct ctl_request request = {
         .method = "POST", .path = tt_buf_view(&path), .body = tt_buf_view(&body)};
     int r = check_state_machine(call, err);
-    r = r == TT_OK ? ctl_send_json(call->session, &request, &response, err) : r;
+    if (r == TT_OK) {
+        r = ctl_send_json(call->session, &request, &response, err);
+    }
     if (r == TT_OK) {
         struct tt_str execution_name =
             tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.name");
@@ -387,7 +389,9 @@ static int find_approval(struct ctl_call *call, struct ctl_response *ret, struct
     tt_buf_c(&path, "?fieldSelector=spec.execution%3D");
     tt_uri_encode(&path, tt_str_c(call->name));
     int r = wait_for_approval(call, tt_buf_view(&path), err);
-    r = r == TT_OK ? ctl_get(call->session, tt_buf_view(&path), ret, err) : r;
+    if (r == TT_OK) {
+        r = ctl_get(call->session, tt_buf_view(&path), ret, err);
+    }
     if (r != TT_OK) {
         return r;
     }

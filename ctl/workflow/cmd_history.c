@@ -204,7 +204,9 @@ static int print_history(struct ctl_call *call, enum ctl_format format, struct t
     if (r == TT_OK && !tt_buf_ok(&text)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the history exceeds %d bytes", HISTORY_SIZE_MAX);
     }
-    r = r == TT_OK ? tt_json_read_large(arena, tt_buf_view(&text), HISTORY_SIZE_MAX, &doc, err) : r;
+    if (r == TT_OK) {
+        r = tt_json_read_large(arena, tt_buf_view(&text), HISTORY_SIZE_MAX, &doc, err);
+    }
     if (r == TT_OK) {
         ctl_print_value(format == CTL_FORMAT_JSON ? format : CTL_FORMAT_YAML,
                         yyjson_doc_get_root(doc));

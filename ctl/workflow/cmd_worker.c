@@ -149,7 +149,9 @@ static int run_program(struct worker *worker, struct tt_str input, struct tt_buf
     pid_t pid = 0;
     int r = in != NULL && out != NULL ? spawn(worker, fileno(in), fileno(out), &pid, err)
                                       : TT_FAIL_ERRNO(err, errno, "create a temporary file");
-    r = r == TT_OK ? wait_for_exit(worker, pid, ret_status, err) : r;
+    if (r == TT_OK) {
+        r = wait_for_exit(worker, pid, ret_status, err);
+    }
     if (r == TT_OK) {
         char chunk[4096];
         rewind(out);

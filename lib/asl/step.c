@@ -256,7 +256,9 @@ int tt_asl_start(const struct tt_asl_run *run, struct tt_asl_outcome *ret, struc
 {
     struct asl_execution x;
     int r = init_execution(&x, run, err);
-    r = r == TT_OK ? asl_read_input(&x, err) : r;
+    if (r == TT_OK) {
+        r = asl_read_input(&x, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -289,10 +291,14 @@ int tt_asl_step(const struct tt_asl_run *run, struct tt_str state,
 {
     struct asl_execution x;
     int r = init_execution(&x, run, err);
-    r = r == TT_OK ? asl_load(&x, state, err) : r;
+    if (r == TT_OK) {
+        r = asl_load(&x, state, err);
+    }
     if (r == TT_OK) {
         asl_schedule_maps(&x, x.root);
     }
-    r = r == TT_OK ? apply_signal(&x, signal, err) : r;
+    if (r == TT_OK) {
+        r = apply_signal(&x, signal, err);
+    }
     return r == TT_OK ? finish_step(&x, ret, err) : r;
 }

@@ -143,7 +143,9 @@ static int merge(yyjson_mut_doc *doc, yyjson_mut_val *target, yyjson_mut_val *pa
     members_init(&members, target, yyjson_mut_obj_size(patch));
     yyjson_mut_obj_foreach(patch, i, n, key, item)
     {
-        r = r == TT_OK ? merge_member(doc, &members, key, err) : r;
+        if (r == TT_OK) {
+            r = merge_member(doc, &members, key, err);
+        }
     }
     members_fini(&members);
     return r;

@@ -544,7 +544,9 @@ static int read_alternation(struct reader *r, const struct regex_node **ret)
     int code = read_concat(r, ret);
     for (unsigned count = 0; code == TT_OK && take(r, "|"); count++) {
         code = count < RANGES_MAX ? read_concat(r, &other) : reject(r, "too many alternatives");
-        code = code == TT_OK ? join(r, REGEX_ALTERNATE, *ret, other, ret) : code;
+        if (code == TT_OK) {
+            code = join(r, REGEX_ALTERNATE, *ret, other, ret);
+        }
     }
     return code;
 }

@@ -110,7 +110,9 @@ static int define_field(struct definer *d, struct tt_str name, yyjson_mut_val *s
     };
     int r = list_of(d, keyword(schema, "x-kubernetes-list-map-keys"), &field->list_keys,
                     &field->list_key_count);
-    r = r == TT_OK ? define_default(d, keyword(schema, "default"), field) : r;
+    if (r == TT_OK) {
+        r = define_default(d, keyword(schema, "default"), field);
+    }
     return r == TT_OK ? define_type(d, schema, &field->type) : r;
 }
 
@@ -389,14 +391,18 @@ static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kin
     type->name = type_name(d, kind);
     d->unit->types[d->unit->type_count++] = type;
     int r = define_object(d, schema, true, type);
-    r = r != TT_OK
-            ? r
-            : list_of(d, keyword(names, "shortNames"), &kind->short_names, &kind->short_name_count);
-    r = r != TT_OK
-            ? r
-            : list_of(d, keyword(names, "categories"), &kind->categories, &kind->category_count);
-    r = r != TT_OK ? r : define_columns(d, kind, keyword(version, "additionalPrinterColumns"));
-    r = r != TT_OK ? r : define_subresources(d, kind, keyword(version, "subresources"));
+    if (r == TT_OK) {
+        r = list_of(d, keyword(names, "shortNames"), &kind->short_names, &kind->short_name_count);
+    }
+    if (r == TT_OK) {
+        r = list_of(d, keyword(names, "categories"), &kind->categories, &kind->category_count);
+    }
+    if (r == TT_OK) {
+        r = define_columns(d, kind, keyword(version, "additionalPrinterColumns"));
+    }
+    if (r == TT_OK) {
+        r = define_subresources(d, kind, keyword(version, "subresources"));
+    }
     return r != TT_OK ? r : define_selectors(d, kind, keyword(version, "selectableFields"));
 }
 

@@ -106,8 +106,9 @@ static int find_external(const struct tt_stack_world *world, const struct tt_obj
 {
     const struct tt_item *item;
     int r = tt_world_may_read(world, ref, err);
-    r = r == TT_OK ? tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err)
-                   : r;
+    if (r == TT_OK) {
+        r = tt_planned_state_get(world->planned_state, ref, world->arena, ret_root, err);
+    }
     return r == TT_OK && *ret_root == NULL ? tt_world_get(world, ref, &item, ret_root, err) : r;
 }
 
@@ -415,8 +416,9 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
     int r = change->unknown_count == 0
                 ? tt_object_adopt(&change->desired, TT_FIELDS_STRICT, &causes, &cause)
                 : TT_OK;
-    r = r == TT_OK ? tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause)
-                   : r;
+    if (r == TT_OK) {
+        r = tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, &cause);
+    }
     if (r == TT_ETOOLARGE ||
         (r == TT_OK && !tt_mutated_update(world, change, manifest, &admitted))) {
         return TT_TOO_LARGE(err, "the stack");
@@ -568,7 +570,9 @@ static int compare_expired(const struct tt_stack_world *world, struct tt_stack_c
     bool has_failed =
         tt_object_has_failed(resource->kind->group, resource->kind->kind, change->stored);
     int r = compare(world, change, false, err);
-    r = r == TT_OK ? tt_stack_change_preview(world, change, err) : r;
+    if (r == TT_OK) {
+        r = tt_stack_change_preview(world, change, err);
+    }
     if (r != TT_OK || change->kind == TT_STACK_REJECTED) {
         return r;
     }

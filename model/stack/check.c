@@ -188,10 +188,16 @@ static int check_graph(const struct tt_graph *graph, yyjson_val *outputs, const 
         item.index = graph->resources[i].position;
         r = check_resource(&check, &graph->resources[i], &path, err);
         tt_issues_name_instance(issues, before, graph->resources[i].each);
-        r = r == TT_OK ? count_expanded(&check, err) : r;
+        if (r == TT_OK) {
+            r = count_expanded(&check, err);
+        }
     }
-    r = r == TT_OK ? check_outputs(&check, outputs, err) : r;
-    r = r == TT_OK ? count_expanded(&check, err) : r;
+    if (r == TT_OK) {
+        r = check_outputs(&check, outputs, err);
+    }
+    if (r == TT_OK) {
+        r = count_expanded(&check, err);
+    }
     return r == TT_OK ? tt_issues_fail(issues, err) : r;
 }
 

@@ -90,7 +90,9 @@ static int read_rows(const struct rows *rows, struct tt_arena *arena,
     }
     struct tt_inventory inventory = {.items =
                                          tt_arena_alloc(arena, count * sizeof *inventory.items)};
-    r = r == TT_OK && inventory.items == NULL ? TT_TOO_LARGE(err, "the stack") : r;
+    if (r == TT_OK && inventory.items == NULL) {
+        r = TT_TOO_LARGE(err, "the stack");
+    }
     r = r ? r : tt_scan_new(rows->version, rows->from, rows->to, 0, &scan, err);
     for (; r == TT_OK && inventory.count < count; inventory.count++) {
         const struct tt_item *item = next_row(rows, scan);

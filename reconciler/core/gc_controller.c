@@ -245,8 +245,12 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
     struct tt_err why;
     tt_err_init(&why);
     int r = tt_pass_check_protection(rec->pass, dependent, &why);
-    r = r == TT_OK ? authorize_deputy(rec, dependent, &why) : r;
-    r = r == TT_OK ? tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why) : r;
+    if (r == TT_OK) {
+        r = authorize_deputy(rec, dependent, &why);
+    }
+    if (r == TT_OK) {
+        r = tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why);
+    }
     if (r == TT_OK) {
         return tt_pass_delete(rec->pass, dependent, -1, err);
     }

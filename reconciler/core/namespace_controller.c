@@ -60,7 +60,9 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
     struct tt_err why;
     tt_err_init(&why);
     int r = tt_pass_check_protection(rec->pass, view, &why);
-    r = r == TT_OK ? tt_pass_delete(rec->pass, view, -1, &why) : r;
+    if (r == TT_OK) {
+        r = tt_pass_delete(rec->pass, view, -1, &why);
+    }
     if (r == TT_ECONFLICT) {
         rec->rejection = tt_arena_printf(rec->pass->arena, "%s", tt_err_cause(&why));
         return rec->rejection != NULL

@@ -81,7 +81,9 @@ static int compute_usage(struct quota_pass *rec, struct tt_err *err)
     {
         struct sum *sum = &rec->sums[rec->sum_count++];
         *sum = (struct sum){.name = tt_json_str_of(key)};
-        r = r == TT_OK ? count_objects(rec, sum, err) : r;
+        if (r == TT_OK) {
+            r = count_objects(rec, sum, err);
+        }
     }
     for (i = 0; r == TT_OK && tt_quota_metered_resource(i) != NULL; i++) {
         rec->resource = tt_str_c(tt_quota_metered_resource(i));

@@ -134,7 +134,9 @@ static int read_member(struct stack *stack, const struct tt_stack_id *id, struct
     struct bound_slot slot;
     struct tt_view view;
     int r = bounds_get(rec->pass, &rec->target, kind, ref->name, &slot, err);
-    r = r != TT_OK ? r : tt_pass_peek_object(rec->pass, ref, &view, err);
+    if (r == TT_OK) {
+        r = tt_pass_peek_object(rec->pass, ref, &view, err);
+    }
     if (r == TT_OK && tt_is_marked_by(view.root, id)) {
         member->kind = kind;
         member->slot = slot;

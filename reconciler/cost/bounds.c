@@ -183,7 +183,9 @@ int bounds_edit(struct tt_pass *pass, const struct bound_slot *slot, struct tt_v
                 struct tt_object *ret_object, struct tt_err *err)
 {
     int r = pass_capacity_yield(pass, err);
-    r = r != TT_OK ? r : tt_pass_view(pass, slot->item, ret_view, err);
+    if (r == TT_OK) {
+        r = tt_pass_view(pass, slot->item, ret_view, err);
+    }
     return r != TT_OK ? r : tt_pass_edit(pass, ret_view, ret_object, err);
 }
 

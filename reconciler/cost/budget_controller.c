@@ -79,7 +79,9 @@ static int measure(struct budget_pass *rec, struct tt_err *err)
     int r = selector != NULL
                 ? tt_label_selector_ifrom(pass->arena, selector, &this_month.selector, err)
                 : TT_OK;
-    r = r != TT_OK ? r : tt_pass_namespace_uid(pass, this_month.ns, &this_month.ns_uid, err);
+    if (r == TT_OK) {
+        r = tt_pass_namespace_uid(pass, this_month.ns, &this_month.ns_uid, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -412,7 +414,9 @@ static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass,
         tt_err_init(err);
         return write_status(&rec, err);
     }
-    r = r != TT_OK ? r : write_bounds(&rec, &targets, err);
+    if (r == TT_OK) {
+        r = write_bounds(&rec, &targets, err);
+    }
     return r != TT_OK ? r : write_status(&rec, err);
 }
 

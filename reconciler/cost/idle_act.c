@@ -300,7 +300,9 @@ static int delete_object(struct idle_pass *idle, struct tt_round *round, yyjson_
         if (tt_str_eq_c(tt_json_get_str(finding, "kind"), idle_kinds[i].kind)) {
             /* This pass has confirmed the finding, its uid and its Approval in the same version. */
             int r = tt_pass_get(idle->pass, &ref, &view, err);
-            r = r == TT_OK ? tt_pass_check_delete(idle->pass, &ref, err) : r;
+            if (r == TT_OK) {
+                r = tt_pass_check_delete(idle->pass, &ref, err);
+            }
             if (r == TT_OK && view.item != NULL) {
                 return delete_reviewed(idle, round, &view, err);
             }
@@ -364,8 +366,12 @@ int idle_act(struct idle_pass *idle, struct tt_err *err)
     yyjson_arr_foreach(findings_of(idle), i, count, finding)
     {
         enum idle_step step = idle_step_of(finding);
-        r = r == TT_OK ? stop(idle, finding, err) : r;
-        r = r == TT_OK && step == IDLE_AWAITING_APPROVAL ? request_approval(idle, finding, err) : r;
+        if (r == TT_OK) {
+            r = stop(idle, finding, err);
+        }
+        if (r == TT_OK && step == IDLE_AWAITING_APPROVAL) {
+            r = request_approval(idle, finding, err);
+        }
     }
     /* Deletions come last, because their denials may spend the pass's budget for policies. */
     return r == TT_OK ? delete_objects(idle, err) : r;

@@ -174,20 +174,28 @@ static int examine(struct idle_pass *idle, struct tt_err *err)
     bool has_aws = tt_json_get(idle->view.root, "spec.aws") != NULL;
     struct tt_effect_row change = {.item = NULL};
     int r = tt_effect_get(idle->pass, &idle->view, SCAN, &idle->scan, err);
-    r = r == TT_OK ? tt_effect_get(idle->pass, &idle->view, CHANGE, &change, err) : r;
+    if (r == TT_OK) {
+        r = tt_effect_get(idle->pass, &idle->view, CHANGE, &change, err);
+    }
     if (r == TT_OK && has_aws && idle->scan.code == TT_OK && is_scan_current(idle, &change)) {
         idle->resources = yyjson_obj_get(idle->scan.result, "resources");
     }
     idle->findings = yyjson_mut_arr(idle->object.doc);
-    r = r == TT_OK ? idle_find(idle, err) : r;
+    if (r == TT_OK) {
+        r = idle_find(idle, err);
+    }
     const struct tt_condition ready = condition_of(idle, &change, has_aws);
-    r = r == TT_OK ? write_status(idle, &ready, err) : r;
+    if (r == TT_OK) {
+        r = write_status(idle, &ready, err);
+    }
     tt_pass_requeue_after(idle->pass, EXAMINE_MS);
     if (r != TT_OK || idle->pass->write_count > 0) {
         return r;
     }
     r = tt_pass_rely(idle->pass, &idle->view, err);
-    r = r == TT_OK && has_aws ? act_in_aws(idle, &change, err) : r;
+    if (r == TT_OK && has_aws) {
+        r = act_in_aws(idle, &change, err);
+    }
     return r == TT_OK ? idle_act(idle, err) : r;
 }
 

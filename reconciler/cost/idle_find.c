@@ -338,7 +338,9 @@ static int find_objects(struct idle_pass *idle, const struct idle_kind *kind, st
             continue;
         }
         r = tt_pass_view(idle->pass, selection.objects[i].item, &view, err);
-        r = r == TT_OK ? examine_object(idle, kind, &view, err) : r;
+        if (r == TT_OK) {
+            r = examine_object(idle, kind, &view, err);
+        }
     }
     return r;
 }

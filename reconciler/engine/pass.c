@@ -467,7 +467,9 @@ static int admit(struct tt_pass *pass, struct tt_object *object,
         pass->is_pending = true;
         return TT_OK;
     }
-    r = r == TT_OK ? rely_on_all(pass, &admission, err) : r;
+    if (r == TT_OK) {
+        r = rely_on_all(pass, &admission, err);
+    }
     pass->ns_is_terminating |= admission.ns_is_terminating;
     return r != TT_OK ? r : keep_side_writes(pass, &admission, err);
 }

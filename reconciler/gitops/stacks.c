@@ -439,7 +439,9 @@ int gitops_delete_stack(struct sync *sync, size_t part, struct tt_err *err)
     }
     r = tt_admit_delete(&identity.admission, &stack, view.item->mod_revision, &options, &deletion,
                         err);
-    r = r == TT_OK ? tt_pass_review_delete(sync->pass, &view, identity.deputy, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_review_delete(sync->pass, &view, identity.deputy, err);
+    }
     if (r != TT_OK) {
         return r;
     }

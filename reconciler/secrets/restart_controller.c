@@ -98,7 +98,9 @@ static int read_source(struct checksums *sums, const struct tt_item *item, bool 
     }
     /* Users who can read only the workload do not know the uid, so they cannot test guesses. */
     int r = is_secret ? extend(source->digest, tt_view_uid(&view), sums->err) : TT_OK;
-    r = r == TT_OK ? add_entries(source->digest, data, sums->err) : r;
+    if (r == TT_OK) {
+        r = add_entries(source->digest, data, sums->err);
+    }
     return r == TT_OK ? add_entries(source->digest, binary, sums->err) : r;
 }
 

@@ -39,15 +39,21 @@ static int walk(struct reader *reader, yyjson_mut_val *val, value_fn *callback)
     if (yyjson_mut_is_arr(val)) {
         yyjson_mut_arr_foreach(val, index, count, item)
         {
-            r = r == TT_OK ? walk(reader, item, callback) : r;
+            if (r == TT_OK) {
+                r = walk(reader, item, callback);
+            }
         }
     } else if (tt_str_eq_c(tt_json_mut_get_str(val, "kind"), "Stack") &&
                is_other_namespace(reader, val)) {
-        r = r == TT_OK ? walk(reader, tt_json_mut_get(val, "spec.parameters"), callback) : r;
+        if (r == TT_OK) {
+            r = walk(reader, tt_json_mut_get(val, "spec.parameters"), callback);
+        }
     } else {
         yyjson_mut_obj_foreach(val, index, count, key, item)
         {
-            r = r == TT_OK ? walk(reader, item, callback) : r;
+            if (r == TT_OK) {
+                r = walk(reader, item, callback);
+            }
         }
     }
     return r;
@@ -119,12 +125,18 @@ static int visit_pod_part(const struct named_visit *visit, yyjson_mut_val *part)
     *visit->work += VALUE_COST;
     yyjson_mut_arr_foreach(part, index, count, value)
     {
-        r = r == TT_OK ? visit_pod_part(visit, value) : r;
+        if (r == TT_OK) {
+            r = visit_pod_part(visit, value);
+        }
     }
     yyjson_mut_obj_foreach(part, index, count, key, value)
     {
-        r = r == TT_OK ? visit_member(visit, tt_json_mut_str_of(key), value) : r;
-        r = r == TT_OK ? visit_pod_part(visit, value) : r;
+        if (r == TT_OK) {
+            r = visit_member(visit, tt_json_mut_str_of(key), value);
+        }
+        if (r == TT_OK) {
+            r = visit_pod_part(visit, value);
+        }
     }
     return r;
 }
@@ -155,7 +167,9 @@ int named_by_pod(yyjson_mut_val *pod, const struct named_visit *visit)
     }
     yyjson_mut_arr_foreach(tt_json_mut_get(pod, "imagePullSecrets"), index, count, secret)
     {
-        r = r == TT_OK ? visit_name(visit, "secrets", tt_json_mut_get_str(secret, "name")) : r;
+        if (r == TT_OK) {
+            r = visit_name(visit, "secrets", tt_json_mut_get_str(secret, "name"));
+        }
     }
     return r;
 }
@@ -224,9 +238,15 @@ int named_by_stack(yyjson_mut_val *stack, const struct named_visit *visit, struc
         .err = err};
     yyjson_mut_val *resources = tt_json_mut_get(stack, "spec.resources");
     int r = walk(&reader, resources, record_created);
-    r = r == TT_OK ? walk(&reader, resources, visit_text) : r;
-    r = r == TT_OK ? walk(&reader, resources, visit_pods) : r;
-    r = r == TT_OK ? walk(&reader, tt_json_mut_get(stack, "spec.outputs"), visit_text) : r;
+    if (r == TT_OK) {
+        r = walk(&reader, resources, visit_text);
+    }
+    if (r == TT_OK) {
+        r = walk(&reader, resources, visit_pods);
+    }
+    if (r == TT_OK) {
+        r = walk(&reader, tt_json_mut_get(stack, "spec.outputs"), visit_text);
+    }
     tt_map_free(reader.created[0]);
     tt_map_free(reader.created[1]);
     return r;

@@ -223,7 +223,9 @@ void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
         int r = tt_pass_identity(pass, rbac, view->ref.ns, view->root, &identity, &cause);
         if (r == TT_OK && identity.is_restricted) {
             r = tt_pass_edit(pass, view, &object, &cause);
-            r = r == TT_OK ? tt_authorize_placement(&identity.admission, &object, &cause) : r;
+            if (r == TT_OK) {
+                r = tt_authorize_placement(&identity.admission, &object, &cause);
+            }
             if (r == TT_OK) {
                 r = authorize_reads(&identity.admission, view->ref.ns, bindings, i, &cause);
             }
@@ -232,7 +234,9 @@ void pause_evaluate(struct tt_pass *pass, struct tt_rbac **rbac,
             }
         }
         authorizer.uses_own_identity = true;
-        r = r == TT_OK ? authorize_bindings(authorizer, bindings, i, &cause) : r;
+        if (r == TT_OK) {
+            r = authorize_bindings(authorizer, bindings, i, &cause);
+        }
         tallies[i].paused = r == TT_OK ? NULL : tt_pass_pause(pass, &identity, &cause).ptr;
     }
 }

@@ -133,7 +133,9 @@ int placement_read_placements(struct tt_pass *pass, struct tt_str ns, struct tt_
               begin(&rows->companions, lists, PLACEMENT_COMPANIONS_MAX);
     int r = ok ? read_more(pass, &rows->sites, &sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
-    r = r == TT_OK ? drop_without_namespace(pass, &rows->sites, err) : r;
+    if (r == TT_OK) {
+        r = drop_without_namespace(pass, &rows->sites, err);
+    }
     return r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
 }
 
@@ -142,7 +144,9 @@ int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *list
 {
     struct placement_rows *rows = ret_rows;
     int r = placement_read_placements(pass, ns, lists, rows, err);
-    r = r == TT_OK ? read_functions(pass, ns, lists, rows, err) : r;
+    if (r == TT_OK) {
+        r = read_functions(pass, ns, lists, rows, err);
+    }
     return r == TT_OK ? read_workloads(pass, ns, rows, err) : r;
 }
 

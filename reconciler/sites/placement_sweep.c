@@ -60,7 +60,9 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
         struct tt_view view;
         if (!run->orphans->hold->is_held) {
             r = tt_pass_peek(run->pass, run->orphans->item, &view, err);
-            r = r == TT_OK ? withdraw(run, &view, err) : r;
+            if (r == TT_OK) {
+                r = withdraw(run, &view, err);
+            }
         }
     }
     return r;
@@ -123,7 +125,9 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
         }
         if (tt_map_get(desired, item->key) == NULL) {
             r = tt_pass_peek(run->pass, item, &view, err); /* all may not fit in a pass */
-            r = r == TT_OK && view.root != NULL ? handle_obsolete(run, &view, hold, err) : r;
+            if (r == TT_OK && view.root != NULL) {
+                r = handle_obsolete(run, &view, hold, err);
+            }
         }
     }
     return r;

@@ -93,7 +93,9 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
     struct tt_object object;
     (void)self; /* the controller has no state */
     int r = ensure_namespace(pass, view->ref.name, err);
-    r = r == TT_OK ? tt_pass_edit(pass, view, &object, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, view, &object, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -506,7 +506,9 @@ static int load_stored_state(struct work *work, struct tt_str encrypted, struct 
     yyjson_doc *doc = NULL;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     int r = tt_effect_unseal(work->call, encrypted, &plain, err);
-    r = r == TT_OK ? tt_json_read(work->arena, plain, &doc, err) : r;
+    if (r == TT_OK) {
+        r = tt_json_read(work->arena, plain, &doc, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -572,7 +574,9 @@ static int start_operation(struct work *work, struct tt_err *err)
     if (r == TT_OK && op->plans_values) {
         tf_mark_unknown(op->arguments);
     }
-    r = r == TT_OK ? tf_operation_start(op, err) : r;
+    if (r == TT_OK) {
+        r = tf_operation_start(op, err);
+    }
     work->is_running = r == TT_OK;
     return r;
 }
@@ -612,9 +616,10 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     const struct tf_launch_source source = {self->options, self->token_file, work->call,
                                             work->arena};
     int r = tf_launch_prepare(&source, &config.launch, err);
-    r = r == TT_OK ? settings_of(work, yyjson_obj_get(provider, "configuration"),
-                                 yyjson_obj_get(provider, "secrets"), &settings, err)
-                   : r;
+    if (r == TT_OK) {
+        r = settings_of(work, yyjson_obj_get(provider, "configuration"),
+                        yyjson_obj_get(provider, "secrets"), &settings, err);
+    }
     if (r != TT_OK) {
         return r;
     }

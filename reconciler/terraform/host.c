@@ -260,11 +260,13 @@ static int write_settings(struct tf_session *session, struct tt_buf *buf, struct
     yyjson_mut_val *value = NULL;
     tt_arena_hold_secret(arena);
     int r = tf_description_schema(tf_session_description(session), TT_STR(""), arena, &schema, err);
-    r = r == TT_OK ? tt_json_parse(arena, tt_secret_reveal(session->settings),
-                                   TT_JSON_DUPLICATES_REJECT, NULL, &given, err)
-                   : r;
-    r = r == TT_OK ? tf_settings(given, schema.type, yyjson_mut_doc_get_root(given), &value, err)
-                   : r;
+    if (r == TT_OK) {
+        r = tt_json_parse(arena, tt_secret_reveal(session->settings), TT_JSON_DUPLICATES_REJECT,
+                          NULL, &given, err);
+    }
+    if (r == TT_OK) {
+        r = tf_settings(given, schema.type, yyjson_mut_doc_get_root(given), &value, err);
+    }
     if (r == TT_OK) {
         tf_value_write(buf, schema.type, value);
     }

@@ -164,9 +164,12 @@ static int send_config(struct request_ctx *ctx)
     Tutti__Tfplugin__TypeConfig request;
     struct tf_operation *op = ctx->op;
     int r = op->derives_arguments && exists(op) ? derive_arguments(op, ctx->err) : TT_OK;
-    r = r == TT_OK ? tf_settings(op->doc, op->schema.type, op->arguments, &op->settings, ctx->err)
-                   : r;
-    r = r == TT_OK ? write_value(op, op->settings, &op->config, ctx->err) : r;
+    if (r == TT_OK) {
+        r = tf_settings(op->doc, op->schema.type, op->arguments, &op->settings, ctx->err);
+    }
+    if (r == TT_OK) {
+        r = write_value(op, op->settings, &op->config, ctx->err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -255,7 +258,9 @@ static int handle_import(struct tf_operation *op, enum step *ret_next, struct tt
         if (tt_str_eq_c(op->type_name, found->type_name)) {
             *ret_next = READ;
             r = read_value(op, found->state, &op->state_bytes, &op->state, err);
-            r = r == TT_OK ? copy_bytes(op, found->identity, &op->identity, err) : r;
+            if (r == TT_OK) {
+                r = copy_bytes(op, found->identity, &op->identity, err);
+            }
             return r == TT_OK ? copy_bytes(op, found->private_, &op->private_bytes, err) : r;
         }
     }
@@ -278,9 +283,15 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
 {
     const Tutti__Tfplugin__ReadResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
-    r = r == TT_OK ? read_value(op, reply->new_state, &op->state_bytes, &op->state, err) : r;
-    r = r == TT_OK ? copy_bytes(op, reply->private_, &op->private_bytes, err) : r;
-    r = r == TT_OK ? copy_bytes(op, reply->new_identity, &op->identity, err) : r;
+    if (r == TT_OK) {
+        r = read_value(op, reply->new_state, &op->state_bytes, &op->state, err);
+    }
+    if (r == TT_OK) {
+        r = copy_bytes(op, reply->private_, &op->private_bytes, err);
+    }
+    if (r == TT_OK) {
+        r = copy_bytes(op, reply->new_identity, &op->identity, err);
+    }
     if (r == TT_OK && !exists(op) && op->import.len > 0 && op->state_json.len == 0) {
         return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s", TT_STR_ARG(op->import));
     }
@@ -375,8 +386,12 @@ static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_e
     const Tutti__Tfplugin__PlanResponse *reply = (const void *)op->call.reply;
     yyjson_mut_val *planned = NULL;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
-    r = r == TT_OK ? read_value(op, reply->planned_state, &op->planned, &planned, err) : r;
-    r = r == TT_OK ? keep_for_apply(op, reply, err) : r;
+    if (r == TT_OK) {
+        r = read_value(op, reply->planned_state, &op->planned, &planned, err);
+    }
+    if (r == TT_OK) {
+        r = keep_for_apply(op, reply, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -468,7 +483,9 @@ static int handle_apply(struct tf_operation *op, enum step *ret_next, struct tt_
     }
     op->state = state;
     int r = copy_bytes(op, reply->private_, &op->private_bytes, err);
-    r = r == TT_OK ? tf_diagnose(reply->diagnostics, reply->n_diagnostics, err) : r;
+    if (r == TT_OK) {
+        r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
+    }
     if (r == TT_OK) {
         op->action = TF_NOTHING;
         op->changes = yyjson_mut_arr(op->doc);

@@ -120,8 +120,12 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
         return TT_OK; /* a data source creates nothing */
     }
     int r = read_desired(subject, query->arena, &res, err);
-    r = r == TT_OK ? read_run(subject, query, &res.run, err) : r;
-    r = r == TT_OK ? read_provider(subject, query->arena, &res, err) : r;
+    if (r == TT_OK) {
+        r = read_run(subject, query, &res.run, err);
+    }
+    if (r == TT_OK) {
+        r = read_provider(subject, query->arena, &res, err);
+    }
     struct tt_str state = resource_state(&res.run);
     bool has_other_provider = state.len > 0 && !tt_str_eq(tt_json_get_str(res.run.request, "by"),
                                                           resource_provider_name(&res));

@@ -113,7 +113,9 @@ static int find_missing(struct provider_pass *prov, struct tt_err *err)
     {
         tf_definition_name(tt_json_str_of(item), name);
         int r = find_definition(prov, tt_str_c(name), &definition, err);
-        r = r == TT_OK ? needs_write(prov, &definition, &is_missing, err) : r;
+        if (r == TT_OK) {
+            r = needs_write(prov, &definition, &is_missing, err);
+        }
         if (r != TT_OK) {
             return r;
         }
@@ -201,7 +203,9 @@ static int write_definitions(struct provider_pass *prov, bool *ret_wrote, struct
     yyjson_arr_foreach(yyjson_obj_get(prov->run.result, "definitions"), i, n, text)
     {
         int r = find_definition(prov, tt_json_get_str(text, "metadata.name"), &definition, err);
-        r = r == TT_OK ? needs_write(prov, &definition, &is_missing, err) : r;
+        if (r == TT_OK) {
+            r = needs_write(prov, &definition, &is_missing, err);
+        }
         if (r == TT_OK && is_missing) {
             r = write_definition(prov, &definition, text, ret_wrote, err);
         }
@@ -375,7 +379,9 @@ static int reconcile_provider(struct tt_controller *self, struct tt_pass *pass,
     struct provider_pass prov = {.pass = pass, .view = *view};
     (void)self; /* the controller has no state */
     int r = tt_pass_edit(pass, &prov.view, &prov.object, err);
-    r = r == TT_OK ? tt_effect_get(pass, &prov.view, RUN, &prov.run, err) : r;
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &prov.view, RUN, &prov.run, err);
+    }
     if (r != TT_OK || prov.run.state == TT_EFFECT_OPEN) {
         return r;
     }

@@ -657,12 +657,18 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
     }
     tt_crash_set_object(res.view.item->key);
     r = tt_pass_edit(pass, &res.view, &res.object, err);
-    r = r == TT_OK ? tt_effect_get(pass, &res.view, TF_RUN, &res.run, err) : r;
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &res.view, TF_RUN, &res.run, err);
+    }
     const struct tt_object_ref provider = {.group = TT_STR("infra.tutti.dev"),
                                            .resource = TT_STR("providers"),
                                            .name = resource_provider_name(&res)};
-    r = r == TT_OK ? tt_pass_get(pass, &provider, &res.provider, err) : r;
-    r = r == TT_OK ? read_scheduled(&res, &self_of(self)->rbac, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_get(pass, &provider, &res.provider, err);
+    }
+    if (r == TT_OK) {
+        r = read_scheduled(&res, &self_of(self)->rbac, err);
+    }
     return r == TT_OK && !pass->is_pending ? sync_resource(&res, err) : r;
 }
 

@@ -111,7 +111,9 @@ static int read_metadata(struct tf_description *description, struct tt_arena *ar
             description->plans_deletion = r == TT_OK && capabilities->plan_destroy;
         }
     }
-    r = r == TT_OK ? report_errors(&errors, err) : r;
+    if (r == TT_OK) {
+        r = report_errors(&errors, err);
+    }
     return r == TT_OK && !tt_wire_done(&in)
                ? TT_FAIL(err, TT_EPROTO, "the provider's schema is malformed")
                : r;

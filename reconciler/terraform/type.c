@@ -69,12 +69,18 @@ static int build_members(struct builder *b, yyjson_val *members, struct tf_type 
     type->fields = fields;
     yyjson_obj_foreach(members, i, count, key, item)
     {
-        r = r == TT_OK ? copy_text(b, tt_json_str_of(key), &fields[i].name) : r;
-        r = r == TT_OK ? build_plain(b, item, &fields[i].type) : r;
+        if (r == TT_OK) {
+            r = copy_text(b, tt_json_str_of(key), &fields[i].name);
+        }
+        if (r == TT_OK) {
+            r = build_plain(b, item, &fields[i].type);
+        }
     }
     yyjson_arr_foreach(members, i, count, item)
     {
-        r = r == TT_OK ? build_plain(b, item, &fields[i].type) : r;
+        if (r == TT_OK) {
+            r = build_plain(b, item, &fields[i].type);
+        }
     }
     type->field_count = r == TT_OK ? yyjson_get_len(members) : 0;
     return r;
@@ -183,7 +189,9 @@ static int build_nested(struct builder *b, const Tutti__Tfplugin__NestedObject *
     object->fields = fields;
     object->field_count = nested->n_attributes;
     b->depth++;
-    r = r == TT_OK ? build_attributes(b, nested->attributes, nested->n_attributes, fields) : r;
+    if (r == TT_OK) {
+        r = build_attributes(b, nested->attributes, nested->n_attributes, fields);
+    }
     b->depth--;
     return r == TT_OK ? wrap(b, nested->nesting, object, ret) : r;
 }
@@ -275,7 +283,9 @@ static int build_inner(struct builder *b, const Tutti__Tfplugin__NestedBlock *in
         r = copy_text(b, tt_str_c(inner->block->deprecation_message), &field->deprecation);
     }
     b->depth++;
-    r = r == TT_OK ? build_block(b, inner->block, object) : r;
+    if (r == TT_OK) {
+        r = build_block(b, inner->block, object);
+    }
     b->depth--;
     return r == TT_OK ? wrap(b, inner->nesting, object, &field->type) : r;
 }
@@ -288,7 +298,9 @@ static int build_block(struct builder *b, const Tutti__Tfplugin__Block *block, s
         return TT_OK; /* an empty block */
     }
     int r = new_fields(b, block->n_attributes + block->n_block_types, &fields);
-    r = r == TT_OK ? build_attributes(b, block->attributes, block->n_attributes, fields) : r;
+    if (r == TT_OK) {
+        r = build_attributes(b, block->attributes, block->n_attributes, fields);
+    }
     for (size_t i = 0; r == TT_OK && i < block->n_block_types; i++) {
         r = build_inner(b, block->block_types[i], &fields[block->n_attributes + i]);
     }

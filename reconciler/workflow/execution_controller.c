@@ -72,7 +72,9 @@ static int snapshot_machine(const struct execution_step *step, const struct tt_v
 {
     struct tt_str id = tt_journal_machine_id(&step->object), existing;
     int r = tt_pass_rely(step->pass, machine, err);
-    r = r == TT_OK ? read_row(step, TT_MACHINE_TABLE, id, &existing, err) : r;
+    if (r == TT_OK) {
+        r = read_row(step, TT_MACHINE_TABLE, id, &existing, err);
+    }
     return r == TT_OK && existing.ptr == NULL
                ? write_row(step, TT_MACHINE_TABLE, id, machine->item->value.bytes, err)
                : r;
@@ -301,8 +303,12 @@ static int load(struct execution_step *step, struct tt_err *err)
     yyjson_mut_doc *tasks_doc = NULL;
     struct tt_arena *arena = step->pass->arena;
     int r = read_machine(step, &machine, err);
-    r = r == TT_OK ? read_part(step, "state", &state, err) : r;
-    r = r == TT_OK ? read_part(step, "tasks", &tasks, err) : r;
+    if (r == TT_OK) {
+        r = read_part(step, "state", &state, err);
+    }
+    if (r == TT_OK) {
+        r = read_part(step, "tasks", &tasks, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -410,7 +416,9 @@ static int commit(struct execution_step *step, struct tt_err *err)
         r = fail_execution(step, "States.Runtime", TT_STR("the input of a task " TT_NOT_STORABLE),
                            err);
     }
-    r = r == TT_OK ? tasks_sync(step, err) : r;
+    if (r == TT_OK) {
+        r = tasks_sync(step, err);
+    }
     if (r == TT_OK && !set_conditions(step)) {
         r = TT_TOO_LARGE(err, "the execution status");
     }
@@ -427,7 +435,9 @@ static int commit(struct execution_step *step, struct tt_err *err)
     if (r == TT_OK) {
         r = keeps ? write_rows(step, err) : remove_rows(step, err);
     }
-    r = r == TT_OK ? tt_pass_replace(step->pass, &step->view, &step->object, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_replace(step->pass, &step->view, &step->object, err);
+    }
     return r == TT_OK ? history_write(step, err) : r;
 }
 
@@ -500,7 +510,9 @@ int step_expire(struct execution_step *step, struct tt_err *err)
     }
     r = history_remove(step, &is_removed, err);
     step->is_unfinished = !is_removed;
-    r = r == TT_OK && is_removed ? remove_rows(step, err) : r;
+    if (r == TT_OK && is_removed) {
+        r = remove_rows(step, err);
+    }
     return r == TT_OK && is_removed ? tt_pass_remove(step->pass, &step->view, err) : r;
 }
 
@@ -513,7 +525,9 @@ static int clean_up(struct execution_step *step, uint64_t earliest_ms, struct tt
     int64_t ttl_s = tt_view_i64(&step->view, "spec.ttlSecondsAfterFinished", -1);
     int r = read_part(step, "tasks", &tasks, err);
     if (r != TT_OK || tasks.ptr != NULL) {
-        r = r == TT_OK ? load(step, err) : r;
+        if (r == TT_OK) {
+            r = load(step, err);
+        }
         step->now.status = TT_ASL_ABORTED; /* only its Tasks remain */
         return r;
     }
@@ -554,7 +568,9 @@ static int sync_execution(struct execution_step *step, uint64_t earliest_ms, str
             : phase.len == 0    ? start(step, err)
             : is_redriven(step) ? redrive(step, err)
                                 : clean_up(step, earliest_ms, err);
-    r = r == TT_OK && !is_deleting ? commit(step, err) : r;
+    if (r == TT_OK && !is_deleting) {
+        r = commit(step, err);
+    }
     step->pass->requeue_after_ms = r == TT_OK ? left_ms(step) : step->pass->requeue_after_ms;
     return r;
 }
@@ -627,7 +643,9 @@ static int attempt(struct tt_controller *self, struct tt_pass *pass, const struc
     tt_journal_open(&step.journal, &step.object, pass->now_ms);
     struct tt_time_bounds now =
         tt_clock_filter_update(&self_of(self)->clock, pass->now_ms, pass->monotonic_ms);
-    r = r == TT_OK ? sync_execution(&step, now.earliest_ms, err) : r;
+    if (r == TT_OK) {
+        r = sync_execution(&step, now.earliest_ms, err);
+    }
     if (r == TT_EBUSY && !pass->is_pending) { /* a partial step must never commit */
         const struct tt_err cause = *err;
         tt_pass_event(pass, view, TT_EVENT_WARNING, "StepDelayed",

@@ -259,8 +259,12 @@ static int remove_one(struct ns_queue *queue, struct tt_pass *pass, const struct
     int r = tt_pass_peek(pass, item, &step.view, err);
     size_t rows = r == TT_OK ? history_count(&step) + ROWS_BESIDE : 0;
     *ret_fits = pass->write_count == 0 || pass->write_count + rows <= TT_PASS_WRITES_MAX;
-    r = r == TT_OK && *ret_fits ? tt_pass_edit(pass, &step.view, &step.object, err) : r;
-    r = r == TT_OK && *ret_fits ? step_expire(&step, err) : r;
+    if (r == TT_OK && *ret_fits) {
+        r = tt_pass_edit(pass, &step.view, &step.object, err);
+    }
+    if (r == TT_OK && *ret_fits) {
+        r = step_expire(&step, err);
+    }
     if (r == TT_OK && tt_pass_check_protection(pass, &step.view, NULL) != TT_OK) {
         struct due due = untake(&queue->old);
         due.at_ms = pass->now_ms + YOUNG_MS;

@@ -229,7 +229,9 @@ static int reconcile_http(struct tt_controller *self, struct tt_pass *pass,
         return TT_OK;
     }
     int r = tt_pass_edit(pass, &rec.view, &rec.object, err);
-    r = r == TT_OK ? tt_effect_get(pass, &rec.view, CALL, &rec.call, err) : r;
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, &rec.view, CALL, &rec.call, err);
+    }
     return r == TT_OK ? sync_task(&rec, err) : r;
 }
 

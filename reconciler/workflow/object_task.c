@@ -105,9 +105,10 @@ static int update(const struct execution_step *step, const struct tt_view *view,
     tt_json_mut_write(&patch, desired);
     tt_issues_init(&issues, step->pass->arena);
     int r = tt_pass_edit_as(step->pass, view, kind, &object, err);
-    r = r == TT_OK ? tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch),
-                                     TT_FIELDS_STRICT, &issues, err)
-                   : r;
+    if (r == TT_OK) {
+        r = tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch), TT_FIELDS_STRICT,
+                            &issues, err);
+    }
     return r == TT_OK ? tt_pass_update_admitted(step->pass, view, &object, err) : r;
 }
 
@@ -115,8 +116,12 @@ static int delete_object(const struct execution_step *step, const struct tt_view
                          struct tt_err *err)
 {
     int r = tt_pass_check_protection(step->pass, view, err);
-    r = r == TT_OK ? tt_pass_check_delete(step->pass, &view->ref, err) : r;
-    r = r == TT_OK ? tt_pass_review_delete(step->pass, view, step->pass->deputy, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_check_delete(step->pass, &view->ref, err);
+    }
+    if (r == TT_OK) {
+        r = tt_pass_review_delete(step->pass, view, step->pass->deputy, err);
+    }
     return r == TT_OK ? tt_pass_delete(step->pass, view, -1, err) : r;
 }
 

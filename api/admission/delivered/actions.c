@@ -96,7 +96,9 @@ static int authorize_events(const struct checker *checker, yyjson_val *input)
         char name[TT_PUT_TOPIC_SIZE];
         struct tt_str topic =
             read_literal(entry, "EventBusName", &bus) ? tt_put_entry_topic(entry, name) : ALL_NAMES;
-        r = r == TT_OK ? require(checker, "create", TT_EVENTS_GROUP, "topics/publish", topic) : r;
+        if (r == TT_OK) {
+            r = require(checker, "create", TT_EVENTS_GROUP, "topics/publish", topic);
+        }
     }
     return r;
 }
@@ -153,11 +155,15 @@ static int authorize_tasks(const struct checker *checker, yyjson_val *value)
     int r = resource.len > 0 ? authorize_task(checker, value, resource) : TT_OK;
     yyjson_arr_foreach(value, i, count, item)
     {
-        r = r == TT_OK ? authorize_tasks(checker, item) : r;
+        if (r == TT_OK) {
+            r = authorize_tasks(checker, item);
+        }
     }
     yyjson_obj_foreach(value, i, count, key, item)
     {
-        r = r == TT_OK ? authorize_tasks(checker, item) : r;
+        if (r == TT_OK) {
+            r = authorize_tasks(checker, item);
+        }
     }
     return r;
 }
@@ -175,8 +181,12 @@ int delivered_authorize_workflow(struct tt_admission *admission, yyjson_val *man
     int r = tt_str_eq_c(tt_json_get_str(manifest, "kind"), "Execution")
                 ? require(&checker, "create", TT_WORKFLOW_GROUP, "statemachines", ALL_NAMES)
                 : TT_OK;
-    r = r == TT_OK ? tt_authorize_definition(admission, checker.ns, definition, err) : r;
-    r = r == TT_OK ? tt_json_read(admission->arena, definition, &doc, err) : r;
+    if (r == TT_OK) {
+        r = tt_authorize_definition(admission, checker.ns, definition, err);
+    }
+    if (r == TT_OK) {
+        r = tt_json_read(admission->arena, definition, &doc, err);
+    }
     return r == TT_OK ? authorize_tasks(&checker, yyjson_doc_get_root(doc)) : r;
 }
 

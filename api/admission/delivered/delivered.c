@@ -208,8 +208,12 @@ static int apply_rule(struct tt_admission *admission, const struct rule *rule,
         return tt_authorize_account(
             admission, tt_json_get_str(object->manifest, "metadata.namespace"), account, err);
     }
-    r = r == TT_OK ? check_known(object, rule->values, false, err) : r;
-    r = r == TT_OK ? check_known(object, rule->names, true, err) : r;
+    if (r == TT_OK) {
+        r = check_known(object, rule->values, false, err);
+    }
+    if (r == TT_OK) {
+        r = check_known(object, rule->names, true, err);
+    }
     return r != TT_OK                ? r
            : rule->authorize != NULL ? rule->authorize(admission, object->manifest, err)
                                      : run_plugin(admission, rule, object, err);

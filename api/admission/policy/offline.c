@@ -292,7 +292,9 @@ static int admit(const struct tt_offline *offline, struct attempt *attempt,
         tt_unknown_remove(object->root);
     }
     int r = tt_object_adopt(object, TT_FIELDS_IGNORE, &attempt->causes, err);
-    r = r != TT_OK ? r : prepare(offline, change, object, err);
+    if (r == TT_OK) {
+        r = prepare(offline, change, object, err);
+    }
     for (int round = 0; r == TT_OK && round < 2; round++) {
         r = tt_mutating_round(&mutating, err);
     }

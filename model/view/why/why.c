@@ -227,7 +227,9 @@ static int follow(struct chain *chain, const struct tt_object_id *id, size_t mor
 {
     yyjson_val *object = NULL;
     int r = chain->reader->get(chain->reader->ctx, id, &object, err);
-    r = r == TT_OK ? find_cause(chain, object, id, cause, err) : r;
+    if (r == TT_OK) {
+        r = find_cause(chain, object, id, cause, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -316,7 +316,9 @@ static int write_all(struct endpoint_pass *rec, struct tt_err *err)
         r = write_slice(rec, i, err);
     }
     /* Removes slices mirrored before it had a selector. */
-    r = r != TT_OK ? r : mirror_endpoints(pass, &rec->service, err);
+    if (r == TT_OK) {
+        r = mirror_endpoints(pass, &rec->service, err);
+    }
     if ((r != TT_OK && r != TT_EBUSY) || pass->write_count == 0) {
         return r;
     }

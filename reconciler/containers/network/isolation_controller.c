@@ -175,7 +175,9 @@ static int read_policies(struct isolation_pass *rec, bool *ret_is_cross_ns, stru
     for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
         struct tt_view view;
         r = tt_pass_view(rec->pass, entry->item, &view, err);
-        r = r != TT_OK ? r : network_policy_read(&entry->policy, &view, &rec->pool, err);
+        if (r == TT_OK) {
+            r = network_policy_read(&entry->policy, &view, &rec->pool, err);
+        }
         is_cross_ns |= r == TT_OK && entry->policy.is_cross_ns;
         rec->total.size += entry->policy.size;
         rec->total.requirement_count += entry->policy.requirement_count;
@@ -195,7 +197,9 @@ static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct 
     }
     const struct tt_pass_search search = {
         .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_pod, .ctx = rec};
-    r = r != TT_OK ? r : tt_pass_search(rec->pass, &search, err);
+    if (r == TT_OK) {
+        r = tt_pass_search(rec->pass, &search, err);
+    }
     for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
         yyjson_mut_val *one = network_policy_write(&entry->policy, &rec->writer);
         if (one == NULL || !yyjson_mut_arr_append(policies, one)) {

@@ -64,8 +64,12 @@ static int read_peers(struct policy_rule *rule, yyjson_val *list, struct address
         yyjson_val *pods = yyjson_obj_get(item, "podSelector");
         yyjson_val *namespaces = yyjson_obj_get(item, "namespaceSelector");
         address_set_add_block(&rule->addresses, pool, yyjson_obj_get(item, "ipBlock"));
-        r = r != TT_OK ? r : read_selector(pool->arena, pods, &peer.pods, err);
-        r = r != TT_OK ? r : read_selector(pool->arena, namespaces, &peer.namespaces, err);
+        if (r == TT_OK) {
+            r = read_selector(pool->arena, pods, &peer.pods, err);
+        }
+        if (r == TT_OK) {
+            r = read_selector(pool->arena, namespaces, &peer.namespaces, err);
+        }
         if (r == TT_OK && (pods != NULL || namespaces != NULL)) {
             rule->peers[rule->peer_count++] = peer;
         }
@@ -156,8 +160,12 @@ static int read_side(struct network_policy *policy, enum policy_side side, yyjso
     yyjson_arr_foreach(list, i, n, item)
     {
         yyjson_val *peers = yyjson_obj_get(item, side == POLICY_INGRESS ? "from" : "to");
-        r = r != TT_OK ? r : read_peers(&rules[i], peers, pool, err);
-        r = r != TT_OK ? r : read_ports(&rules[i], yyjson_obj_get(item, "ports"), pool, err);
+        if (r == TT_OK) {
+            r = read_peers(&rules[i], peers, pool, err);
+        }
+        if (r == TT_OK) {
+            r = read_ports(&rules[i], yyjson_obj_get(item, "ports"), pool, err);
+        }
         policy->is_cross_ns |= r == TT_OK && is_rule_cross_ns(&rules[i], side);
         measure_rule(policy, &rules[i], peers);
     }
@@ -180,8 +188,9 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
     }
     int r = tt_label_selector_ifrom(pool->arena, yyjson_obj_get(spec, "podSelector"), &policy->pods,
                                     err);
-    r = r != TT_OK ? r
-                   : read_side(policy, POLICY_INGRESS, yyjson_obj_get(spec, "ingress"), pool, err);
+    if (r == TT_OK) {
+        r = read_side(policy, POLICY_INGRESS, yyjson_obj_get(spec, "ingress"), pool, err);
+    }
     return r != TT_OK ? r
                       : read_side(policy, POLICY_EGRESS, yyjson_obj_get(spec, "egress"), pool, err);
 }

@@ -142,8 +142,12 @@ static int reconcile_ranges(struct tt_controller *base, struct tt_pass *pass, st
     }
     memset(rec.taken, 0, rec.count);
     int r = tt_pass_each(pass, &nodes, visit, &rec, err);
-    r = r != TT_OK ? r : read_start(&rec, &start, err);
-    r = r != TT_OK ? r : assign_all(&rec, start, err);
+    if (r == TT_OK) {
+        r = read_start(&rec, &start, err);
+    }
+    if (r == TT_OK) {
+        r = assign_all(&rec, start, err);
+    }
     if (r == TT_OK && rec.pending_count == ASSIGN_MAX && pass->write_count > 0) {
         return TT_FAIL(err, TT_EBUSY, "more nodes will get a podCIDR in the next pass");
     }

@@ -144,7 +144,9 @@ int claims_select_node(struct tt_pass *pass, const struct claims *claims, struct
             !put_metadata_entry(object.doc, "annotations", TT_VOLUME_SELECTED_NODE, node)) {
             r = TT_FAIL(err, TT_ETOOLARGE, "set the claim's node: memory limit exceeded");
         }
-        r = r == TT_OK ? tt_pass_update(pass, claim, &object, TT_PART_MAIN, err) : r;
+        if (r == TT_OK) {
+            r = tt_pass_update(pass, claim, &object, TT_PART_MAIN, err);
+        }
     }
     return r;
 }

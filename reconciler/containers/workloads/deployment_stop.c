@@ -24,8 +24,12 @@ static int stop_set(void *ctx, const struct tt_view *peeked, struct tt_err *err)
         return TT_OK;
     }
     int r = pass_capacity_yield(pass, err);
-    r = r != TT_OK ? r : tt_pass_view(pass, peeked->item, &set, err);
-    r = r != TT_OK ? r : tt_pass_edit(pass, &set, &object, err);
+    if (r == TT_OK) {
+        r = tt_pass_view(pass, peeked->item, &set, err);
+    }
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, &set, &object, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -622,7 +622,9 @@ static int sync_and_report(struct job_pass *rec, int r, struct tt_err *err)
     struct tt_pass *pass = rec->pass;
     const struct tt_pass_savepoint before = tt_pass_save(pass);
     struct job_pass scanned = *rec;
-    r = r == TT_OK ? sync_job(rec, err) : r;
+    if (r == TT_OK) {
+        r = sync_job(rec, err);
+    }
     if (r != TT_OK && r != TT_EBUSY) {
         return r;
     }

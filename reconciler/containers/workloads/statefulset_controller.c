@@ -290,8 +290,12 @@ static int create_if_free(struct statefulset_pass *rec, int64_t ordinal, struct 
         rec->pass->requeue_after_ms = RETRY_MS;
         return TT_OK;
     }
-    r = r == TT_OK ? ensure_claims(rec, tt_str_c(name), &has_claims, err) : r;
-    r = r == TT_OK && has_claims ? create(rec, ordinal, err) : r;
+    if (r == TT_OK) {
+        r = ensure_claims(rec, tt_str_c(name), &has_claims, err);
+    }
+    if (r == TT_OK && has_claims) {
+        r = create(rec, ordinal, err);
+    }
     if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) { /* an Event has been recorded */
         rec->pass->requeue_after_ms = RETRY_MS;
         tt_err_init(err);

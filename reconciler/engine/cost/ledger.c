@@ -197,7 +197,9 @@ int tt_pass_ledger_charge(struct tt_pass *pass, const struct tt_ledger_target *t
     open_id(&id, &usage);
     int r = read_account(pass, tt_buf_view(&id), &account, &stored, err);
     size_t write_count = pass->write_count;
-    r = r != TT_OK ? r : claim(pass, &usage, &account, 0, err);
+    if (r == TT_OK) {
+        r = claim(pass, &usage, &account, 0, err);
+    }
     size_t span_count = account.span_count;
     for (size_t i = 0; i < count; i++) {
         if (costs[i] > 0 && (first_hour + i) * TT_HOUR_MS >= account.since_ms) {

@@ -47,7 +47,9 @@ static int rely_on_budget(struct tt_pass *pass, const struct tt_admission *admis
         struct tt_view budget;
         if (item != NULL) {
             r = tt_pass_view(pass, item, &budget, err);
-            r = r != TT_OK ? r : tt_pass_rely(pass, &budget, err);
+            if (r == TT_OK) {
+                r = tt_pass_rely(pass, &budget, err);
+            }
         }
     }
     return r;

@@ -182,7 +182,9 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err)
     for (uint32_t i = 0; r == TT_OK && i < stack->graph.resource_count; i++) {
         r = apply_resource(stack, i, err);
     }
-    r = r == TT_OK ? repair_drift(stack, err) : r;
+    if (r == TT_OK) {
+        r = repair_drift(stack, err);
+    }
     if (r == TT_OK) {
         stack_advance_rechecks(stack);
     }

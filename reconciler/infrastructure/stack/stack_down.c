@@ -101,7 +101,9 @@ static int release(struct stack_pass *stack, const struct tt_inventory_entry *en
     struct tt_view view;
     struct tt_object object;
     int r = tt_pass_view(stack->pass, item, &view, err);
-    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
+    if (r == TT_OK) {
+        r = tt_pass_edit(stack->pass, &view, &object, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -310,7 +312,9 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
     const struct tt_item *item = NULL;
     yyjson_val *object = NULL;
     int r = stack_check_capacity(stack, err);
-    r = r == TT_OK ? tt_world_get(&stack->world, &entry->ref, &item, &object, err) : r;
+    if (r == TT_OK) {
+        r = tt_world_get(&stack->world, &entry->ref, &item, &object, err);
+    }
     *ret_left = false;
     if (r != TT_OK) {
         return r;

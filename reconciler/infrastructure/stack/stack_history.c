@@ -223,8 +223,12 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
     if (stack->settled_count == stack->graph.resource_count) {
         bool is_kept = false;
         int r = stack_check_capacity(stack, err);
-        r = r == TT_OK ? save_revision(stack, &is_kept, err) : r;
-        r = r == TT_OK ? tt_pass_each(stack->pass, &all, add_revision, &history, err) : r;
+        if (r == TT_OK) {
+            r = save_revision(stack, &is_kept, err);
+        }
+        if (r == TT_OK) {
+            r = tt_pass_each(stack->pass, &all, add_revision, &history, err);
+        }
         stack->last_ready = r == TT_OK && is_kept ? stack->generation : stack->last_ready;
         return r;
     }

@@ -218,7 +218,9 @@ int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mu
     struct tt_object object;
     bool is_new = false;
     int r = stack_put_replacements(stack, id, row, &is_new, err);
-    r = r == TT_OK && is_new ? tt_pass_get(stack->pass, &ref, &view, err) : r;
+    if (r == TT_OK && is_new) {
+        r = tt_pass_get(stack->pass, &ref, &view, err);
+    }
     *ret_written |= is_new;
     if (r != TT_OK || view.item == NULL || !tt_view_condition_true(&view, "Ready", NULL)) {
         return r;

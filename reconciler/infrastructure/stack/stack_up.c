@@ -159,7 +159,9 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
     /* Already managed by this Stack. */
     if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) {
         r = stack_check_capacity(stack, err);
-        r = r == TT_OK ? inherit_object(stack, resource, &before, err) : r;
+        if (r == TT_OK) {
+            r = inherit_object(stack, resource, &before, err);
+        }
         is_required = true; /* the removed row may be the only record of an adoption */
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
@@ -167,7 +169,9 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
     if (entry.item != NULL && tt_str_eq(entry.item->value.bytes, tt_buf_view(&json))) {
         return TT_OK;
     }
-    r = r == TT_OK ? check_room(stack, is_required, err) : r;
+    if (r == TT_OK) {
+        r = check_room(stack, is_required, err);
+    }
     stack->has_moved |= entry.item != NULL && !is_same;
     if (r == TT_OK && is_abandoned(stack, resource, &entry)) {
         r = set_aside(stack, resource, &entry, err);
@@ -294,7 +298,9 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change,
                       TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                       TT_STR_ARG(state->ref.name));
         r = mark_written(stack, change->resource, state, err);
-        r = r == TT_OK ? put_row(stack, change->resource, TT_INVENTORY_CREATED, true, err) : r;
+        if (r == TT_OK) {
+            r = put_row(stack, change->resource, TT_INVENTORY_CREATED, true, err);
+        }
         return r == TT_OK ? stack_forget_expired(stack, &change->resource->ref, err) : r;
     }
     return handle_rejection(stack, change, r, &cause, err);
@@ -361,10 +367,12 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
                          change->why));
         return sync_row(stack, change, err);
     }
-    r = r == TT_OK ? write_row(stack, change->resource, TT_INVENTORY_REPLACED, err) : r;
-    r = r == TT_OK
-            ? stack_delete_object(stack, state->name, change->item, &is_deleted, &needed, err)
-            : r;
+    if (r == TT_OK) {
+        r = write_row(stack, change->resource, TT_INVENTORY_REPLACED, err);
+    }
+    if (r == TT_OK) {
+        r = stack_delete_object(stack, state->name, change->item, &is_deleted, &needed, err);
+    }
     state->is_deferred = needed.len > 0; /* every pass must offer the deletion to its round */
     set_step(state, STACK_REPLACING,
              needed.len > 0 ? needed : stack_printf(stack, "%s cannot be changed", change->why));
@@ -412,9 +420,9 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
     struct tt_inventory_entry entry;
     next.ref.name = change->successor;
     int r = get_row(stack, change->resource, &entry, err);
-    r = r == TT_OK && entry.item != NULL
-            ? find_reusable(stack, change->resource, &next.ref.name, err)
-            : r;
+    if (r == TT_OK && entry.item != NULL) {
+        r = find_reusable(stack, change->resource, &next.ref.name, err);
+    }
     *ret_moved = r == TT_OK && entry.item != NULL && next.ref.name.len > 0;
     if (!*ret_moved) {
         return r;

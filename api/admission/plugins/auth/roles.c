@@ -386,7 +386,9 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
     admission->grant_work += admission->subject != NULL ? totals.all.bytes / BYTES_PER_WORK : 0;
     all.resource = TT_STR("rolebindings");
     totals.has_rules = false;
-    r = r == TT_OK ? admission_each(admission, &all, count_item, &totals, checker->err) : r;
+    if (r == TT_OK) {
+        r = admission_each(admission, &all, count_item, &totals, checker->err);
+    }
     if (r != TT_OK) {
         return r;
     }

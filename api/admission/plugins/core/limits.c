@@ -214,7 +214,9 @@ static int check_bounds(void *ctx, const struct tt_item *item, struct tt_err *er
             r = check_spec(limits, limit, limits->spec, err);
         } else if (r == TT_OK && tt_str_eq_c(type, "Container")) {
             r = check_containers(limits, limit, "containers", err);
-            r = r == TT_OK ? check_containers(limits, limit, "initContainers", err) : r;
+            if (r == TT_OK) {
+                r = check_containers(limits, limit, "initContainers", err);
+            }
         }
     }
     return r;

@@ -668,12 +668,18 @@ static int admit(struct tt_admission *admission, struct tt_object *service, stru
     struct scan_ctx scan_ctx = {&allocated, tt_buf_view(&key)};
     r = scan(admission, &all, &scan_ctx, err);
     const struct usage others = usage_of(&allocated);
-    r = r != TT_OK ? r : allocate_address(&allocated, service, start, err);
-    r = r != TT_OK ? r : allocate_ports(&allocated, service, start, err);
+    if (r == TT_OK) {
+        r = allocate_address(&allocated, service, start, err);
+    }
+    if (r == TT_OK) {
+        r = allocate_ports(&allocated, service, start, err);
+    }
     if (r == TT_OK) {
         r = check_share(admission, &scan_ctx, own.ns, others, err);
     }
-    r = r != TT_OK ? r : set_families(service, err);
+    if (r == TT_OK) {
+        r = set_families(service, err);
+    }
     return r != TT_OK ? r : serialize_allocations(admission, service, scan_ctx.own_key, err);
 }
 

@@ -150,9 +150,10 @@ static int authorize_overrides(struct tt_admission *admission, const struct tt_o
     }
     yyjson_mut_arr_foreach(overrides, index, count, item)
     {
-        r = r == TT_OK ? authorize_patch(admission, placement, yyjson_mut_obj_get(item, "spec"),
-                                         check_spec, err)
-                       : r;
+        if (r == TT_OK) {
+            r = authorize_patch(admission, placement, yyjson_mut_obj_get(item, "spec"), check_spec,
+                                err);
+        }
     }
     for (size_t i = 0; r == TT_OK && count > 0 && i < tt_kinds_count(admission->kinds); i++) {
         const struct tt_kind *kind = tt_kinds_at(admission->kinds, i);

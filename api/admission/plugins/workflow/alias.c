@@ -119,9 +119,15 @@ static int alias_create(struct tt_admission *admission, struct tt_object *alias,
                                       .name =
                                           tt_json_mut_get_str(alias->root, "spec.stateMachine")};
     int r = admission_machine_read(admission, alias, &item, &machine, err);
-    r = r == TT_OK ? resolve_name(admission, alias, all.name, err) : r;
-    r = r == TT_OK ? check_routes(admission, alias, all.name, err) : r;
-    r = r == TT_OK ? admission_check_count(admission, &all, ADMISSION_ALIASES_MAX, err) : r;
+    if (r == TT_OK) {
+        r = resolve_name(admission, alias, all.name, err);
+    }
+    if (r == TT_OK) {
+        r = check_routes(admission, alias, all.name, err);
+    }
+    if (r == TT_OK) {
+        r = admission_check_count(admission, &all, ADMISSION_ALIASES_MAX, err);
+    }
     if (r == TT_OK && !admission_set_owner(alias, machine)) {
         r = too_large(err);
     }

@@ -112,7 +112,9 @@ static int write_step(struct tt_admission *admission, struct tt_object *executio
     if (r == TT_OK && now->status == TT_ASL_RUNNING) { /* waiting: save what the next step needs */
         r = add_row(admission, TT_EXECUTION_TABLE, tt_journal_part_id(execution, "state"),
                     now->state, err);
-        r = r == TT_OK ? snapshot_machine(admission, execution, machine, err) : r;
+        if (r == TT_OK) {
+            r = snapshot_machine(admission, execution, machine, err);
+        }
     }
     return r;
 }

@@ -121,12 +121,16 @@ static int authorize_all(const struct machine_checker *checker, yyjson_val *valu
     if (yyjson_is_arr(value)) {
         yyjson_arr_foreach(value, i, count, item)
         {
-            r = r == TT_OK ? authorize_all(checker, item) : r;
+            if (r == TT_OK) {
+                r = authorize_all(checker, item);
+            }
         }
     }
     yyjson_obj_foreach(value, i, count, key, item)
     {
-        r = r == TT_OK ? authorize_all(checker, item) : r;
+        if (r == TT_OK) {
+            r = authorize_all(checker, item);
+        }
     }
     return r;
 }

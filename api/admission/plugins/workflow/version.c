@@ -318,7 +318,9 @@ static int version_create(struct tt_admission *admission, struct tt_object *vers
     }
     yyjson_mut_val *spec = copy_of(version, machine, number);
     r = spec != NULL ? check_given(version, spec, err) : too_large(err);
-    r = r == TT_OK ? admission_check_count(admission, &all, VERSIONS_MAX, err) : r;
+    if (r == TT_OK) {
+        r = admission_check_count(admission, &all, VERSIONS_MAX, err);
+    }
     if (r == TT_OK && (!tt_json_set(version->doc, version->root, "spec", spec) ||
                        !admission_set_owner(version, machine))) {
         r = too_large(err);
@@ -391,7 +393,9 @@ static int version_check_unused(struct tt_admission *admission, const struct tt_
                     TT_STR_ARG(tt_buf_view(&search.names)));
     }
     tt_buf_fini(&search.names);
-    r = r == TT_OK ? admission_alias_row_key(admission, ref->ns, &key, err) : r;
+    if (r == TT_OK) {
+        r = admission_alias_row_key(admission, ref->ns, &key, err);
+    }
     const struct tt_item *item = r == TT_OK ? tt_version_get(admission->version, key) : NULL;
     return r == TT_OK
                ? tt_admission_compare(admission, key, item != NULL ? item->mod_revision : 0, err)

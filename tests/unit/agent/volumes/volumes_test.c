@@ -367,7 +367,9 @@ static int prepare_claim(const struct fixture *f, const struct pod *pod,
     const struct env_context context = {.pod = pod, .claims = {find_claim, fake_claim}};
     TT_AUTO(volumes) plan = NULL;
     int r = volumes_plan(f->root, &context, &plan, NULL);
-    r = r == TT_OK ? volumes_apply(plan, NULL) : r;
+    if (r == TT_OK) {
+        r = volumes_apply(plan, NULL);
+    }
     fake_claim->needed_lane = r == TT_EPENDING;
     if (r == TT_EPENDING && (r = volumes_provision(plan, NULL)) == TT_OK) {
         r = volumes_apply(plan, NULL);

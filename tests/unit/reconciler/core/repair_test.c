@@ -53,7 +53,9 @@ static int set_raw(struct world *world, const char *field, const char *json, con
                             json != NULL ? yyjson_val_mut_copy(object.doc, yyjson_doc_get_root(doc))
                                          : yyjson_mut_str(object.doc, text)));
     int r = tt_pass_update(pass, &view, &object, TT_PART_MAIN, NULL);
-    r = r == TT_OK ? (int)pass->write_count : r;
+    if (r == TT_OK) {
+        r = (int)pass->write_count;
+    }
     world_commit(world, pass);
     return r;
 }
