@@ -252,6 +252,17 @@ class Sensitive(unittest.TestCase):
         self.cluster.call("DELETE", path)
         wait_for("the Secret is deleted with its owner", lambda: not self.data("renamed"))
 
+    def test_members_of_a_json_attribute_are_extracted_to_a_connection_secret(self):
+        keepers = {"login": '{"user": "shop", "host": "db"}'}
+        path = self.create(resource(
+            "RandomPassword", "members", {"length": 9, "keepers": keepers},
+            writeConnectionSecretToRef={"name": "members", "extract": "keepers.login"}))
+        self.wait_ready(path)
+        self.assertEqual(self.data("members"), {"user": "shop", "host": "db"})
+        self.patch(path, spec={"writeConnectionSecretToRef": {"extract": "length"}})
+        self.assertIn("not a JSON object", self.wait_ready(path, "False")["message"])
+        self.assertEqual(self.data("members"), {"user": "shop", "host": "db"})
+
     def test_a_connection_secret_needs_the_writers_permission(self):
         self.cluster.issue("user", "ann")
         self.cluster.call("POST", f"{RBAC}/roles", {"metadata": {"name": "ann"}, "rules": [
