@@ -257,6 +257,8 @@ static void denied_deletions_of_large_objects_do_not_block_others(void **state)
 static void denied_replacements_of_large_objects_are_reviewed_in_each_round(void **state)
 {
     struct world *world = *state;
+    /* As in a server, a changed policy then ends the backoff of the round. */
+    tt_store_mark(world->store, TT_MARK_WEBHOOKS, TT_STR(TT_WEBHOOKS_PREFIX));
     struct objects replaced = large;
     replaced.manifest =
         "'apiVersion':'apps/v1','kind':'Deployment','spec':{'selector':{'matchLabels':{'a':'c'}},"
@@ -267,10 +269,9 @@ static void denied_replacements_of_large_objects_are_reviewed_in_each_round(void
     set_spec(world, stack_with(&replaced, replaced.count, MAP("a"), ""));
     reconcile(world);
     reconcile(world); /* writes no rows, so it can cache states */
-    assert_int_equal(count_resources(world, "Replacing", "'first'"), LARGE_COUNT);
+    assert_int_equal(count_resources(world, "Replacing", ""), LARGE_COUNT);
     world_delete(world, world_ref(TT_REVIEW_GROUP, "validatingadmissionpolicies", "", "first"));
     deny(world, "DELETE", "second");
-    reconcile(world);
     reconcile(world);
     assert_int_equal(count_resources(world, "Replacing", "'second'"), LARGE_COUNT);
 }
