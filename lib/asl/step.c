@@ -26,6 +26,7 @@ static void charge_fields(struct asl_execution *x, const struct asl_thread *t)
 {
     size_t i, count;
     yyjson_mut_val *key, *val;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a non-empty object has a first key */
     yyjson_mut_obj_foreach(t->state, i, count, key, val)
     {
         x->spent += asl_text_cost(val);

@@ -70,7 +70,7 @@ static int write_row(const struct execution_step *step, const char *table, struc
 static int snapshot_machine(const struct execution_step *step, const struct tt_view *machine,
                             struct tt_err *err)
 {
-    struct tt_str id = tt_journal_machine_id(&step->object), existing;
+    struct tt_str id = tt_journal_machine_id(&step->object), existing = {0};
     int r = tt_pass_rely(step->pass, machine, err);
     if (r == TT_OK) {
         r = read_row(step, TT_MACHINE_TABLE, id, &existing, err);
