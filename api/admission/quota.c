@@ -6,6 +6,9 @@
  *     used + requested > hard → reject
  *     otherwise               → increase used and write the quota too
  *
+ * The default quota (ADR 0565) rejects a pod only if it is exceeded: it requires neither requests
+ * nor status.used.
+ *
  * The controller recomputes usage when resources are released (reconciler/core/quota_controller.c).
  * Failure: 403, with the messages of Kubernetes. */
 #include "api/admission/context.h"
@@ -22,6 +25,7 @@ struct charge {
     struct tt_buf exceeded[3];      /* requested, used, limited: "pods=1,cpu=2" */
     struct tt_buf unknown;          /* names without status.used */
     bool was_in_scope;              /* the current quota already counts old */
+    bool is_default;                /* the current quota is TT_DEFAULT_QUOTA_NAME */
     bool is_charged;                /* the current quota was modified */
 };
 
@@ -62,7 +66,9 @@ static bool charge_one(struct charge *charge, struct tt_object *quota, struct tt
     }
     if (!tt_quantity_parse(tt_json_mut_str_of(tt_json_member(status, name)), &used) ||
         !tt_quantity_parse(hard, &limit)) {
-        append_amount(&charge->unknown, name, NULL);
+        if (!charge->is_default) {
+            append_amount(&charge->unknown, name, NULL);
+        }
         return true;
     }
     struct tt_quantity sum = used;
@@ -87,10 +93,14 @@ static int reject(const struct charge *charge, struct tt_str quota, struct tt_er
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: exceeded quota: %.*s, requested: %.*s, used: %.*s, limited: "
-                   "%.*s",
+                   "%.*s%s",
                    title, TT_STR_ARG(quota), TT_STR_ARG(tt_buf_view(&charge->exceeded[0])),
                    TT_STR_ARG(tt_buf_view(&charge->exceeded[1])),
-                   TT_STR_ARG(tt_buf_view(&charge->exceeded[2])));
+                   TT_STR_ARG(tt_buf_view(&charge->exceeded[2])),
+                   charge->is_default ? "; a namespace can request three quarters of what the "
+                                        "others leave free, unless an administrator gives it a "
+                                        "ResourceQuota"
+                                      : "");
 }
 
 /* Checks that every container in one of the pod's lists specifies `name`, such as "limits.cpu". */
@@ -203,6 +213,11 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
     struct tt_str text = current_value(admission, item);
     yyjson_doc *doc = NULL;
     struct tt_object quota;
+    bool is_pod = tt_str_eq_c(charge->now.resource, "pods") && charge->now.group.len == 0;
+    charge->is_default = tt_str_ends(item->key, TT_STR("/" TT_DEFAULT_QUOTA_NAME));
+    if (charge->is_default && !is_pod) {
+        return TT_OK;
+    }
     int r = read_objects(charge, err);
     if (r == TT_OK) {
         r = tt_json_read(admission->arena, text, &doc, err);
@@ -213,8 +228,7 @@ static int charge_quota(void *ctx, const struct tt_item *item, struct tt_err *er
     /* A pod that enters the scope, as by gaining a deadline, is treated like a new pod. */
     charge->was_in_scope =
         charge->old != NULL && tt_quota_matches(yyjson_doc_get_root(doc), &charge->before);
-    bool is_pod = tt_str_eq_c(charge->now.resource, "pods") && charge->now.group.len == 0;
-    if (is_pod && !charge->was_in_scope) {
+    if (is_pod && !charge->was_in_scope && !charge->is_default) {
         r = check_specified(charge, yyjson_doc_get_root(doc), err);
     }
     if (r == TT_OK) {

@@ -20,6 +20,7 @@
 #include "api/serve/worker.h"
 #include "base/rng.h"
 #include "model/kinds/core/pod_account.h"
+#include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/kinds/network/virtual_host.h"
 #include "model/kinds/storage/volume.h"
@@ -203,22 +204,24 @@ static int add_front_proxy(struct bootstrap *b, struct tt_err *err)
                             published != NULL ? published->mod_revision : 0, &object, err);
 }
 
-/* Only a new cluster gets a default Pod Security level, so that an upgrade rejects no pods. */
+/* Only a new cluster gets a default Pod Security level and default quotas, so that an upgrade
+ * rejects no pods. */
 static int add_namespaces(struct bootstrap *b, bool is_new, struct tt_err *err)
 {
-    static const char baseline[] =
-        ",\"annotations\":{\"" TT_DEFAULT_POD_SECURITY_ANNOTATION "\":\"baseline\"}";
+    static const char defaults[] =
+        ",\"annotations\":{\"" TT_DEFAULT_POD_SECURITY_ANNOTATION "\":\"baseline\","
+        "\"" TT_DEFAULT_QUOTA_ANNOTATION "\":\"enabled\"}";
     const struct tt_kind *kind =
         tt_kinds_resource(b->kinds, TT_STR(""), TT_STR("v1"), TT_STR("namespaces"));
     TT_ASSERT(kind != NULL);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < NAMESPACE_COUNT; i++) {
-        char json[192];
-        bool has_level = is_new && strcmp(namespaces[i], TT_SYSTEM_NAMESPACE) == 0;
+        char json[256];
+        bool has_defaults = is_new && strcmp(namespaces[i], TT_SYSTEM_NAMESPACE) == 0;
         int size = snprintf(json, sizeof json,
                             "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
                             "\"metadata\":{\"name\":\"%s\"%s}}",
-                            namespaces[i], has_level ? baseline : "");
+                            namespaces[i], has_defaults ? defaults : "");
         TT_ASSERT(size > 0 && (size_t)size < sizeof json);
         r = add(b, kind, namespaces[i], json, err);
     }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests the store's limit and the namespaces' shares of it (docs/ops/capacity.md).
+"""Tests the store's limit, and the namespaces' shares of it and of the nodes.
 
 Usage: capacity_test.py [--seed N] [unittest arguments]
 """
@@ -250,6 +250,44 @@ class Capacity(unittest.TestCase):
                 self.cluster.call("GET", f"{default}/events")))
             self.cluster.call("DELETE", f"{default}/configmaps")
             wait_for("the pod exists", lambda: self.cluster.call("GET", f"{default}/pods")["items"])
+
+    def test_default_quota_keeps_room_on_the_nodes_for_other_namespaces(self):
+        rbac = "rbac.authorization.k8s.io"
+        cluster = self.cluster = self.enterContext(Cluster(1))
+        team = f"{NAMESPACES}/team"
+        quota = f"{team}/resourcequotas/tutti-default"
+
+        def pod(path, name, cpu, codes=(201,)):
+            container = {"name": "c", "image": "i", "resources": {"requests": {"cpu": cpu}}}
+            return self.create(f"{path}/pods", name, codes, spec={"containers": [container]})
+
+        def quota_status():
+            return cluster.call("GET", quota, codes=(200, 404))["status"]
+
+        self.create("/api/v1/nodes", "n1")
+        cluster.call("PATCH", "/api/v1/nodes/n1/status", {"status": {
+            "allocatable": {"cpu": "8", "memory": "8Gi"},
+            "conditions": [{"type": "Ready", "status": "True"}]}}, MERGE)  # fmt: skip
+        self.create(NAMESPACES, "team")
+        self.create(f"/apis/{rbac}/v1/namespaces/team/rolebindings", "team",
+                    roleRef={"apiGroup": rbac, "kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"apiGroup": rbac, "kind": "User", "name": "dev"}])  # fmt: skip
+        wait_for("the quota's usage", lambda: "used" in quota_status())
+        self.assertEqual(quota_status()["hard"], {"requests.cpu": "6", "requests.memory": "6Gi"})
+        pod(team, "first", "6")
+        self.assertIn("exceeded quota: tutti-default", pod(team, "more", "1", (403,))["message"])
+        pod(f"{NAMESPACES}/default", "other", "2")
+        wait_for("the other namespace's pod", lambda: cluster.call(
+            "GET", f"{NAMESPACES}/default/pods/other")["spec"].get("nodeName"))  # fmt: skip
+
+        def set_annotation(value, codes):
+            patch = {"metadata": {"annotations": {"tutti.dev/default-quota": value}}}
+            cluster.call("PATCH", team, patch, MERGE, codes=codes)
+
+        set_annotation("off", (422,))
+        set_annotation("disabled", (200,))
+        wait_for("the quota's deletion", lambda: quota_status() == "Failure")
+        pod(team, "more", "1")
 
     def test_smallest_member_limits_the_cluster(self):
         self.cluster = Cluster(count=2, options=["--namespace-store-limit", "1Gi"])

@@ -2,6 +2,8 @@
  * requested by claims. A quota with scopes applies only to pods. */
 #include "model/kinds/core/quota_usage.h"
 
+#include <stdio.h>
+
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/storage/volume.h"
 
@@ -309,6 +311,30 @@ static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_qua
     } else if (tt_str_eq_c(amount, "requests.storage")) {
         (void)read_quantity(tt_json_get(claim, "spec.resources.requests"), TT_STR("storage"), ret);
     }
+}
+
+bool tt_quota_limits_requests(yyjson_val *quota, const char *resource)
+{
+    char requests[64], limits[64];
+    yyjson_val *hard = tt_json_get(quota, "spec.hard");
+    (void)snprintf(requests, sizeof requests, "requests.%s", resource); /* names are short */
+    (void)snprintf(limits, sizeof limits, "limits.%s", resource);
+    /* Only for these does a quota require the limit, which then bounds the request. */
+    bool needs_limit = strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0;
+    bool is_limited = yyjson_obj_get(hard, requests) != NULL ||
+                      yyjson_obj_get(hard, resource) != NULL ||
+                      (needs_limit && yyjson_obj_get(hard, limits) != NULL);
+    return is_limited && yyjson_arr_size(tt_json_get(quota, "spec.scopes")) == 0 &&
+           yyjson_arr_size(tt_json_get(quota, "spec.scopeSelector.matchExpressions")) == 0;
+}
+
+bool tt_quota_binds_tenant(yyjson_val *binding)
+{
+    struct tt_str role = tt_json_get_str(binding, "roleRef.name");
+    return tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "ClusterRole") &&
+           (tt_str_eq_c(role, "edit") || tt_str_eq_c(role, "admin") ||
+            tt_str_eq_c(role, "cluster-admin") || tt_str_eq_c(role, "tutti:pipeline")) &&
+           yyjson_arr_size(yyjson_obj_get(binding, "subjects")) > 0;
 }
 
 const char *tt_quota_metered_resource(size_t i)

@@ -11,6 +11,12 @@
 #include "model/object/keys.h"
 #include "model/schema/quantity.h"
 
+/* The ResourceQuota that tutti maintains in a namespace with tenants (ADR 0565). */
+#define TT_DEFAULT_QUOTA_NAME "tutti-default"
+/* On a Namespace, "enabled" or "disabled" selects whether it gets that quota. On kube-system, it
+ * applies to the namespaces that have tenants and lack the annotation. */
+#define TT_DEFAULT_QUOTA_ANNOTATION "tutti.dev/default-quota"
+
 struct tt_quota_object {
     struct tt_str group, resource; /* "" for the core group; plural */
     yyjson_val *root;              /* the whole object; NULL: only its kind is known */
@@ -23,6 +29,12 @@ bool tt_quota_is_count(struct tt_str name, struct tt_object_ref *ret_kind);
 /* Reports whether the object matches all scopes of the ResourceQuota `quota`. A quota without
  * scopes matches every object; one with scopes matches only pods. */
 bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object);
+/* Reports whether the ResourceQuota `quota` limits the requests for `resource`, such as "cpu", of
+ * all objects in its namespace. A quota with scopes does not, because a tenant can avoid them. */
+bool tt_quota_limits_requests(yyjson_val *quota, const char *resource);
+/* Reports whether a RoleBinding grants a built-in role that can create pods. Bindings of other
+ * roles are ignored, because most applications have one for their own ServiceAccount. */
+bool tt_quota_binds_tenant(yyjson_val *binding);
 /* Returns the i-th of the resources whose quota usage depends on the object's content: "pods",
  * "services", "persistentvolumeclaims", then NULL. `i` must not go beyond that NULL. All other
  * resources are only counted. */

@@ -5,34 +5,21 @@
 #include "base/elide.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "model/kinds/core/quota_usage.h"
 
 enum { RESOURCES = 3, NAMESPACES_MAX = 1 << 20, NAMED_MAX = 10, TEXT_SIZE_MAX = 4096 };
 
-/* The keys of spec.hard that bound each resource. A limit also bounds the request. */
-static const char *const keys_of[RESOURCES][4] = {{"requests.cpu", "cpu", "limits.cpu"},
-                                                  {"requests.memory", "memory", "limits.memory"},
-                                                  {"requests.storage"}};
+static const char *const resources[RESOURCES] = {"cpu", "memory", "storage"};
 
 struct tenant_namespace {
     bool is_limited[RESOURCES];
 };
 
-/* Reports whether the binding grants a built-in role that can create pods. Bindings of other roles
- * are ignored, because most applications have one for their own ServiceAccount. */
-static bool binds_tenant(yyjson_val *binding)
-{
-    struct tt_str role = tt_json_get_str(binding, "roleRef.name");
-    return tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "ClusterRole") &&
-           (tt_str_eq_c(role, "edit") || tt_str_eq_c(role, "admin") ||
-            tt_str_eq_c(role, "cluster-admin")) &&
-           yyjson_arr_size(yyjson_obj_get(binding, "subjects")) > 0;
-}
-
 static int visit_binding(void *ctx, yyjson_val *binding, struct tt_err *err)
 {
     struct tt_map *namespaces = ctx;
     struct tt_str name = tt_json_get_str(binding, "metadata.namespace");
-    if (!binds_tenant(binding) || tt_str_eq_c(name, "kube-system") ||
+    if (!tt_quota_binds_tenant(binding) || tt_str_eq_c(name, "kube-system") ||
         tt_map_get(namespaces, name) != NULL) {
         return TT_OK;
     }
@@ -47,17 +34,9 @@ static int visit_binding(void *ctx, yyjson_val *binding, struct tt_err *err)
 static int visit_quota(void *ctx, yyjson_val *quota, struct tt_err *err)
 {
     struct tenant_namespace *ns = tt_map_get(ctx, tt_json_get_str(quota, "metadata.namespace"));
-    yyjson_val *hard = tt_json_get(quota, "spec.hard");
     (void)err;
-    /* A tenant can create pods that are outside a quota's scopes. */
-    if (ns == NULL || yyjson_arr_size(tt_json_get(quota, "spec.scopes")) > 0 ||
-        yyjson_arr_size(tt_json_get(quota, "spec.scopeSelector.matchExpressions")) > 0) {
-        return TT_OK;
-    }
-    for (size_t i = 0; i < RESOURCES; i++) {
-        for (const char *const *key = keys_of[i]; *key != NULL; key++) {
-            ns->is_limited[i] |= yyjson_obj_get(hard, *key) != NULL;
-        }
+    for (size_t i = 0; ns != NULL && i < RESOURCES; i++) {
+        ns->is_limited[i] |= tt_quota_limits_requests(quota, resources[i]);
     }
     return TT_OK;
 }
@@ -70,7 +49,7 @@ static void append_namespace(struct tt_buf *text, struct tt_str name,
     tt_buf_printf(text, "%.*s", TT_STR_ARG(name));
     for (size_t i = 0; i < RESOURCES; i++) {
         if (!ns->is_limited[i]) {
-            tt_buf_printf(text, "%s%s", separator, keys_of[i][0]);
+            tt_buf_printf(text, "%srequests.%s", separator, resources[i]);
             separator = ", ";
         }
     }

@@ -218,6 +218,14 @@ void resources_fini(struct resources *res)
     *res = (struct resources){.cpu_milli = 0};
 }
 
+tt_i128 resources_amount(const struct resources *res, struct tt_str name)
+{
+    if (tt_str_eq(name, TT_STR("cpu"))) {
+        return res->cpu_milli;
+    }
+    return tt_str_eq(name, TT_STR("memory")) ? res->memory : count_of(res->extras, name);
+}
+
 void resources_add(struct resources *sum, const struct resources *part)
 {
     sum->cpu_milli += part->cpu_milli;

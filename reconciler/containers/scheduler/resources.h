@@ -32,6 +32,8 @@ void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
 void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 /* Frees the maps of `res`, leaving it empty and reusable. */
 void resources_fini(struct resources *res);
+/* Returns the amount of the resource `name` other than "pods", in the unit of its member. */
+tt_i128 resources_amount(const struct resources *res, struct tt_str name);
 void resources_add(struct resources *sum, const struct resources *part);
 /* Subtracts the amounts in `part` from `sum`, to which they must have been added before. */
 void resources_subtract(struct resources *sum, const struct resources *part);

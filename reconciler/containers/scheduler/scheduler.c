@@ -26,6 +26,7 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/scheduler/claims.h"
+#include "reconciler/containers/scheduler/default_quota.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/price_score.h"
@@ -68,9 +69,10 @@ static const char uncounted_text[] =
     "too many different pod affinity terms and topology spread constraints are in use";
 
 struct scheduler {
-    struct tt_controller base; /* first member */
-    struct sched_cache *cache; /* owned */
-    struct rankings *rankings; /* owned; valid for one pass */
+    struct tt_controller base;     /* first member */
+    struct sched_cache *cache;     /* owned */
+    struct rankings *rankings;     /* owned; valid for one pass */
+    struct default_quotas *quotas; /* owned */
     struct tt_price_cache prices;
     struct tt_cpu_meter meter;
     uint64_t scored_day; /* on which the nodes were priced; prices start at midnight UTC */
@@ -574,14 +576,22 @@ static void update_price_scores(struct scheduler *self, const struct tt_pass *pa
     }
 }
 
+/* Reconciles a key of the components that share the scheduler's cache. */
+static int reconcile_other(struct scheduler *self, struct tt_pass *pass, struct tt_str key,
+                           struct tt_err *err)
+{
+    const struct autoscaler scaler = {pass, self->cache,
+                                      tt_price_cache_get(&self->prices, pass->version)};
+    return default_quotas_is_key(key) ? default_quotas_reconcile(self->quotas, &scaler, err)
+                                      : autoscaler_reconcile(&scaler, key, err);
+}
+
 static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, struct tt_str key,
                               struct tt_err *err)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     if (key.len > 1) {
-        const struct autoscaler scaler = {pass, self->cache,
-                                          tt_price_cache_get(&self->prices, pass->version)};
-        return autoscaler_reconcile(&scaler, key, err);
+        return reconcile_other(self, pass, key, err);
     }
     struct schedule_pass rec = {
         .cache = self->cache, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
@@ -652,6 +662,7 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     bool has_work = false;
     bool is_class = tt_str_eq_c(ref->resource, "storageclasses");
     autoscaler_observe(&self->has_pools, change, ref, observer);
+    default_quotas_observe(self->quotas, self->cache, change, ref, observer);
     if (is_class || tt_str_eq_c(ref->resource, "persistentvolumeclaims")) {
         has_work = sched_cache_update_claim(self->cache);
     } else if (ref->group.len > 0) {
@@ -678,6 +689,8 @@ static void reset_schedule(struct tt_controller *base)
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     sched_cache_free(self->cache);
     self->cache = sched_cache_new();
+    default_quotas_free(self->quotas);
+    self->quotas = default_quotas_new();
 }
 
 static void free_schedule(struct tt_controller *base)
@@ -685,6 +698,7 @@ static void free_schedule(struct tt_controller *base)
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
     sched_cache_free(self->cache);
     rankings_free(self->rankings);
+    default_quotas_free(self->quotas);
     tt_price_cache_fini(&self->prices);
     tt_free(self);
 }
@@ -705,6 +719,7 @@ struct tt_controller *scheduler_new_metered(const struct tt_clock *clock)
     tt_controller_init(&self->base, &declaration);
     self->cache = sched_cache_new();
     self->rankings = rankings_new();
+    self->quotas = default_quotas_new();
     self->meter.clock = clock;
     return &self->base;
 }

@@ -1,8 +1,9 @@
 /* Gives a new Namespace the finalizer that keeps it until its content is deleted, and a label with
- * its name, for namespace selectors. Protects the annotations that set its share of the store
- * and the cluster's default Pod Security level. */
+ * its name, for namespace selectors. Protects the annotations that set its share of the store,
+ * its default quota and the cluster's default Pod Security level. */
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
+#include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/strategy.h"
 
@@ -20,11 +21,11 @@ static bool set_name_label(struct tt_object *ns)
                            tt_object_name(ns));
 }
 
-static yyjson_mut_val *store_limit_of(const struct tt_object *ns)
+static yyjson_mut_val *annotation_of(const struct tt_object *ns, const char *name)
 {
-    return ns != NULL ? tt_json_member(tt_json_mut_get(ns->root, "metadata.annotations"),
-                                       TT_STR(TT_STORE_LIMIT_ANNOTATION))
-                      : NULL;
+    return ns != NULL
+               ? tt_json_member(tt_json_mut_get(ns->root, "metadata.annotations"), tt_str_c(name))
+               : NULL;
 }
 
 /* Allows only those who may change the ResourceQuotas of all namespaces to change a share. A Stack
@@ -39,9 +40,9 @@ static int check_store_limit(struct tt_admission *admission, struct tt_object *n
                                             .ns = TT_STR(""),
                                             .name = TT_STR(""),
                                             .every_name = true};
-    yyjson_mut_val *limit = store_limit_of(ns);
+    yyjson_mut_val *limit = annotation_of(ns, TT_STORE_LIMIT_ANNOTATION);
     uint64_t bytes;
-    if (tt_json_equal(limit, store_limit_of(old))) {
+    if (tt_json_equal(limit, annotation_of(old, TT_STORE_LIMIT_ANNOTATION))) {
         return TT_OK;
     }
     if (admission->subject == NULL || !tt_admission_allows(admission, &request)) {
@@ -59,42 +60,46 @@ static int check_store_limit(struct tt_admission *admission, struct tt_object *n
     return TT_OK;
 }
 
-/* Validates the default Pod Security level. An update that omits the annotation keeps it, so that
- * replacing the Namespace with a plain manifest does not turn enforcement off. */
-static int keep_default_level(struct tt_object *ns, const struct tt_object *old, struct tt_err *err)
+/* Keeps a cluster-wide default that an update of kube-system omits, so that replacing the Namespace
+ * with a plain manifest does not turn enforcement off. */
+static int keep_default(struct tt_object *ns, const struct tt_object *old, const char *name,
+                        struct tt_err *err)
 {
-    const struct tt_str name = TT_STR(TT_DEFAULT_POD_SECURITY_ANNOTATION);
-    yyjson_mut_val *annotations = tt_json_mut_get(ns->root, "metadata.annotations");
-    yyjson_mut_val *level = tt_json_member(annotations, name);
+    struct tt_str text = tt_json_mut_str_of(annotation_of(old, name));
+    return annotation_of(ns, name) == NULL && text.len > 0
+               ? tt_object_annotate(ns, tt_str_c(name), text, err)
+               : TT_OK;
+}
+
+static int check_cluster_defaults(struct tt_object *ns, const struct tt_object *old,
+                                  struct tt_err *err)
+{
+    yyjson_mut_val *level = annotation_of(ns, TT_DEFAULT_POD_SECURITY_ANNOTATION);
     struct tt_str text = tt_json_mut_str_of(level);
-    if (level != NULL) {
-        return tt_str_eq_c(text, tt_pod_security_name(tt_pod_security_level(text)))
-                   ? TT_OK
-                   : TT_FAIL(err, TT_EINVALID,
-                             "Namespace \"" TT_SYSTEM_NAMESPACE "\" is invalid: the annotation "
-                             "%s must be privileged, baseline or restricted",
-                             name.ptr);
+    if (level != NULL && !tt_str_eq_c(text, tt_pod_security_name(tt_pod_security_level(text)))) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "Namespace \"" TT_SYSTEM_NAMESPACE "\" is invalid: the annotation "
+                       "%s must be privileged, baseline or restricted",
+                       TT_DEFAULT_POD_SECURITY_ANNOTATION);
     }
-    text = tt_json_mut_str_of(
-        tt_json_member(tt_json_mut_get(old->root, "metadata.annotations"), name));
-    if (text.len == 0) {
-        return TT_OK;
-    }
-    if (!yyjson_mut_is_obj(annotations)) {
-        annotations = yyjson_mut_obj(ns->doc);
-    }
-    return annotations != NULL && tt_json_put_str(ns->doc, annotations, name, text) &&
-                   (tt_json_mut_get(ns->root, "metadata.annotations") == annotations ||
-                    tt_json_set(ns->doc, ns->root, "metadata.annotations", annotations))
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
+    int r = keep_default(ns, old, TT_DEFAULT_POD_SECURITY_ANNOTATION, err);
+    return r != TT_OK ? r : keep_default(ns, old, TT_DEFAULT_QUOTA_ANNOTATION, err);
 }
 
 static int check_annotations(struct tt_admission *admission, struct tt_object *ns,
                              const struct tt_object *old, struct tt_err *err)
 {
-    int r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE) ? keep_default_level(ns, old, err)
-                                                                 : TT_OK;
+    yyjson_mut_val *quota = annotation_of(ns, TT_DEFAULT_QUOTA_ANNOTATION);
+    if (quota != NULL && !yyjson_mut_equals_str(quota, "enabled") &&
+        !yyjson_mut_equals_str(quota, "disabled")) {
+        return TT_FAIL(
+            err, TT_EINVALID,
+            "Namespace \"%.*s\" is invalid: the annotation %s must be enabled or disabled",
+            TT_STR_ARG(tt_object_name(ns)), TT_DEFAULT_QUOTA_ANNOTATION);
+    }
+    int r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE)
+                ? check_cluster_defaults(ns, old, err)
+                : TT_OK;
     return r != TT_OK ? r : check_store_limit(admission, ns, old, err);
 }
 
@@ -108,7 +113,7 @@ static int namespace_create(struct tt_admission *admission, struct tt_object *ns
         !set_name_label(ns)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
     }
-    return check_store_limit(admission, ns, NULL, err);
+    return check_annotations(admission, ns, NULL, err);
 }
 
 static int namespace_update(struct tt_admission *admission, struct tt_object *ns,

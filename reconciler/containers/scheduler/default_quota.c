@@ -1,0 +1,486 @@
+/* A namespace may request three quarters of the shared capacity that other namespaces leave free
+ * (base/share.h), plus its dedicated nodes. The capacity includes nodes that are not ready and
+ * those that a shared pool can add, so that a quota prevents neither a failover nor a scale-up. A
+ * limit never falls below the namespace's peak requests, so that its pods can always be replaced.
+ *
+ * Each namespace has its own key, because its pods' admission keeps writing its quota. A quota
+ * remains after the last RoleBinding is deleted, because a tenant can delete its own binding. */
+#include "reconciler/containers/scheduler/default_quota.h"
+
+#include "base/share.h"
+#include "lib/json/build.h"
+#include "model/kinds/core/quota_usage.h"
+#include "model/kinds/core/system_namespace.h"
+#include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/engine/pass_capacity.h"
+
+#define KEY_SUFFIX "/*quota" /* no object has this name */
+#define RBAC_GROUP "rbac.authorization.k8s.io"
+#define NO_LIMIT   (-1)
+
+enum {
+    NAMESPACES_MAX = 1 << 22,
+    USAGES_MAX = 1 << 24, /* more than all candidates, cached pods and nodes together */
+    RESOURCES = 3,
+    PERIOD_MS = 1000,
+    PERIOD_MS_PER_NAMESPACE = 20, /* at most 50 passes per second */
+    PODS_PER_PERIOD_MS = 20,      /* a measurement visits every pod */
+    TOLERANCE = 16,               /* a change of less than 1/16 is not written */
+};
+
+static const struct {
+    const char *name, *hard, *peak;
+    int64_t step;   /* amounts are rounded up to a multiple of it */
+    tt_i128 nano;   /* of one unit */
+    bool is_binary; /* the format of its quantities */
+} resources[RESOURCES] = {
+    {"cpu", "requests.cpu", "tutti.dev/peak-cpu", 1, TT_QUANTITY_ONE / 1000, false},
+    {"memory", "requests.memory", "tutti.dev/peak-memory", 1 << 20, TT_QUANTITY_ONE, true},
+    {"ephemeral-storage", "requests.ephemeral-storage", "tutti.dev/peak-ephemeral-storage", 1 << 20,
+     TT_QUANTITY_ONE, true},
+};
+
+/* Millicores and bytes, in the order of `resources`. */
+struct amounts {
+    tt_i128 of[RESOURCES];
+};
+struct namespace_usage {
+    struct amounts requested; /* by its pods on all nodes */
+    struct amounts shared;    /* by its pods on shared nodes */
+    struct amounts dedicated; /* the capacity of its dedicated nodes */
+};
+struct default_quotas {
+    struct tt_map *candidates;      /* owned; namespaces that may need a default quota */
+    struct tt_map *pool_namespaces; /* owned; those that have had an autoscaled ServerPool */
+    uint64_t due_ms;                /* monotonic; when the batched changes are reconciled */
+    bool is_outdated;               /* the measurement must be repeated at due_ms */
+    /* The last measurement: */
+    struct tt_map *usage; /* owned; namespace → struct namespace_usage; NULL: none yet */
+    struct amounts capacity, requested; /* of the shared nodes */
+};
+struct quota_pass {
+    struct tt_pass *pass;       /* borrowed */
+    struct tt_view quota;       /* the default quota; item NULL: none */
+    bool is_limited[RESOURCES]; /* by another quota */
+    bool has_tenant;
+    struct amounts hard, peak; /* desired; NO_LIMIT: omitted */
+};
+
+struct default_quotas *default_quotas_new(void)
+{
+    struct default_quotas *quotas = TT_NEW(struct default_quotas);
+    quotas->candidates = tt_map_new(NAMESPACES_MAX, NULL);
+    quotas->pool_namespaces = tt_map_new(NAMESPACES_MAX, NULL);
+    return quotas;
+}
+
+void default_quotas_free(struct default_quotas *quotas)
+{
+    if (quotas != NULL) {
+        tt_map_free(quotas->candidates);
+        tt_map_free(quotas->pool_namespaces);
+        tt_map_free(quotas->usage);
+        tt_free(quotas);
+    }
+}
+
+/* ---- observation ---- */
+
+static void enqueue(struct tt_observer *observer, struct tt_str ns, uint64_t delay_ms)
+{
+    char key[TT_OBJECT_KEY_SIZE_MAX];
+    (void)snprintf(key, sizeof key, "%.*s" KEY_SUFFIX, TT_STR_ARG(ns)); /* a name fits */
+    tt_observe_add(observer, tt_str_c(key), delay_ms);
+}
+
+/* Enqueues all candidates for the end of the current period, or starts a period. */
+static void enqueue_all(struct default_quotas *quotas, const struct sched_cache *cache,
+                        struct tt_observer *observer)
+{
+    struct tt_str ns;
+    void *value;
+    quotas->is_outdated = true;
+    if (observer->now_ms < quotas->due_ms) {
+        return;
+    }
+    uint64_t period_ms = PERIOD_MS + PERIOD_MS_PER_NAMESPACE * tt_map_count(quotas->candidates) +
+                         tt_map_count(cache->pods_by_key) / PODS_PER_PERIOD_MS;
+    quotas->due_ms = observer->now_ms + period_ms;
+    tt_map_free(TT_TAKE(quotas->usage)); /* passes of the previous period may still be queued */
+    for (size_t at = 0; tt_map_next(quotas->candidates, &at, &ns, &value);) {
+        enqueue(observer, ns, period_ms);
+    }
+}
+
+/* Enqueues `ns` if it is a candidate, or becomes one through `is_candidate`. */
+static void enqueue_one(struct default_quotas *quotas, struct tt_str ns, bool is_candidate,
+                        struct tt_observer *observer)
+{
+    if (!tt_namespace_is_system(ns) &&
+        (is_candidate ? tt_map_set(quotas->candidates, ns, quotas, NULL) == TT_OK
+                      : tt_map_get(quotas->candidates, ns) != NULL)) {
+        enqueue(observer, ns, 0);
+    }
+}
+
+static void observe_namespace(struct default_quotas *quotas, const struct sched_cache *cache,
+                              const struct tt_change *change, struct tt_str name,
+                              struct tt_observer *observer)
+{
+    if (change->item == NULL) {
+        (void)tt_map_remove(quotas->candidates, name); /* may be absent */
+        (void)tt_map_remove(quotas->pool_namespaces, name);
+        return;
+    }
+    if (tt_str_eq_c(name, TT_SYSTEM_NAMESPACE) ||
+        tt_map_get(quotas->pool_namespaces, name) != NULL) {
+        enqueue_all(quotas, cache, observer);
+    }
+    enqueue_one(quotas, name,
+                tt_observe_contains(observer, change->item, TT_DEFAULT_QUOTA_ANNOTATION), observer);
+}
+
+static void observe_pool(struct default_quotas *quotas, const struct sched_cache *cache,
+                         const struct tt_change *change, struct tt_str ns,
+                         struct tt_observer *observer)
+{
+    if (tt_map_get(quotas->pool_namespaces, ns) != NULL ||
+        (tt_observe_contains(observer, change->item, "\"nodeAutoscaling\"") &&
+         tt_map_set(quotas->pool_namespaces, ns, quotas, NULL) == TT_OK)) {
+        enqueue_all(quotas, cache, observer);
+    }
+}
+
+void default_quotas_observe(struct default_quotas *quotas, const struct sched_cache *cache,
+                            const struct tt_change *change, const struct tt_object_ref *ref,
+                            struct tt_observer *observer)
+{
+    struct tt_view view;
+    if (ref->group.len == 0) {
+        if (tt_str_eq(ref->resource, TT_STR("pods")) || tt_str_eq(ref->resource, TT_STR("nodes"))) {
+            enqueue_all(quotas, cache, observer);
+        } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
+            observe_namespace(quotas, cache, change, ref->name, observer);
+        } else if (tt_str_eq(ref->resource, TT_STR("resourcequotas")) &&
+                   (change->item == NULL ||
+                    tt_predicate_generation_changed(change, ref, observer))) {
+            enqueue_one(quotas, ref->ns, tt_str_eq_c(ref->name, TT_DEFAULT_QUOTA_NAME), observer);
+        }
+    } else if (tt_str_eq(ref->group, TT_STR(RBAC_GROUP))) {
+        if (tt_str_eq(ref->resource, TT_STR("rolebindings")) &&
+            tt_observe_view(observer, change->item, &view) && tt_quota_binds_tenant(view.root)) {
+            enqueue_one(quotas, ref->ns, true, observer);
+        }
+    } else if (tt_str_eq(ref->resource, TT_STR("serverpools"))) {
+        observe_pool(quotas, cache, change, ref->ns, observer);
+    }
+}
+
+bool default_quotas_is_key(struct tt_str key)
+{
+    return tt_str_ends(key, TT_STR(KEY_SUFFIX));
+}
+
+/* ---- measurement ---- */
+
+static tt_i128 larger(tt_i128 a, tt_i128 b)
+{
+    return a > b ? a : b;
+}
+
+static void add(struct amounts *sum, const struct resources *part)
+{
+    for (size_t i = 0; i < RESOURCES; i++) {
+        sum->of[i] += resources_amount(part, tt_str_c(resources[i].name));
+    }
+}
+
+static struct namespace_usage *usage_of(struct default_quotas *quotas, struct tt_str ns)
+{
+    struct namespace_usage *usage = tt_map_get(quotas->usage, ns);
+    if (usage == NULL) {
+        usage = TT_NEW(struct namespace_usage);
+        int r = tt_map_set(quotas->usage, ns, usage, NULL);
+        TT_ASSERT(r == TT_OK); /* see USAGES_MAX */
+    }
+    return usage;
+}
+
+static void measure_node(struct default_quotas *quotas, const struct node_info *node)
+{
+    bool is_shared = node->dedicated.len == 0;
+    add(is_shared ? &quotas->capacity : &usage_of(quotas, node->dedicated)->dedicated,
+        &node->allocatable);
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        struct namespace_usage *usage = usage_of(quotas, pod->ns);
+        add(&usage->requested, &pod->requests);
+        if (is_shared && pod->priority >= 0) { /* an ordinary pod can preempt the others */
+            add(&usage->shared, &pod->requests);
+            add(&quotas->requested, &pod->requests);
+        }
+    }
+}
+
+struct pool_scan {
+    const struct autoscaler *scaler; /* borrowed */
+    struct amounts *capacity;        /* borrowed */
+};
+
+/* Adds the nodes that a pool can still create, each as large as its largest location. */
+static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    const struct pool_scan *scan = ctx;
+    struct amounts largest = {0};
+    struct node_pool pool;
+    (void)err; /* the node autoscaler cannot grow a pool that fails to load either */
+    if (tt_view_is_deleting(view) || node_pool_load(scan->scaler, view, &pool, NULL) != TT_OK) {
+        return TT_OK;
+    }
+    int64_t missing = tt_json_get_i64(pool.settings, "maxReplicas", 0);
+    for (size_t i = 0; i < pool.count; i++) {
+        missing -= pool.nodes[i].node != NULL;
+    }
+    for (size_t at = 0; missing > 0 && tt_pool_location(view->root, at) != NULL; at++) {
+        struct node_info *node = template_add_node(&pool, (int64_t)at);
+        struct amounts one = {0};
+        if (node != NULL) {
+            add(&one, &node->allocatable);
+            sched_cache_remove_simulated(scan->scaler->cache, node);
+        }
+        for (size_t i = 0; i < RESOURCES; i++) {
+            largest.of[i] = larger(largest.of[i], one.of[i]);
+        }
+    }
+    for (size_t i = 0; i < RESOURCES; i++) {
+        scan->capacity->of[i] += largest.of[i] * missing;
+    }
+    return TT_OK;
+}
+
+/* Measures the capacity and the requests. Reads only the pools that an administrator shares,
+ * because a tenant can declare any capacity for its own. */
+static int measure(struct default_quotas *quotas, const struct autoscaler *scaler,
+                   struct tt_err *err)
+{
+    struct tt_object_ref pools = {.group = TT_STR(NODE_POOL_GROUP),
+                                  .resource = TT_STR("serverpools")};
+    struct pool_scan scan = {scaler, &quotas->capacity};
+    const struct tt_pass_search search = {&pools, TT_STR("\"nodeAutoscaling\""), measure_pool,
+                                          &scan};
+    void *value;
+    int r = TT_OK;
+    tt_map_free(TT_TAKE(quotas->usage));
+    quotas->capacity = quotas->requested = (struct amounts){0};
+    for (size_t at = 0;
+         r == TT_OK && tt_map_next(quotas->pool_namespaces, &at, &pools.ns, &value);) {
+        if (template_is_shared(scaler->pass, pools.ns)) {
+            r = tt_pass_search(scaler->pass, &search, err);
+        }
+    }
+    r = tt_pass_check_memory(scaler->pass, r, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    quotas->usage = tt_map_new(USAGES_MAX, tt_free);
+    for (size_t i = 0; i < scaler->cache->node_count; i++) {
+        measure_node(quotas, scaler->cache->nodes[i]);
+    }
+    quotas->is_outdated = false;
+    return TT_OK;
+}
+
+/* ---- decision ---- */
+
+static tt_i128 parse_amount(size_t i, struct tt_str text)
+{
+    struct tt_quantity quantity;
+    return tt_quantity_parse(text, &quantity) ? quantity.nano / resources[i].nano : NO_LIMIT;
+}
+
+static tt_i128 stored_hard(const struct quota_pass *rec, size_t i)
+{
+    yyjson_val *hard = tt_json_get(rec->quota.root, "spec.hard");
+    return parse_amount(i, tt_json_str_of(yyjson_obj_get(hard, resources[i].hard)));
+}
+
+static tt_i128 stored_peak(const struct quota_pass *rec, size_t i)
+{
+    return parse_amount(i, tt_node_annotation(rec->quota.root, resources[i].peak));
+}
+
+static tt_i128 round_up(size_t i, tt_i128 amount)
+{
+    amount = amount < INT64_MAX / 2 ? amount : INT64_MAX / 2; /* pods may request any amount */
+    return (amount + resources[i].step - 1) / resources[i].step * resources[i].step;
+}
+
+static void decide(struct quota_pass *rec, struct default_quotas *quotas, size_t i)
+{
+    const struct namespace_usage *usage = usage_of(quotas, rec->pass->ns);
+    tt_i128 capacity = quotas->capacity.of[i], hard = stored_hard(rec, i);
+    tt_i128 available = larger(capacity - (quotas->requested.of[i] - usage->shared.of[i]), 0);
+    tt_i128 requested = usage->requested.of[i];
+    if (rec->is_limited[i] || capacity == 0 || capacity >= INT64_MAX) { /* or unknown */
+        rec->hard.of[i] = rec->peak.of[i] = NO_LIMIT;
+        return;
+    }
+    /* The scheduler rounds requests up, which must not let a tenant raise its limit in steps. */
+    requested = hard != NO_LIMIT && requested > hard ? hard : requested;
+    rec->peak.of[i] = round_up(i, larger(stored_peak(rec, i), requested));
+    rec->hard.of[i] = round_up(
+        i, larger(available * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1) + usage->dedicated.of[i],
+                  rec->peak.of[i]));
+}
+
+static bool differs(tt_i128 stored, tt_i128 desired)
+{
+    if (stored == NO_LIMIT || desired == NO_LIMIT) {
+        return stored != desired;
+    }
+    return larger(stored - desired, desired - stored) * TOLERANCE > stored;
+}
+
+/* ---- reconciliation ---- */
+
+static struct tt_str format_amount(size_t i, tt_i128 amount, char out[TT_QUANTITY_TEXT_SIZE])
+{
+    const struct tt_quantity quantity = {amount * resources[i].nano, resources[i].is_binary
+                                                                         ? TT_QUANTITY_BINARY
+                                                                         : TT_QUANTITY_DECIMAL};
+    return tt_str(out, amount != NO_LIMIT ? tt_quantity_format(&quantity, out) : 0);
+}
+
+/* Replaces the spec and the peaks of `object`, of which only the document and the root are used. */
+static int fill(const struct quota_pass *rec, struct tt_object *object, struct tt_err *err)
+{
+    yyjson_mut_val *hard = yyjson_mut_obj(object->doc);
+    yyjson_mut_val *spec = TT_JSON_BUILD(object->doc, "{hard: %}", TT_IN(hard));
+    bool ok = spec != NULL && tt_json_put(object->doc, object->root, TT_STR("spec"), spec);
+    for (size_t i = 0; ok && i < RESOURCES; i++) {
+        char text[TT_QUANTITY_TEXT_SIZE];
+        ok = tt_object_annotate(object, tt_str_c(resources[i].peak),
+                                format_amount(i, rec->peak.of[i], text), NULL) == TT_OK &&
+             (rec->hard.of[i] == NO_LIMIT ||
+              tt_json_put_str(object->doc, hard, tt_str_c(resources[i].hard),
+                              format_amount(i, rec->hard.of[i], text)));
+    }
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the default quota");
+}
+
+static int write_quota(const struct quota_pass *rec, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    struct tt_object object = {.arena = pass->arena};
+    if (rec->quota.item != NULL) {
+        int r = tt_pass_edit(pass, &rec->quota, &object, err);
+        if (r == TT_OK) {
+            r = fill(rec, &object, err);
+        }
+        return r != TT_OK ? r : tt_pass_update(pass, &rec->quota, &object, TT_PART_MAIN, err);
+    }
+    object.doc = tt_json_new(pass->arena);
+    object.root = TT_JSON_BUILD(object.doc, "{metadata: {name: %}}", TT_IN(rec->quota.ref.name));
+    int r = object.root != NULL ? fill(rec, &object, err) : TT_TOO_LARGE(err, "the default quota");
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_doc_set_root(object.doc, object.root);
+    return tt_pass_create(pass, tt_pass_kind(pass, &rec->quota.ref), pass->ns, object.doc, err);
+}
+
+static int visit_quota(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct quota_pass *rec = ctx;
+    (void)err; /* cannot fail */
+    for (size_t i = 0; i < RESOURCES && !tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME); i++) {
+        rec->is_limited[i] |= tt_quota_limits_requests(view->root, resources[i].name);
+    }
+    return TT_OK;
+}
+
+static int visit_binding(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct quota_pass *rec = ctx;
+    (void)err; /* cannot fail */
+    rec->has_tenant |= tt_quota_binds_tenant(view->root);
+    return TT_OK;
+}
+
+/* Sets *ret_is_enabled to whether the pass's namespace needs a default quota. */
+static int check_enabled(struct quota_pass *rec, bool *ret_is_enabled, struct tt_err *err)
+{
+    struct tt_pass *pass = rec->pass;
+    const struct tt_object_ref own_ref = {.resource = TT_STR("namespaces"), .name = pass->ns};
+    const struct tt_object_ref system_ref = {.resource = TT_STR("namespaces"),
+                                             .name = TT_STR(TT_SYSTEM_NAMESPACE)};
+    const struct tt_object_ref bindings = {
+        .group = TT_STR(RBAC_GROUP), .resource = TT_STR("rolebindings"), .ns = pass->ns};
+    struct tt_view own, system;
+    int r = tt_pass_get(pass, &own_ref, &own, err);
+    if (r == TT_OK) {
+        r = tt_pass_get(pass, &system_ref, &system, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_str setting = tt_node_annotation(own.root, TT_DEFAULT_QUOTA_ANNOTATION);
+    bool is_explicit = setting.len > 0;
+    setting = is_explicit ? setting : tt_node_annotation(system.root, TT_DEFAULT_QUOTA_ANNOTATION);
+    bool is_enabled = tt_str_eq_c(setting, "enabled") && own.item != NULL;
+    rec->has_tenant = is_explicit || rec->quota.item != NULL;
+    if (is_enabled && !rec->has_tenant) {
+        r = tt_pass_each(pass, &bindings, visit_binding, rec, err);
+    }
+    *ret_is_enabled = is_enabled && rec->has_tenant;
+    return r;
+}
+
+/* Sets rec->hard and rec->peak. */
+static int compute_limits(struct quota_pass *rec, struct default_quotas *quotas,
+                          const struct autoscaler *scaler, struct tt_err *err)
+{
+    const struct tt_object_ref all = {.resource = TT_STR("resourcequotas"), .ns = rec->pass->ns};
+    bool is_due = quotas->is_outdated && rec->pass->monotonic_ms >= quotas->due_ms;
+    int r = tt_pass_each(rec->pass, &all, visit_quota, rec, err);
+    if (r == TT_OK && (quotas->usage == NULL || is_due)) {
+        r = measure(quotas, scaler, err);
+    }
+    for (size_t i = 0; r == TT_OK && i < RESOURCES; i++) {
+        decide(rec, quotas, i);
+    }
+    return r;
+}
+
+int default_quotas_reconcile(struct default_quotas *quotas, const struct autoscaler *scaler,
+                             struct tt_err *err)
+{
+    struct tt_pass *pass = scaler->pass;
+    const struct tt_object_ref ref = {.resource = TT_STR("resourcequotas"),
+                                      .ns = pass->ns,
+                                      .name = TT_STR(TT_DEFAULT_QUOTA_NAME)};
+    struct quota_pass rec = {.pass = pass};
+    bool is_enabled = false, has_limit = false, has_changed = false;
+    int r = tt_pass_get(pass, &ref, &rec.quota, err);
+    if (r == TT_OK) {
+        r = check_enabled(&rec, &is_enabled, err);
+    }
+    if (r == TT_OK && is_enabled) {
+        r = compute_limits(&rec, quotas, scaler, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (pass->monotonic_ms < quotas->due_ms) { /* this pass may have replaced the batched one */
+        tt_pass_requeue_after(pass, quotas->due_ms - pass->monotonic_ms);
+    }
+    for (size_t i = 0; is_enabled && i < RESOURCES; i++) {
+        has_limit |= rec.hard.of[i] != NO_LIMIT;
+        has_changed |= differs(stored_hard(&rec, i), rec.hard.of[i]) ||
+                       differs(stored_peak(&rec, i), rec.peak.of[i]);
+    }
+    if (!has_limit) {
+        return rec.quota.item != NULL ? tt_pass_delete(pass, &rec.quota, -1, err) : TT_OK;
+    }
+    return has_changed ? write_quota(&rec, err) : TT_OK;
+}
