@@ -5,9 +5,12 @@
  *                ▲  └─ query first, then write ─┘
  *
  * A write lists the expected records as prerequisites, so the server itself prevents overwriting
- * foreign records, even if the write is delayed. A repeated write queries first: if the records
+ * foreign records, even if the write is delayed. If a repeated write finds that the records
  * already have the desired values, it has succeeded. If they had those values before the first
  * attempt, only the server can decide, and the write is sent.
+ *
+ * Every connection starts with a query. A tenant chooses the server and the records, and must not
+ * be able to send arbitrary bytes to a service that is not a name server.
  *
  * An error is reported once, when the socket is closed. Before the write is sent, nothing has
  * changed. Afterwards, the outcome is unknown without a response: TT_ETIMEOUT. */
@@ -18,6 +21,7 @@
 
 enum { RUNNING_MAX = 64, SHARE_MAX = 16, STARTS_PER_S = 500, READ_SIZE = 4096, DNS_PORT = 53 };
 enum { PREFIX_SIZE = 2 }; /* length prefix of a message over TCP */
+#define KEY_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 enum state { DIALLING, REQUESTING, CLOSING };
 
 struct dns_effector {
@@ -106,6 +110,7 @@ static void send_message(struct work *work, bool is_query);
 
 static void handle_response(struct work *work, const struct dns_response *response)
 {
+    bool was_there = yyjson_is_true(yyjson_obj_get(work->call->request, "wasThere"));
     if (response->outcome == DNS_REJECTED) {
         finish(work, TT_FAIL(&work->err, TT_EFORBIDDEN, "%s", response->message));
     } else if (response->outcome == DNS_CHANGED) {
@@ -117,7 +122,8 @@ static void handle_response(struct work *work, const struct dns_response *respon
         finish(work, tt_buf_ok(&work->result)
                          ? TT_OK
                          : TT_FAIL(&work->err, TT_ETOOLARGE, "the records exceed the size limit"));
-    } else if (record_set_matches(&work->set, response, work->call->arena)) {
+    } else if (work->call->is_repeated && !was_there &&
+               record_set_matches(&work->set, response, work->call->arena)) {
         finish(work, TT_OK); /* an earlier attempt succeeded */
     } else {
         send_message(work, false);
@@ -210,8 +216,7 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
         finish(work, TT_FAIL_UV(&work->err, r, "read from the name server"));
         return;
     }
-    bool was_there = yyjson_is_true(yyjson_obj_get(work->call->request, "wasThere"));
-    send_message(work, !work->needs_write || (work->call->is_repeated && !was_there));
+    send_message(work, true);
 }
 
 /* ---- the request ---- */
@@ -242,6 +247,10 @@ static int read_key(struct tt_effect_call *call, struct dns_key *ret, struct tt_
         return TT_OK;
     }
     int r = read_entry(call, "keyname", NULL, &ret->name, err);
+    if (r == TT_OK && ret->name[strspn(ret->name, KEY_NAME_CHARACTERS)] != '\0') {
+        return TT_FAIL(err, TT_EINVALID,
+                       "the TSIG key's name may contain only letters, digits and \"-_.\"");
+    }
     if (r == TT_OK) {
         r = read_entry(call, "secret", NULL, &ret->secret, err);
     }

@@ -7,14 +7,30 @@ Usage: dns_test.py [unittest arguments]
 import os
 import re
 import shutil
+import socketserver
 import subprocess
 import sys
+import threading
 import unittest
 
 from bind import PATH, ZONE, RecordTest
 from cluster import HANG_S, ROOT, SKIP, programs, run_tests, wait_for
 
 EXAMPLE = f"{ROOT}/docs/examples/dns"
+
+
+class EmptyZone(socketserver.StreamRequestHandler):
+    """Records the first message of each connection, and responds to each without records."""
+
+    def handle(self):
+        messages = iter(lambda: self.rfile.read(int.from_bytes(self.rfile.read(2))), b"")
+        for i, message in enumerate(messages):
+            self.server.first_messages += [message] if i == 0 else []
+            self.server.is_written |= b"payload" in message
+            end = message.index(b"\0", 12) + 5  # of the question
+            response = (message[:2] + bytes([message[2] | 0x84, 0, 0, 1]) + bytes(6)
+                        + message[12:end])  # fmt: skip
+            self.wfile.write(len(response).to_bytes(2) + response)
 
 
 class RecordSets(RecordTest):
@@ -69,6 +85,26 @@ class RecordSets(RecordTest):
         self.call("DELETE", f"{PATH}/taken")
         self.wait_deleted("taken")
         self.assertEqual(self.bind.query(f"taken.{ZONE}"), ["10.0.0.7"])
+
+    def test_only_a_name_server_receives_arbitrary_bytes(self):
+        server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), EmptyZone))
+        server.first_messages, server.is_written = [], False
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        address = f"127.0.0.1:{server.server_address[1]}"
+        self.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "crafted"},
+            "stringData": {"keyname": r"\013\010payload\013\010", "secret": "AAAA"}}, code=201)
+        self.create("key", address, "10.0.0.1", is_signed=False, tsigSecretRef={"name": "crafted"})
+        wait_for("the rejection", lambda: server.first_messages
+                 or "only letters" in str(self.call("GET", f"{PATH}/key")))  # fmt: skip
+        self.assertEqual(server.first_messages, [])
+        self.create("text", address, "payload", is_signed=False, type="TXT")
+        wait_for("the update", lambda: server.is_written)
+        self.assertFalse([message for message in server.first_messages if b"payload" in message])
+        for name in "key", "text":
+            self.change(name, deletionPolicy="Retain")
+            self.call("DELETE", f"{PATH}/{name}")
 
     def test_txt_records_are_replaced_and_removed_in_any_encoding(self):
         existing = {"cut": '"aa" "bb"', "bytes": r'"\255\000"', "same": '"ne" "w"'}
