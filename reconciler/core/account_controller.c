@@ -8,6 +8,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/core/pod_account.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/attempt/attempt.h"
 
 enum { WRITES_MAX = 100, POLL_MS = 5000 };
 #define MARKER "kube-system"
@@ -103,8 +104,9 @@ static int ensure(struct accounts *self, struct tt_pass *pass, const struct tt_v
 }
 
 struct sweep {
-    struct accounts *self; /* borrowed */
-    struct tt_pass *pass;  /* borrowed */
+    struct accounts *self;    /* borrowed */
+    struct tt_pass *pass;     /* borrowed */
+    const struct tt_view *ns; /* borrowed; the current namespace */
 };
 
 /* Reports whether the namespace's own key is reconciled with the current CA anyway. The sweep omits
@@ -121,6 +123,12 @@ static bool has_changed_since_ca(const struct sweep *sweep, struct tt_str ns)
     return item != NULL && item->mod_revision > sweep->self->ca_revision;
 }
 
+static int ensure_current(void *ctx, struct tt_err *err)
+{
+    const struct sweep *sweep = ctx;
+    return ensure(sweep->self, sweep->pass, sweep->ns, err);
+}
+
 static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
 {
     struct sweep *sweep = ctx;
@@ -133,7 +141,9 @@ static int ensure_other(void *ctx, const struct tt_view *ns, struct tt_err *err)
     struct tt_err why;
     tt_err_init(&why);
     size_t failure_count = tt_arena_failure_count(sweep->pass->arena);
-    int r = ensure(sweep->self, sweep->pass, ns, &why);
+    sweep->ns = ns;
+    int r =
+        tt_pass_attempt(sweep->pass, ensure_current, sweep, &why); /* its objects may be large */
     /* A quota, a full share or a ConfigMap without room must not block other namespaces. Only the
      * limits of the pass end the sweep. */
     bool is_full = r == TT_EBUSY || tt_arena_failure_count(sweep->pass->arena) > failure_count;
@@ -164,7 +174,7 @@ static int reconcile_accounts(struct tt_controller *controller, struct tt_pass *
     }
     if (tt_str_eq_c(key, MARKER)) {
         const struct tt_object_ref all = {.resource = TT_STR("namespaces")};
-        struct sweep sweep = {self, pass};
+        struct sweep sweep = {.self = self, .pass = pass};
         pass->requeue_after_ms = POLL_MS;
         r = is_done(self, pass) ? TT_OK : tt_pass_each(pass, &all, ensure_other, &sweep, err);
     }

@@ -83,6 +83,42 @@ static void new_ca_passes_a_config_map_without_room(void **state)
     tt_cell_free(ca);
 }
 
+/* Adds a list of empty objects, which take the most memory per stored byte. */
+static void add_references(struct tt_object *account)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(account->doc);
+    for (int i = 0; i < 300000; i++) {
+        assert_non_null(yyjson_mut_arr_add_obj(account->doc, list));
+    }
+    assert_true(tt_json_set(account->doc, account->root, "imagePullSecrets", list));
+}
+
+static void new_ca_passes_namespaces_with_large_accounts(void **state)
+{
+    (void)state;
+    struct tt_cell *ca = tt_cell_new(sizeof(struct tt_ca_bundle));
+    struct world *world = world_new();
+    set_ca(ca, "first");
+    world_add(world, tt_account_controller_new(ca));
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"kube-system\"}}");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"victim\"}}");
+    world_settle(world);
+    set_ca(ca, "second");
+    for (int i = 0; i < 16; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("large%d", i);
+        TT_AUTO_FREE char *ns = tt_xasprintf("{\"metadata\":{\"name\":\"%s\"}}", name);
+        world_create(world, "v1", "Namespace", "", ns);
+        world_run(world);
+        world_edit(world, world_ref("", "serviceaccounts", name, "default"), add_references);
+    }
+    /* A new leader does not know that these namespaces have the new CA already. */
+    tt_controller_free(world->controllers[0]);
+    world->controllers[0] = tt_account_controller_new(ca);
+    assert_sweep(world, false);
+    world_free(world);
+    tt_cell_free(ca);
+}
+
 /* Returns the number of keys that the changes so far have enqueued, and discards them. */
 static size_t take_keys(struct world *world)
 {
@@ -126,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(new_ca_passes_full_and_busy_namespaces),
         cmocka_unit_test(new_ca_passes_a_config_map_without_room),
+        cmocka_unit_test(new_ca_passes_namespaces_with_large_accounts),
         cmocka_unit_test(account_enqueues_only_its_own_token_secrets),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
