@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "api/admission/deputy.h"
 #include "lib/json/find.h"
 #include "model/execution/journal.h"
 #include "model/kinds/core/pod_slots.h"
@@ -15,6 +16,7 @@ enum {
     RESERVE_DIVISOR = 10,
     RESERVE_MIN = 2 * MIB, /* the largest transaction */
     NAMESPACE_KEY_SIZE = 96,
+    EDIT_GROWTH_MAX = 1024, /* enough to suspend something, with an entry of managedFields */
 };
 
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
@@ -85,6 +87,48 @@ int tt_capacity_check(const struct tt_version *version, const struct tt_capacity
                        limit / MIB);
     }
     return TT_OK;
+}
+
+bool tt_capacity_is_administrator(struct tt_admission *admission)
+{
+    const struct tt_object_ref quotas = {TT_STR(""), TT_STR("resourcequotas"), TT_STR(""),
+                                         TT_STR("")};
+    return (admission->subject != NULL || admission->deputy != NULL) &&
+           admission_writer_may(admission, "update", &quotas);
+}
+
+static bool is_restriction(struct tt_str key)
+{
+    static const char *const prefixes[] = {"o/core/resourcequotas/",
+                                           "o/core/limitranges/",
+                                           "o/cost.tutti.dev/scalingbounds/",
+                                           "o/networking.k8s.io/networkpolicies/",
+                                           "o/rbac.authorization.k8s.io/roles/",
+                                           "o/rbac.authorization.k8s.io/rolebindings/"};
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        is_found = tt_str_starts(key, tt_str_c(prefixes[i]));
+    }
+    return is_found;
+}
+
+int tt_capacity_check_write(struct tt_version *version, const struct tt_admission *writer,
+                            struct tt_str key, bool is_edited, struct tt_capacity_request request,
+                            struct tt_err *err)
+{
+    if (tt_capacity_check(version, &request, NULL) == TT_OK) {
+        return TT_OK;
+    }
+    struct tt_admission admission = {.version = version,
+                                     .arena = writer->arena,
+                                     .subject = writer->subject,
+                                     .rbac = writer->rbac,
+                                     .deputy = writer->deputy};
+    if ((is_restriction(key) || (is_edited && request.growth <= EDIT_GROWTH_MAX)) &&
+        tt_capacity_is_administrator(&admission)) {
+        request.ns = TT_STR("");
+    }
+    return tt_capacity_check(version, &request, err);
 }
 
 int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op)

@@ -11,6 +11,8 @@
 #include "store/txn.h"
 #include "store/usage.h"
 
+struct tt_admission;
+
 /* The annotation of a Namespace that replaces its default share. */
 #define TT_STORE_LIMIT_ANNOTATION "tutti.dev/store-limit"
 
@@ -27,6 +29,15 @@ struct tt_capacity_request {
 };
 int tt_capacity_check(const struct tt_version *version, const struct tt_capacity_request *request,
                       struct tt_err *err) TT_MUST_USE;
+/* Reports whether the writer, a client or admission->deputy, may change the share of any namespace:
+ * it may update resourcequotas in all namespaces. Returns false if there is no writer. */
+bool tt_capacity_is_administrator(struct tt_admission *admission);
+/* Calls tt_capacity_check for the write of the object `key`. Ignores the namespace's share if the
+ * subject or deputy of `writer` is an administrator, and the object restricts the namespace, like a
+ * ResourceQuota, or `is_edited` directly and barely grows (ADR 0561). */
+int tt_capacity_check_write(struct tt_version *version, const struct tt_admission *writer,
+                            struct tt_str key, bool is_edited, struct tt_capacity_request request,
+                            struct tt_err *err) TT_MUST_USE;
 
 /* Returns the bytes of usage that a put or delete adds to `version`; negative if it frees some. */
 int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op);

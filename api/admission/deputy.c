@@ -162,6 +162,41 @@ bool admission_keeps_author(const struct tt_admission *admission, const struct t
                          yyjson_mut_obj_get(old->root, "spec"));
 }
 
+/* Reports whether `other` has each member of `spec` that is not operational. */
+static bool has_members_of(yyjson_mut_val *other, yyjson_mut_val *spec)
+{
+    static const char *const fields[] = {
+        "suspend",     "attempt",    "failurePolicy",  "progressDeadlineSeconds",
+        "driftPolicy", "driftLimit", "deletionPolicy", NULL};
+    yyjson_mut_val *key, *value;
+    size_t i, n;
+    yyjson_mut_obj_foreach(spec, i, n, key, value)
+    {
+        const char *const *field = fields;
+        while (*field != NULL && !tt_str_eq_c(tt_json_mut_str_of(key), *field)) {
+            field++;
+        }
+        if (*field == NULL &&
+            !tt_json_equal(value, tt_json_member(other, tt_json_mut_str_of(key)))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool admission_only_operates(struct tt_admission *admission, const struct tt_object *object,
+                             const struct tt_object *old)
+{
+    if (old == NULL || tt_json_mut_get(old->root, "status.author") == NULL ||
+        admission_is_reauthorized(admission, object, old)) {
+        return false;
+    }
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
+    yyjson_mut_val *stored = yyjson_mut_obj_get(old->root, "spec");
+    return has_members_of(stored, spec) && has_members_of(spec, stored) &&
+           admission_is_superuser(admission);
+}
+
 struct deputy_write {
     struct tt_admission *admission;
     const struct tt_object *object;

@@ -51,6 +51,11 @@ bool admission_is_reauthorized(const struct tt_admission *admission, const struc
  * changing the spec or reauthorizing the object. */
 bool admission_keeps_author(const struct tt_admission *admission, const struct tt_object *object,
                             const struct tt_object *old);
+/* Reports whether a cluster administrator updates the Stack `old`, which has an author, and changes
+ * only how it operates, such as spec.suspend. That keeps the author, so that a tenant's resources
+ * do not gain the administrator's permissions (ADR 0561). */
+bool admission_only_operates(struct tt_admission *admission, const struct tt_object *object,
+                             const struct tt_object *old);
 /* Authorizes the spec of `object` for admission->subject. */
 typedef int admission_deputy_check(struct tt_admission *admission, const struct tt_object *object,
                                    struct tt_err *err);

@@ -221,6 +221,13 @@ static yyjson_val *read_row(struct tt_arena *arena, const struct tt_item *item)
     return yyjson_doc_get_root(doc);
 }
 
+/* Reports whether a Role or RoleBinding is being deleted, and so grants nothing. A namespace's
+ * administrator could otherwise keep its permissions with a finalizer (ADR 0561). */
+static bool is_revoked(const struct builder *b, yyjson_val *root)
+{
+    return b->rbac->cluster != NULL && tt_json_get(root, "metadata.deletionTimestamp") != NULL;
+}
+
 static bool has_members(yyjson_val *val)
 {
     return yyjson_is_obj(val) && yyjson_obj_size(val) > 0;
@@ -245,7 +252,7 @@ static void add_role(struct builder *b, const struct tt_item *item)
     if (has_members(yyjson_obj_get(root, "aggregationRule"))) {
         *(struct aggregated *)push(&b->aggregated) =
             (struct aggregated){index, tt_json_get(root, "aggregationRule.clusterRoleSelectors")};
-    } else {
+    } else if (!is_revoked(b, root)) {
         yyjson_arr_foreach(yyjson_obj_get(root, "rules"), i, n, rule)
         {
             add_rule(b, index, rule);
@@ -370,7 +377,7 @@ static void add_binding(struct builder *b, const struct tt_item *item)
     struct tt_object_ref ref;
     uint32_t role;
     yyjson_val *root = read_row(b->scratch, item);
-    if (!tt_key_parse(item->key, &ref) || !role_of(b, root, ref.ns, &role)) {
+    if (!tt_key_parse(item->key, &ref) || is_revoked(b, root) || !role_of(b, root, ref.ns, &role)) {
         return;
     }
     size_t i, n;

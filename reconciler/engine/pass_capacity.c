@@ -37,7 +37,8 @@ int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
     }
     struct tt_err cause;
     tt_err_init(&cause);
-    if (tt_capacity_check(pass->version, &request, &cause) == TT_OK) {
+    const struct tt_admission writer = {.arena = pass->arena, .deputy = pass->deputy};
+    if (tt_capacity_check_write(pass->version, &writer, op.key, false, request, &cause) == TT_OK) {
         return TT_OK;
     }
     tt_pass_truncate(pass, pass->write_count - 1);

@@ -389,14 +389,14 @@ static int64_t growth_of(const struct api_write *op, const struct tt_version *ve
 
 /* Checks the puts and deletes in `changes` against the store's limits. Sets *ret_is_essential to
  * whether the write must also succeed when disk space is low. */
-static int check_capacity(const struct api_request *rq, const struct tt_version *version,
+static int check_capacity(const struct api_request *rq, struct tt_version *version,
                           struct tt_txn_op *changes, bool *ret_is_essential, struct tt_err *err)
 {
     enum { SMALL_GROWTH = 256 }; /* bytes; enough to stop, suspend, scale or renew something */
     const struct api_write *op = rq->op;
     struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op->key, &changes->value),
                                           .growth = growth_of(op, version, changes)};
-    bool is_small = op->old_revision > 0 && request.growth <= SMALL_GROWTH;
+    bool is_edit = op->old_revision > 0, is_small = is_edit && request.growth <= SMALL_GROWTH;
     bool is_status = tt_str_eq_c(rq->path.subresource, "status");
     bool is_delete = op->action == API_WRITE_DELETE, is_free = is_delete || is_exempt(rq, op);
     *ret_is_essential = is_delete || (is_free && is_status && is_heartbeat(rq, op)) ||
@@ -404,15 +404,16 @@ static int check_capacity(const struct api_request *rq, const struct tt_version 
     request.growth +=
         tt_capacity_charge(version, changes + 1, op->admission.extra_op_count, request.ns);
     /* Terraform must be able to lock a state and to save what it has created or destroyed. */
-    bool is_state = op->old_revision > 0 &&
-                    tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/"));
+    bool is_state = is_edit && tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/"));
     request.priority = *ret_is_essential || is_state ? TT_WRITE_REPORT
                        : is_small || is_status       ? TT_WRITE_PROGRESS
                                                      : TT_WRITE_NEW;
-    return is_free ? TT_OK : tt_capacity_check(version, &request, err);
+    return is_free
+               ? TT_OK
+               : tt_capacity_check_write(version, &op->admission, op->key, is_edit, request, err);
 }
 
-static int propose(struct api_request *rq, struct api_write *op, const struct tt_version *version,
+static int propose(struct api_request *rq, struct api_write *op, struct tt_version *version,
                    struct tt_err *err)
 {
     struct tt_txn_op changes[1 + TT_ADMISSION_EXTRA_OPS_MAX] = {

@@ -12,6 +12,8 @@
  *
  * The plugin also limits a namespace's Roles and RoleBindings, because one request compiles them in
  * a single step, and every permission check may visit all of their rules. */
+#include "api/admission/plugins/auth/roles.h"
+
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
@@ -36,6 +38,7 @@ struct checker {
     struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
     unsigned check_count;           /* permissions checked so far */
     size_t check_work;              /* the cost of checking one permission */
+    bool ignores_limits;            /* of the namespace */
     int code;                       /* result for the bound role's parts */
     struct tt_err *err;             /* reports the first missing permission */
 };
@@ -393,6 +396,9 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
         return r;
     }
     checker->check_work = totals.all.rules > CHECK_WORK_MIN ? totals.all.rules : CHECK_WORK_MIN;
+    if (checker->ignores_limits) {
+        return TT_OK;
+    }
     const struct usage before = old != NULL ? usage_of(scratch, old) : totals.own;
     const struct usage after = usage_of(scratch, checker->object);
     const struct usage growth = {growth_of(before.bytes, after.bytes),
@@ -412,14 +418,15 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
 }
 
 /* Admits a write. The writer grants all rules, including those that `old` already has. */
-static int rbac_update(struct tt_admission *admission, struct tt_object *object,
-                       const struct tt_object *old, struct tt_err *err)
+static int admit(struct tt_admission *admission, const struct tt_object *object,
+                 const struct tt_object *old, bool ignores_limits, struct tt_err *err)
 {
     struct tt_err own;
     tt_err_init(&own);
     struct checker checker = {.admission = admission,
                               .object = object,
                               .check_work = CHECK_WORK_MIN,
+                              .ignores_limits = ignores_limits,
                               .err = err ? err : &own};
     bool is_exempt = admission->subject != NULL && !tt_auth_uses_rbac(admission->subject);
     int r = tt_object_namespace(object).len > 0 && !is_exempt ? check_limits(&checker, old) : TT_OK;
@@ -429,6 +436,18 @@ static int rbac_update(struct tt_admission *admission, struct tt_object *object,
     bool is_role = tt_str_eq_c(object->kind->plural, "roles") ||
                    tt_str_eq_c(object->kind->plural, "clusterroles");
     return is_role ? admit_role(&checker, object) : admit_binding(&checker, object);
+}
+
+int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
+                              struct tt_err *err)
+{
+    return admit(admission, object, NULL, true, err);
+}
+
+static int rbac_update(struct tt_admission *admission, struct tt_object *object,
+                       const struct tt_object *old, struct tt_err *err)
+{
+    return admit(admission, object, old, false, err);
 }
 
 static int rbac_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)

@@ -32,19 +32,12 @@ static yyjson_mut_val *store_limit_of(const struct tt_object *ns)
 static int check_store_limit(struct tt_admission *admission, struct tt_object *ns,
                              const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_rbac_request request = {.verb = TT_STR("update"),
-                                            .group = TT_STR(""),
-                                            .resource = TT_STR("resourcequotas"),
-                                            .subresource = TT_STR(""),
-                                            .ns = TT_STR(""),
-                                            .name = TT_STR(""),
-                                            .every_name = true};
     yyjson_mut_val *limit = store_limit_of(ns);
     uint64_t bytes;
     if (tt_json_equal(limit, store_limit_of(old))) {
         return TT_OK;
     }
-    if (admission->subject == NULL || !tt_admission_allows(admission, &request)) {
+    if (admission->subject == NULL || !tt_capacity_is_administrator(admission)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "namespaces \"%.*s\" is forbidden: only a user who may update "
                        "resourcequotas in all namespaces can change the annotation %s",

@@ -12,6 +12,7 @@
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/owners.h"
 #include "api/admission/plugins/site/placement_access.h"
 #include "api/admission/policies.h"
@@ -209,7 +210,10 @@ static int authorize_content(const struct checker *checker, struct tt_object *ob
     if (admission_plugin_applies(&admission_webhook_configuration_plugin, kind)) {
         return admission_policy_authorize(checker->admission, object, err);
     }
-    return admission_roles_plugin.on_create(checker->admission, object, err);
+    /* The users of another namespace can use up its limits, which must fail only this resource. */
+    return tt_str_eq(checker->part->ref.ns, checker->graph.ns)
+               ? admission_roles_plugin.on_create(checker->admission, object, err)
+               : admission_authorize_grant(checker->admission, object, err);
 }
 
 /* Fills `object` with the resource's manifest, including its name and namespace. */
@@ -727,7 +731,8 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
     r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
     edit.outputs = yyjson_obj_get(spec, "outputs");
     r = r ? r : admission_stack_edit(admission, object, old, &edit, err);
-    return r ? r : admission_record_author(admission, object, err);
+    bool keeps_author = r != TT_OK || admission_only_operates(admission, object, old);
+    return keeps_author ? r : admission_record_author(admission, object, err);
 }
 
 int admission_stack_edit(struct tt_admission *admission, struct tt_object *object,

@@ -1,0 +1,16 @@
+/* The part of the RoleEscalation plugin that the Stack plugin uses.
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN names the missing permission. */
+#ifndef API_ADMISSION_PLUGINS_AUTH_ROLES_H
+#define API_ADMISSION_PLUGINS_AUTH_ROLES_H
+
+#include "api/admission/object.h"
+
+/* Checks that admission->subject may grant the permissions of the role or binding `object`. Does
+ * not check that it fits within the limits of its namespace. */
+int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
+                              struct tt_err *err) TT_MUST_USE;
+
+#endif
