@@ -98,6 +98,8 @@ static enum tt_kpi_phase stack_phase(yyjson_val *stack)
 {
     static const char *const held[] = {"Suspended",  "Paused",  "AwaitingApproval",
                                        "PlanDenied", "Invalid", NULL};
+    static const char *const unsettled[] = {"Waiting",     "Creating", "Updating", "Replacing",
+                                            "Progressing", "Failed",   NULL};
     int64_t generation = tt_json_get_i64(stack, "metadata.generation", 0);
     struct tt_str reason = tt_json_get_str(tt_condition_find(stack, "Ready"), "reason");
     if (tt_json_get_i64(stack, "status.failedGeneration", 0) == generation) {
@@ -106,8 +108,10 @@ static enum tt_kpi_phase stack_phase(yyjson_val *stack)
     if (is_one_of(reason, held) || tt_scaling_is_stopped(stack)) {
         return TT_KPI_HELD;
     }
-    return tt_json_get_i64(stack, "status.lastReadyGeneration", 0) == generation ? TT_KPI_SETTLED
-                                                                                 : TT_KPI_ROLLING;
+    /* lastReadyGeneration does not wait for the resources in other namespaces. */
+    bool is_ready = tt_json_get_i64(stack, "status.lastReadyGeneration", 0) == generation &&
+                    !is_one_of(reason, unsettled);
+    return is_ready ? TT_KPI_SETTLED : TT_KPI_ROLLING;
 }
 
 static int64_t desired_replicas(enum tt_kpi_source source, yyjson_val *object)

@@ -25,6 +25,7 @@ static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t 
     struct tt_str first = tt_json_get_str(root, "first");
     ret_entry->base_name = first.len > 0 ? first : ret_entry->ref.name;
     ret_entry->needs = yyjson_obj_get(root, "needs");
+    ret_entry->used = yyjson_obj_get(root, "used");
     ret_entry->is_retained = yyjson_is_true(yyjson_obj_get(root, "retain"));
     ret_entry->flags =
         (yyjson_is_true(yyjson_obj_get(root, "adopted")) ? TT_INVENTORY_ADOPTED : 0) |

@@ -33,6 +33,7 @@ struct tt_inventory_entry {
     struct tt_object_ref ref;   /* identifies the object */
     struct tt_str base_name;    /* its name in the spec, without a successor suffix */
     yyjson_val *needs;          /* names of its dependencies; may be NULL */
+    yyjson_val *used;           /* removed dependencies, until it is ready; may be NULL */
     bool is_retained;           /* the object is kept when the resource is removed */
     unsigned flags;             /* enum tt_inventory_flag bits */
     bool is_protected;          /* only an explicit change may delete the object */

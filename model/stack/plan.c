@@ -434,8 +434,9 @@ static int plan_resource(struct planner *planner, struct tt_stack_world *world, 
                          const struct tt_stack_resource *resource, struct tt_err *err)
 {
     struct tt_stack_change change;
-    if (!is_admitted(planner, resource) &&
-        reject_denied(planner, world->may_read, resource, &change)) {
+    if ((!is_admitted(planner, resource) &&
+         reject_denied(planner, world->may_read, resource, &change)) ||
+        reject_denied(planner, planner->source->may_compare, resource, &change)) {
         tt_dependency_cache_done(&stack->cache, resource, NULL);
         return report_unreadable(planner, world, &change, err);
     }

@@ -83,6 +83,8 @@ struct tt_plan_source {
     /* Checks that the user may write an input object at all. It precedes validation, which takes
      * seconds for some kinds; `admit` follows it. NULL allows everything. */
     tt_plan_authorize may_write;
+    /* Rejects the change of a Stack's resource without reading its object. May be NULL. */
+    tt_plan_authorize may_compare;
 };
 /* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
  * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack

@@ -5,17 +5,24 @@
  * The limits of a plan apply to one Stack, so a pass plans only one. The engine can then serve
  * other namespaces between the Stacks of a commit.
  *
- * Failure: one rejected change fails the whole commit, before any Stack is written. */
+ * Failure: one rejected change fails the whole commit, before any Stack is written. In a directory
+ * with several namespaces, an existing object in another namespace than the GitRepository's is an
+ * exception, because its users can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
 
 #include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
+#include "base/map.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/gitops/repository.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, LISTED_MAX = 100, SUMMARY_SIZE_MAX = 256 };
+/* The stored objects of one other namespace can use this part of a plan's limits. */
+enum { COMPARED_SIZE_MAX = 8 << 20, NAMESPACES_MAX = 1 << 20 };
+#define NAMESPACE_PATH "object.metadata.namespace"
+#define UNCOMPARED     "the objects of its namespace are too large to plan"
 
 static const struct action {
     const char *name, *label;
@@ -33,6 +40,8 @@ struct planner {
     struct tt_identity identity;
     struct tt_object_ref stack; /* the one being planned */
     yyjson_mut_doc *doc;        /* in the rollout's arena */
+    bool is_isolating;          /* a failure in one namespace must not stop the commit */
+    struct tt_map *compared;    /* owned; bytes of stored objects by namespace */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -60,6 +69,67 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
                          "the ServiceAccount %s requires permission to get %.*s",
                          planner->sync->repository->rollout->rendering.service_account,
                          TT_STR_ARG(ref->resource));
+}
+
+static bool is_isolated(const struct planner *planner, struct tt_str ns)
+{
+    return planner->is_isolating && ns.len > 0 && !tt_str_eq(ns, planner->stack.ns);
+}
+
+static int may_compare(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
+{
+    const struct planner *planner = ctx;
+    const struct tt_stack_world world = {.version = planner->sync->pass->version};
+    const struct tt_item *item = is_isolated(planner, ref->ns) ? tt_world_item(&world, ref) : NULL;
+    if (item == NULL) {
+        return TT_OK;
+    }
+    uintptr_t size = (uintptr_t)tt_map_get(planner->compared, ref->ns) + item->value.bytes.len;
+    return size <= COMPARED_SIZE_MAX ? tt_map_set(planner->compared, ref->ns, (void *)size, err)
+                                     : TT_FAIL(err, TT_ETOOLARGE, UNCOMPARED);
+}
+
+/* Reports whether the Stack with this spec isolates its namespaces (ADR 0560), as far as the spec
+ * shows. A directory that needs several Stacks counts as having several namespaces. */
+static bool is_isolating(const struct gitops_rendering *rendering, yyjson_val *spec)
+{
+    yyjson_val *resources = yyjson_obj_get(spec, "resources"), *resource;
+    struct tt_str first = tt_json_get_str(yyjson_arr_get_first(resources), NAMESPACE_PATH);
+    bool is_found =
+        rendering->part_count > 1 || tt_str_eq_c(tt_json_get_str(spec, "failurePolicy"), "Keep");
+    size_t i, n;
+    yyjson_arr_foreach(resources, i, n, resource)
+    {
+        is_found |= !tt_str_eq(tt_json_get_str(resource, NAMESPACE_PATH), first);
+    }
+    return is_found;
+}
+
+/* Reports whether the plan changes objects in several namespaces, which includes pruning. */
+static bool spans_namespaces(yyjson_mut_val *plan)
+{
+    yyjson_mut_val *first = NULL, *line;
+    size_t i, n;
+    yyjson_mut_arr_foreach(yyjson_mut_obj_get(plan, "changes"), i, n, line)
+    {
+        if (yyjson_mut_obj_get(line, "stack") == NULL) {
+            continue;
+        }
+        first = first != NULL ? first : line;
+        if (!tt_str_eq(tt_json_mut_get_text(line, "namespace"),
+                       tt_json_mut_get_text(first, "namespace"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether the users of another namespace may have caused the refusal `line`. */
+static bool is_tolerated(const struct planner *planner, yyjson_mut_val *line)
+{
+    return is_isolated(planner, tt_json_mut_get_text(line, "namespace")) &&
+           (yyjson_mut_obj_get(line, "resourceVersion") != NULL ||
+            tt_str_eq_c(tt_json_mut_get_text(line, "why"), UNCOMPARED));
 }
 
 /* Admits the Stack as a write of the ServiceAccount, which also checks its removals. */
@@ -125,10 +195,14 @@ static bool add_changes(struct planner *planner, size_t part, yyjson_mut_val *pl
 {
     yyjson_mut_val *line;
     size_t i, n;
+    planner->is_isolating |= spans_namespaces(plan);
     yyjson_mut_arr_foreach(yyjson_mut_obj_get(plan, "changes"), i, n, line)
     {
         struct tt_str action = tt_json_mut_get_text(line, "action");
-        if (tt_str_eq_c(action, "refuse")) {
+        if (tt_str_eq_c(action, "refuse") && is_tolerated(planner, line)) {
+            action = TT_STR("update"); /* the Stack applies it once it can */
+            planner->sync->repository->rollout->deletes = true; /* it may be a replacement */
+        } else if (tt_str_eq_c(action, "refuse")) {
             yyjson_mut_val *outer = yyjson_mut_arr_get_first(yyjson_mut_obj_get(line, "within"));
             gitops_explain(&planner->sync->repository->rollout->rendering, part,
                            outer != NULL ? tt_json_mut_str_of(outer)
@@ -177,7 +251,10 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
                                           .convert = convert,
                                           .may_read = may_read,
                                           .admit = admit,
-                                          .ctx = planner};
+                                          .ctx = planner,
+                                          .may_compare = may_compare};
+    planner->is_isolating =
+        is_isolating(rendering, yyjson_obj_get(yyjson_arr_get_first(source.objects), "spec"));
     if (r != TT_OK || tt_plan_create(&source, doc, &plan, &cause) != TT_OK) {
         gitops_explain(rendering, part, TT_STR(""), tt_str_c(tt_err_cause(&cause)), why);
         return false;
@@ -228,7 +305,9 @@ bool gitops_plan_next(struct sync *sync, struct tt_buf *why)
         return false;
     }
     sync->pass->deputy = planner.identity.deputy;
+    planner.compared = tt_map_new(NAMESPACES_MAX, NULL);
     bool ok = plan_part(&planner, rollout->planned_count, why);
+    tt_map_free(planner.compared);
     sync->pass->deputy = NULL;
     if (!ok || sync->pass->is_pending) {
         return sync->pass->is_pending;

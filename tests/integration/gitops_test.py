@@ -259,6 +259,24 @@ class GitOpsTest(Base):
         self.assertEqual(self.configs(), {"a": "1", "b": "1", "taken": "mine"})
         self.assertEqual(self.get(f"{self.stacks}/git-app")["metadata"]["generation"], 1)
 
+    def test_a_tenant_cannot_fail_the_plan_of_other_namespaces(self):
+        home, maps = self.ns, f"/api/v1/namespaces/{self.ns}-a/configmaps"
+        self.post("/api/v1/namespaces", f"{home}-a")
+        self.post(f"{RBAC}/clusterrolebindings", home,
+                  roleRef={"kind": "ClusterRole", "name": "edit"},
+                  subjects=[{"kind": "ServiceAccount", "name": "deployer", "namespace": home}])
+        files = {f"t{i}.json": config(f"t{i}", metadata={"namespace": f"{home}-a"})
+                 for i in range(70)}  # fmt: skip
+        self.start({**files, "a.json": config("a"), "b.json": config("b")})
+        self.cluster.call("PATCH", f"{maps}/t0", {"metadata": {"annotations": None}}, MERGE)
+        self.push({"a.json": config("a", "2"), "b.json": None}, "Failed")
+        self.wait_configs({"a": "2"})
+        for i in range(70):  # more than a plan may compare
+            self.cluster.call("PATCH", f"{maps}/t{i}", {"data": {"x": "x" * 990_000}}, MERGE)
+        self.push({"a.json": config("a", "3")}, "Failed")
+        self.wait_configs({"a": "3"})
+        self.cluster.call("DELETE", f"/api/v1/namespaces/{home}-a")
+
     def test_a_namespace_manifest_is_a_precondition(self):
         def rejection(text, reason="PlanFailed"):
             return self.push({"x.json": text}, reason)["message"].partition("x.json:1: ")[2]

@@ -49,6 +49,7 @@ struct stack_state {
     bool is_deferred;        /* its write or deletion waits for admission in a later pass */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
+    bool is_isolated;        /* its failure causes no rollback (stack_isolation.h) */
     size_t owned_size;       /* of its stored object, if that was read and is the Stack's */
 };
 struct stack_pass {
@@ -80,6 +81,8 @@ struct stack_pass {
     bool has_queried_nested; /* waits for a provider's plan in a nested Stack */
     bool has_moved;          /* a resource changed objects: prune the old one next pass */
     bool awaits_parent;      /* deletions wait for a parent Stack */
+    bool is_acceptable;      /* all resources are settled, except isolated ones */
+    bool has_omitted_write;  /* an object waits for its turn (stack_isolation.h) */
     size_t ready_count;      /* READY resources */
     size_t settled_count;    /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
@@ -89,6 +92,8 @@ struct stack_pass {
     uint64_t placement_steps;  /* spent on matching them with objects */
     struct tt_map *retention;  /* owned; tt_retention_index of the Stack; may be NULL */
     struct tt_map *searches;   /* owned; the results of stack_search */
+    struct tt_map *namespaces; /* owned; struct stack_namespace by name */
+    struct tt_map *turns;      /* borrowed from the controller; stack_isolation.h */
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
     struct tt_inventory_index rows;    /* its own inventory, by object */
     size_t writing_size;               /* memory that the attempts with writes have used */
@@ -100,6 +105,8 @@ struct stack_pass {
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
+/* Reports whether the resource is READY or DRIFTED. */
+bool stack_is_settled(const struct stack_state *state);
 /* Formats a message in pass->arena, and shortens it to TT_MESSAGE_SIZE, or to an eighth of
  * that for a Stack with more than 128 resources. Returns "" if the arena is full. */
 struct tt_str stack_printf(const struct stack_pass *stack, const char *fmt, ...) TT_PRINTF(2, 3);
@@ -131,18 +138,18 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the objects that the Stack manages but that are no longer in its active spec, in reverse
  * dependency order. Releases retained objects instead of deleting them. Sets *ret_left to the
  * number whose removal is still pending, which excludes objects that are kept deliberately, such as
- * protected ones. */
+ * protected ones. Unless all resources are settled, leaves the objects that the others may use. */
 int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) TT_MUST_USE;
 /* Sets stack->spec to the Stack's own spec or, if its current generation has failed, to that of the
  * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
  * `stack`. */
 int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Saves a StackRevision once all of the Stack's resources are ready or drifted, updates
- * stack->last_ready and deletes all but the newest five revisions. Otherwise starts a rollback, by
- * setting stack->failure, if a resource has failed or missed the progress deadline,
- * spec.failurePolicy is Rollback and an earlier generation was ready. Call it after stack_apply.
- * During a rollback, only sets stack->obstacle if that fails in the same way. Does nothing if this
- * generation is already saved. */
+/* Saves a StackRevision once stack->is_acceptable is set, updates stack->last_ready and deletes all
+ * but the newest five revisions. Otherwise starts a rollback, by setting stack->failure, if a
+ * resource that is not isolated has failed or missed the progress deadline, spec.failurePolicy is
+ * Rollback and an earlier generation was ready. Call it after stack_isolate. During a rollback,
+ * only sets stack->obstacle if any resource fails in the same way. Does nothing if this generation
+ * is already saved. */
 int stack_evaluate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Deletes the revisions of a deleted Stack, so that a new Stack of the same name does not find
  * them. The garbage collector would leave them after an orphan deletion. */

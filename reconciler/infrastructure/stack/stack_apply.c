@@ -9,11 +9,12 @@
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/repair.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_replace.h"
 #include "reconciler/infrastructure/stack/stack_up.h"
 
-static bool is_settled(const struct stack_state *state)
+bool stack_is_settled(const struct stack_state *state)
 {
     return state->step == STACK_READY || state->step == STACK_DRIFTED;
 }
@@ -26,7 +27,7 @@ static struct tt_str find_blocker(const struct stack_pass *stack,
     struct tt_str indirect = TT_STR("");
     for (uint32_t i = 0; i < resource->need_count; i++) {
         const struct stack_state *need = &stack->states[resource->needs[i]];
-        if (!is_settled(need) && !need->is_complete) {
+        if (!stack_is_settled(need) && !need->is_complete) {
             return need->name;
         }
         indirect = indirect.len > 0 ? indirect : need->blocker;
@@ -84,7 +85,7 @@ static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err
     const struct tt_stack_resource *resource = &stack->graph.resources[at];
     size_t write_count = stack->pass->write_count;
     struct tt_str failure;
-    int r = stack_attempt(stack, run_resource, &at, &failure, err);
+    int r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &failure, err);
     if (failure.len > 0) {
         mark_failed(stack, at, failure);
         r = stack_sync_row(stack, resource, err);
@@ -124,6 +125,13 @@ static bool is_busy(const struct stack_state *state)
            state->step == STACK_REPLACING || state->step == STACK_PROGRESSING;
 }
 
+/* Returns the namespace in which the resource's repair counts. */
+static struct stack_namespace *repairs_of(const struct stack_pass *stack,
+                                          const struct stack_state *state)
+{
+    return stack_namespace_of(stack, state->ref.ns.len > 0 ? state->ref.ns : stack->id.ns);
+}
+
 /* Counts the resources that were repaired earlier and are not ready again yet. */
 static int64_t count_repairing(struct stack_pass *stack)
 {
@@ -133,12 +141,16 @@ static int64_t count_repairing(struct stack_pass *stack)
         state->is_repairing =
             is_busy(state) &&
             yyjson_is_true(yyjson_obj_get(stack_last_status(stack, state->name), "repairing"));
-        count += state->is_repairing;
+        if (state->is_repairing) {
+            repairs_of(stack, state)->is_repairing = true;
+            count++;
+        }
     }
     return count;
 }
 
-/* Repairs drifted resources, up to spec.driftLimit at a time. */
+/* Repairs drifted resources, up to spec.driftLimit at a time. Each namespace can always have one
+ * repair, because the objects of another may never become ready. */
 static int repair_drift(struct stack_pass *stack, struct tt_err *err)
 {
     int64_t limit = tt_view_i64(&stack->view, "spec.driftLimit", TT_DRIFT_LIMIT);
@@ -149,7 +161,7 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
         const struct tt_stack_resource *resource = &stack->graph.resources[at];
         struct stack_state *state = &stack->states[at];
         bool is_due = state->is_drifted && !state->has_repair_slot; /* cached with its result */
-        if (is_due && busy >= limit) {
+        if (is_due && busy >= limit && repairs_of(stack, state)->is_repairing) {
             r = stack_sync_row(stack, resource, err); /* its row already names its object */
             tt_arena_reset(stack->world.arena);
             continue;
@@ -160,6 +172,7 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
             state->has_repair_slot = true;
             r = attempt_resource(stack, at, err);
             state->is_repairing = is_busy(state);
+            repairs_of(stack, state)->is_repairing |= state->is_repairing;
             busy += state->is_repairing;
         } else if (state->is_submitted && state->has_repair_slot) {
             tt_round_skip(&stack->writes);
@@ -190,7 +203,7 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err)
     }
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         stack->ready_count += stack->states[i].step == STACK_READY;
-        stack->settled_count += is_settled(&stack->states[i]);
+        stack->settled_count += stack_is_settled(&stack->states[i]);
     }
     return r;
 }

@@ -5,6 +5,7 @@
 
 #include "base/elide.h"
 #include "reconciler/engine/attempt/attempt.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 
 /* The status shortens messages to the same size if so many are long (stack_status.c). */
 enum { LONG_MESSAGES_SIZE_MAX = 8 << 20, SHORT_MESSAGE_SIZE = 512 };
@@ -62,6 +63,32 @@ int stack_attempt(struct stack_pass *stack, stack_attempt_fn *run, void *ctx,
         return TT_FAIL(err, TT_EBUSY, "the pass is full: continuing in the next one");
     }
     return stack_attempt_now(stack, run, ctx, ret_failure, err);
+}
+
+int stack_attempt_object(struct stack_pass *stack, const struct tt_object_ref *ref,
+                         stack_attempt_fn *run, void *ctx, struct tt_str *ret_failure,
+                         struct tt_err *err)
+{
+    if (!stack_is_foreign(stack, ref)) {
+        return stack_attempt(stack, run, ctx, ret_failure, err);
+    }
+    const struct tt_pass_savepoint before = tt_pass_save(stack->pass);
+    size_t *read_size = stack->world.read_size;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    stack->world.read_size = &stack_namespace_of(stack, ref->ns)->read_size;
+    int r = stack_attempt(stack, run, ctx, ret_failure, &cause);
+    stack->world.read_size = read_size;
+    if (r == TT_OK) {
+        return TT_OK;
+    }
+    if (r == TT_EBUSY || r == TT_EPENDING) {
+        *err = cause;
+        return r;
+    }
+    tt_pass_roll_back(stack->pass, &before);
+    *ret_failure = stack_keep_message(stack, tt_str_c(tt_err_cause(&cause)));
+    return ret_failure->len > 0 ? TT_OK : TT_TOO_LARGE(err, "the stack");
 }
 
 struct tt_str stack_keep_message(struct stack_pass *stack, struct tt_str message)

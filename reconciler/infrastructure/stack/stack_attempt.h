@@ -20,6 +20,11 @@ int stack_attempt_now(struct stack_pass *stack, stack_attempt_fn *run, void *ctx
  * its writes first. */
 int stack_attempt(struct stack_pass *stack, stack_attempt_fn *run, void *ctx,
                   struct tt_str *ret_failure, struct tt_err *err) TT_MUST_USE;
+/* Calls stack_attempt for the object `ref`. If that is in a foreign namespace (stack_isolation.h),
+ * also reports other errors through *ret_failure, because its users may have caused them. */
+int stack_attempt_object(struct stack_pass *stack, const struct tt_object_ref *ref,
+                         stack_attempt_fn *run, void *ctx, struct tt_str *ret_failure,
+                         struct tt_err *err) TT_MUST_USE;
 /* Returns a NUL-terminated copy of `message` that lasts for the pass. Shortens it if the pass has
  * kept many long messages. */
 struct tt_str stack_keep_message(struct stack_pass *stack, struct tt_str message);

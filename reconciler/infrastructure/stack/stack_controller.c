@@ -23,6 +23,8 @@
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/stack/stack_authorize.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_policy.h"
@@ -35,7 +37,8 @@ enum {
     LONG_MESSAGES_MAX = 128,
     TEARDOWN_POLL_MS = 500,
     CACHES_MAX = 16384,
-    SEARCHES_MAX = 1 << 22
+    SEARCHES_MAX = 1 << 22,
+    NAMESPACES_MAX = 1 << 22
 };
 #define FINALIZER "infra.tutti.dev/resources"
 
@@ -43,6 +46,7 @@ struct stack_controller {
     struct tt_controller base;            /* the embedded engine controller */
     struct stack_caches *caches;          /* owned; stack_memory.h */
     struct tt_map *scopes;                /* owned; stack_scope.h */
+    struct tt_map *turns;                 /* owned; stack_isolation.h */
     struct stack_parsed parsed;           /* the parsed Stack that is being applied */
     size_t stack_count;                   /* Stacks in the cluster */
     struct tt_rbac *rbac;                 /* owned; for tt_pass_identity */
@@ -316,12 +320,24 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
     return stack_write_status(stack, TT_STR(""), err);
 }
 
+/* Reports whether no rollback can need the objects to prune. While isolated resources are not
+ * settled, that requires the stored status to record the spec as ready, or as failed. */
+static bool may_prune(const struct stack_pass *stack)
+{
+    bool is_final = stack->settled_count == stack->graph.resource_count ||
+                    stack->last_ready == stack->generation || stack->failure.len > 0;
+    return stack->is_acceptable && is_final && !stack->has_moved;
+}
+
 static int apply_and_prune(struct stack_pass *stack, struct tt_err *err)
 {
     size_t left = 0;
     int r = stack_apply(stack, err);
     r = r == TT_OK ? stack_prune_dependents(stack, err) : r;
-    if (r == TT_OK && stack->settled_count == stack->graph.resource_count && !stack->has_moved) {
+    if (r == TT_OK) {
+        r = stack_isolate(stack, err);
+    }
+    if (r == TT_OK && may_prune(stack)) {
         r = stack_prune(stack, &left, err);
     }
     r = r == TT_OK ? stack_evaluate(stack, err) : r;
@@ -349,84 +365,6 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
     stack->is_replacing = true;
     stack->pass->requeue_after_ms = is_held ? POLL_MS : TEARDOWN_POLL_MS;
     return stack_write_status(stack, idle, err);
-}
-
-/* Checks that the identity may delete the entry's object and, for a Stack, what that manages. */
-static int authorize_removal(struct tt_identity *identity, const struct tt_inventory_entry *entry,
-                             struct tt_map *cache, struct tt_err *err)
-{
-    if (!admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
-        return TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
-                       TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
-    }
-    return stack_is_stack(&entry->ref)
-               ? tt_authorize_nested(&identity->admission, &entry->ref, cache, err)
-               : TT_OK;
-}
-
-/* Checks that the identity may delete the objects that are waiting to be pruned. */
-static int authorize_pruning(struct stack_pass *stack, struct tt_identity *identity,
-                             struct tt_err *err)
-{
-    const struct tt_listed listed = {.graph = &stack->graph};
-    enum { STACKS_MAX = 1 << 20 };
-    struct tt_map *cache = tt_map_new(STACKS_MAX, NULL);
-    struct tt_inventory unlisted = {0};
-    int r = tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id, &listed,
-                                  &unlisted, err);
-    for (size_t i = 0; r == TT_OK && i < unlisted.count; i++) {
-        const struct tt_inventory_entry *entry = &unlisted.items[i];
-        if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL) {
-            r = authorize_removal(identity, entry, cache, err);
-        }
-    }
-    tt_map_free(cache);
-    return r;
-}
-
-/* Checks that the identity may apply the active spec, unless the same roles allowed it before. */
-static int authorize(struct stack_pass *stack, struct tt_identity *identity, struct tt_err *err)
-{
-    uint64_t revision = tt_rbac_revision(identity->admission.rbac);
-    /* An inherited identity can change without a new generation of this Stack. */
-    bool is_cacheable = stack->authorized_at != NULL &&
-                        tt_json_get(stack->view.root, "status.author.stack") == NULL;
-    if (is_cacheable && *stack->authorized_at == revision) {
-        return TT_OK;
-    }
-    int r = tt_authorize_stack(&identity->admission, &stack->graph,
-                               yyjson_obj_get(stack->spec, "outputs"), err);
-    r = r == TT_OK ? authorize_pruning(stack, identity, err) : r;
-    if (r == TT_OK && is_cacheable) {
-        *stack->authorized_at = revision;
-    }
-    return r;
-}
-
-/* Switches a rollback to the identity of the last ready spec. The identity of the failed spec has
- * not accepted that content, and must not lend it its permissions. */
-static int authorize_rollback(struct stack_pass *stack, struct tt_identity *identity,
-                              struct tt_err *err)
-{
-    yyjson_val *author = tt_json_get(stack->view.root, "status.lastReadyIdentity");
-    if (stack->failure.len == 0 || author == NULL ||
-        (identity->deputy != NULL &&
-         tt_str_eq(identity->deputy->subject.user, tt_json_get_str(author, "username")))) {
-        return TT_OK;
-    }
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = tt_pass_author(stack->pass, stack->rbac, author, identity, &why);
-    if (r == TT_OK && identity->is_restricted) {
-        r = tt_authorize_stack(&identity->admission, &stack->graph,
-                               yyjson_obj_get(stack->spec, "outputs"), &why);
-    }
-    return r == TT_OK ? r
-                      : TT_FAIL(err, r,
-                                "generation %lld failed, and the rollback keeps the identity of "
-                                "generation %lld until the spec changes: %s",
-                                (long long)stack->generation, (long long)stack->last_ready,
-                                tt_err_cause(&why));
 }
 
 /* Removes a request to repair drift once no resource waits for a repair. The removal needs a pass
@@ -461,9 +399,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     struct tt_err cause;
     tt_err_init(&cause);
     stack_load_cache(stack->caches, stack);
-    int r = tt_pass_identity(pass, stack->rbac, stack->id.ns, stack->view.root, &identity, &cause);
-    r = r == TT_OK && identity.is_restricted ? authorize(stack, &identity, &cause) : r;
-    if (r != TT_OK || authorize_rollback(stack, &identity, &cause) != TT_OK) {
+    if (stack_authorize(stack, &identity, &cause) != TT_OK) {
         struct tt_str message = tt_pass_pause(pass, &identity, &cause);
         stack->is_paused = true;
         if (!stack_was_paused(stack)) {
@@ -472,7 +408,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         }
         return stack_write_status(stack, message, err);
     }
-    r = stack_check_plan(stack, &identity, err);
+    int r = stack_check_plan(stack, &identity, err);
     if (r != TT_OK || stack->plan_reason != NULL) {
         return r;
     }
@@ -650,7 +586,11 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
     stack->retention = tt_retention_index(view->root);
     stack->searches = tt_map_new(SEARCHES_MAX, NULL);
+    stack->namespaces = tt_map_new(NAMESPACES_MAX, tt_free);
+    stack->turns = controller->turns;
     int r = reconcile_view(stack, err);
+    stack_end_turn(stack);
+    tt_map_free(TT_TAKE(stack->namespaces));
     tt_map_free(TT_TAKE(stack->placements));
     tt_map_free(TT_TAKE(stack->searches));
     tt_map_free(TT_TAKE(stack->retention));
@@ -750,6 +690,8 @@ static void stack_reset(struct tt_controller *controller)
     self->stack_count = 0;
     tt_map_free(self->scopes);
     self->scopes = stack_scopes_new();
+    tt_map_free(self->turns);
+    self->turns = stack_turns_new();
     tt_rounds_clear(self->writes);
     tt_rounds_clear(self->deletions);
 }
@@ -759,6 +701,7 @@ static void stack_free(struct tt_controller *controller)
     struct stack_controller *self = (struct stack_controller *)controller;
     stack_caches_free(self->caches);
     tt_map_free(self->scopes);
+    tt_map_free(self->turns);
     stack_parsed_drop(&self->parsed);
     tt_rbac_unref(self->rbac);
     tt_rounds_free(self->writes);
@@ -789,6 +732,7 @@ struct tt_controller *tt_stack_controller_new(void)
     struct stack_controller *self = TT_NEW(struct stack_controller);
     self->caches = stack_caches_new(CACHES_MAX);
     self->scopes = stack_scopes_new();
+    self->turns = stack_turns_new();
     self->writes = tt_rounds_new(0); /* a quota can have room again at any time */
     self->deletions = tt_rounds_new(TT_ROUND_BACKOFF_MS_MAX);
     tt_controller_init(&self->base, &declaration);

@@ -7,12 +7,17 @@
  * released, and protected objects remain in the Stack until the next spec lists or removes them.
  *
  * A nested Stack defers pruning until its parent has applied the new spec or has rolled back,
- * because the earlier spec may list the objects again. */
+ * because the earlier spec may list the objects again.
+ *
+ * While isolated resources (stack_isolation.h) are not settled, the objects that they may use
+ * remain: their former dependencies, and the objects in their namespaces. */
 #include <stdlib.h>
 
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
+#include "reconciler/infrastructure/stack/stack_authorize.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 /* An inventory entry to prune. */
@@ -23,6 +28,7 @@ struct removal {
     bool is_left;             /* its deletion is still pending */
     bool is_kept;             /* not deleted, and blocks nothing */
     bool is_held;             /* a kept entry depends on it */
+    bool is_in_use;           /* a resource that is not settled may use it */
     bool is_urgent;           /* it depends on a resource that is being torn down */
     bool has_protecting_spec; /* in a rollback: its failed manifest protects a resource */
     struct tt_str needed;     /* why it is not deleted, or "" */
@@ -150,17 +156,19 @@ static bool is_settled(const struct tt_view *stack)
 }
 
 /* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
-static bool is_stale(const struct tt_view *stack, struct tt_str nested)
+static bool is_stale(const struct tt_view *stack, const struct tt_object_ref *nested)
 {
     yyjson_val *item;
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
     {
-        struct tt_str step = tt_json_get_str(item, "step"), name = TT_STR("");
-        struct tt_str object = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
-        while (tt_str_cut(&object, '/', &name)) {
+        struct tt_str step = tt_json_get_str(item, "step"), ns = stack->ref.ns;
+        struct tt_str name = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
+        if (tt_str_find(name, '/') >= 0) {
+            (void)tt_str_cut(&name, '/', &ns); /* it has the separator */
         }
-        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested) &&
+        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested->name) &&
+            tt_str_eq(ns, nested->ns) &&
             (tt_str_eq_c(step, stack_step_names[STACK_WAITING]) ||
              tt_str_eq_c(step, stack_step_names[STACK_FAILED]))) {
             return true;
@@ -196,14 +204,14 @@ static bool has_undecided_parent(const struct stack_pass *stack)
         if (ref.name.len == 0 || !tt_str_cut(&ref.name, '/', &ref.ns) || ref.name.len == 0) {
             return false;
         }
-        struct tt_str nested = parent.ref.name;
+        const struct tt_object_ref nested = parent.ref;
         int r = tt_pass_get(stack->pass, &ref, &parent, NULL);
         if (r == TT_OK && parent.item == NULL) {
             return false;
         }
         if (r != TT_OK || parent.root == NULL ||
             (!tt_view_is_deleting(&parent) &&
-             (is_stale(&parent, nested) || may_roll_back(&parent)))) {
+             (is_stale(&parent, &nested) || may_roll_back(&parent)))) {
             return true;
         }
     }
@@ -294,7 +302,11 @@ static int delete (struct stack_pass *stack, struct removal *removal, const stru
 {
     const struct tt_inventory_entry *entry = removal->entry;
     bool is_deleted = false;
-    int r = stack_delete_object(stack, entry->name, item, &is_deleted, &removal->needed, err);
+    int r = stack_authorize_contents(stack, &entry->ref, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = stack_delete_object(stack, entry->name, item, &is_deleted, &removal->needed, err);
     if (removal->needed.len == 0) {
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
                       TT_STR_ARG(entry->name), TT_STR_ARG(entry->kind),
@@ -331,6 +343,11 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         removal->is_kept = true;
         removal->needed = TT_STR("kept for now: the parent stack has not finished applying its "
                                  "newest spec and may still need it");
+        return TT_OK;
+    }
+    if (stack_awaits_turn(stack, &entry->ref)) {
+        *ret_left = true;
+        removal->needed = TT_STR("waiting " STACK_AWAITS_TURN);
         return TT_OK;
     }
     enum disposition disposition = disposition_of(stack, removal, object);
@@ -527,6 +544,58 @@ static void merge_duplicates(struct pruning *pruning)
     }
 }
 
+static bool is_partial(const struct stack_pass *stack)
+{
+    return stack->settled_count < stack->graph.resource_count;
+}
+
+static void add_names(struct tt_map *names, yyjson_val *list)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(list);
+    for (yyjson_val *name; (name = yyjson_arr_iter_next(&items)) != NULL;) {
+        TT_IGNORE(tt_map_set(names, tt_json_str_of(name), names, NULL)); /* all fit */
+    }
+}
+
+/* Returns the names of the resources that are not settled, and of their recorded dependencies. */
+static struct tt_map *find_used_names(const struct stack_pass *stack,
+                                      const struct tt_inventory *inventory)
+{
+    struct tt_map *names = tt_map_new(TT_PASS_ARENA_MAX, NULL); /* the rows are in the arena */
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct tt_inventory_entry *entry = &inventory->items[i];
+        const struct tt_stack_resource *resource = tt_graph_find(&stack->graph, entry->name);
+        if (resource != NULL &&
+            !stack_is_settled(&stack->states[resource - stack->graph.resources])) {
+            TT_IGNORE(tt_map_set(names, entry->name, names, NULL)); /* all fit */
+            add_names(names, entry->needs);
+            add_names(names, entry->used);
+        }
+    }
+    return names;
+}
+
+/* Sets is_in_use in the entries. A foreign RoleBinding does not wait for its namespace, whose users
+ * could otherwise keep their permissions. */
+static void find_in_use(const struct stack_pass *stack, const struct tt_inventory *inventory,
+                        struct pruning *pruning)
+{
+    if (pruning->count == 0 || !is_partial(stack)) {
+        return;
+    }
+    struct tt_map *names = find_used_names(stack, inventory);
+    for (struct removal *at = pruning->all; at < pruning->all + pruning->count; at++) {
+        const struct tt_object_ref *ref = &at->entry->ref;
+        struct tt_str former = stack_former_of(at->entry->name);
+        bool revokes = stack_is_foreign(stack, ref) &&
+                       tt_str_eq_c(ref->group, "rbac.authorization.k8s.io") &&
+                       tt_str_eq_c(ref->resource, "rolebindings");
+        at->is_in_use = tt_map_get(names, former.len > 0 ? former : at->entry->name) != NULL ||
+                        (!revokes && stack_namespace_of(stack, ref->ns)->is_pending);
+    }
+    tt_map_free(names);
+}
+
 static int find_removals(struct stack_pass *stack, struct pruning *ret, struct tt_err *err)
 {
     struct tt_inventory inventory;
@@ -552,6 +621,7 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     }
     merge_duplicates(ret);
     index_formers(ret);
+    find_in_use(stack, &inventory, ret);
     if (stack->is_rollback) {
         find_protecting_specs(stack, ret->all, ret->count);
     }
@@ -643,7 +713,7 @@ static int run_removal(struct stack_pass *stack, void *ctx, struct tt_err *err)
 static int attempt_removal(struct stack_pass *stack, struct removal *removal, struct tt_err *err)
 {
     struct tt_str failure;
-    int r = stack_attempt(stack, run_removal, removal, &failure, err);
+    int r = stack_attempt_object(stack, &removal->entry->ref, run_removal, removal, &failure, err);
     if (failure.len > 0) {
         removal->needed = failure;
         removal->is_left = true;
@@ -651,6 +721,14 @@ static int attempt_removal(struct stack_pass *stack, struct removal *removal, st
     }
     removal->is_done = r == TT_OK && !removal->is_left;
     return r;
+}
+
+/* Reports whether the status lists the entry. While resources are not settled, it omits the entries
+ * that wait for them, so that the Ready condition names the cause. */
+static bool is_reported(const struct stack_pass *stack, const struct removal *removal)
+{
+    bool has_begun = !is_partial(stack) || (removal->dependents == 0 && !removal->is_in_use);
+    return has_begun && (!removal->is_done || removal->is_kept);
 }
 
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
@@ -664,7 +742,7 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
     }
     for (size_t i = 0; r == TT_OK && i < pruning.ready_count; i++) {
         struct removal *removal = pruning.ready[i];
-        if (only_urgent && !removal->is_urgent) {
+        if (only_urgent ? !removal->is_urgent : removal->is_in_use) {
             continue;
         }
         r = attempt_removal(stack, removal, err);
@@ -674,7 +752,7 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
     }
     for (size_t i = 0; r == TT_OK && !only_urgent && i < pruning.count; i++) {
         const struct removal *removal = &pruning.all[i];
-        if (!removal->is_done || removal->is_kept) {
+        if (is_reported(stack, removal)) {
             report_removal(stack, removal);
         }
         *ret_left += !removal->is_done;

@@ -3,7 +3,8 @@
  * drift does not keep a spec from being saved; otherwise the next failure would delete its objects.
  *
  * A spec fails if a resource fails, misses the progress deadline, or waits that long for a value or
- * a namespace. The objects that it created are then pruned like any unlisted object.
+ * a namespace. The objects that it created are then pruned like any unlisted object. Isolated
+ * resources (stack_isolation.h) neither make a spec fail nor keep it from being saved.
  *
  * Failure: without a ready revision there is no rollback; existing objects remain and the spec is
  * retried. */
@@ -191,7 +192,8 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
         /* Quota usage may not have been recalculated since the object's predecessor was deleted. */
         bool may_be_transient =
             state->is_rejected && time_in_step(stack, state) < REJECTED_GRACE_MS;
-        if ((state->step == STACK_FAILED && !may_be_transient) || is_late) {
+        bool is_relevant = !state->is_isolated || stack->failure.len > 0;
+        if (is_relevant && ((state->step == STACK_FAILED && !may_be_transient) || is_late)) {
             return state;
         }
     }
@@ -220,7 +222,7 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
     if (stack->last_ready == stack->generation) {
         return TT_OK;
     }
-    if (stack->settled_count == stack->graph.resource_count) {
+    if (stack->is_acceptable) {
         bool is_kept = false;
         int r = stack_check_capacity(stack, err);
         if (r == TT_OK) {

@@ -8,11 +8,12 @@
 #include "model/object/renames.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_readiness.h"
 
-enum { ROW_SIZE_MAX = TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
+enum { ROW_SIZE_MAX = 2 * TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
 
 static struct stack_state *state_of(struct stack_pass *stack,
                                     const struct tt_stack_resource *resource)
@@ -116,6 +117,28 @@ static bool is_planning(const struct stack_pass *stack)
     return stack->replacements != NULL && stack->replacements->is_planning;
 }
 
+/* Adds the member "used" to a row: the removed resources on which its object has depended. */
+static void add_used(const struct stack_pass *stack, const struct tt_inventory_entry *old,
+                     bool keeps_needs, struct tt_buf *json)
+{
+    yyjson_val *const lists[] = {keeps_needs ? NULL : old->needs, old->used};
+    size_t start = json->len;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        yyjson_arr_iter names = yyjson_arr_iter_with(lists[i]);
+        for (yyjson_val *name; (name = yyjson_arr_iter_next(&names)) != NULL;) {
+            if (!tt_buf_ok(json) || json->len - start >= TT_STACK_NEEDS_SIZE_MAX ||
+                tt_graph_find(&stack->graph, tt_json_str_of(name)) != NULL) {
+                continue;
+            }
+            bool is_first = json->len == start;
+            json->len -= is_first ? 1 : 2; /* reopens the object, or also the array */
+            tt_buf_c(json, is_first ? ",\"used\":[" : ",");
+            tt_json_write(json, name);
+            tt_buf_c(json, "]}");
+        }
+    }
+}
+
 /* Serializes the row that follows `old`. The row keeps its dependencies while replacements are
  * planned, because they determine the order of the deletions (stack_order.h). */
 static void serialize_row(const struct stack_pass *stack, const struct tt_stack_resource *resource,
@@ -131,6 +154,11 @@ static void serialize_row(const struct stack_pass *stack, const struct tt_stack_
         tt_buf_c(json, ",\"needs\":");
         tt_json_write(json, old->needs);
         tt_buf_c(json, "}");
+    }
+    /* `resource` may be a copy. */
+    const struct tt_stack_resource *listed = tt_graph_find(&stack->graph, resource->name);
+    if (old->item != NULL && !stack_is_settled(&stack->states[listed - stack->graph.resources])) {
+        add_used(stack, old, keeps_needs, json);
     }
 }
 
@@ -547,10 +575,26 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     return r;
 }
 
+/* Reports whether a change in a foreign namespace must wait, and records why. The engine would
+ * delay the whole pass for a contested object. */
+static bool must_yield(struct stack_pass *stack, struct stack_state *state)
+{
+    state->is_deferred = stack_is_foreign(stack, &state->ref) &&
+                         (tt_pass_contested(stack->pass, &state->ref).wait_ms > 0 ||
+                          stack_awaits_turn(stack, &state->ref));
+    if (state->is_deferred) {
+        set_step(state, STACK_WAITING, TT_STR(STACK_AWAITS_TURN));
+    }
+    return state->is_deferred;
+}
+
 static int act(struct stack_pass *stack, struct tt_stack_change *change, struct stack_state *state,
                struct tt_err *err)
 {
     bool has_moved = false;
+    if (must_yield(stack, state)) {
+        return sync_row(stack, change, err);
+    }
     int r = stack_check_capacity(stack, err);
     if (r == TT_OK && change->resource->creates_first && change->kind != TT_STACK_UPDATE) {
         r = switch_to_successor(stack, change, &has_moved, err);

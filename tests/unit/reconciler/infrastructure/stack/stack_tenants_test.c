@@ -311,6 +311,64 @@ static void resource_that_exceeds_its_memory_fails_alone(void **state)
     assert_true(exists(world, map_ref("a"))); /* its row has recorded the policy */
 }
 
+static void add_long_text(struct tt_object *object)
+{
+    TT_AUTO_FREE char *text = tt_xasprintf("%900000s", "");
+    assert_true(tt_json_set_str(object->doc, object->root, "data.text", tt_str_c(text)));
+}
+
+static void references_into_one_namespace_leave_others_their_limit(void **state)
+{
+    static const struct objects one = {"", "configmaps", "'apiVersion':'v1','kind':'ConfigMap'", 1,
+                                       0};
+    struct world *world = *state;
+    TT_AUTO_FREE char *stack = stack_with(&one, one.count, MAP("a"), "");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"t0\"}}");
+    world_create(world, STACK, "Stack", "default", stack);
+    world_settle(world);
+    world_edit(world, world_ref("", "configmaps", "t0", "r0"), add_long_text);
+    TT_AUTO_BUF struct tt_buf more;
+    tt_buf_init(&more, 1 << 20);
+    for (int i = 0; i < 40; i++) {
+        tt_buf_printf(&more,
+                      "{'name':'u%d','object':{'apiVersion':'v1','kind':'ConfigMap',"
+                      "'metadata':{'namespace':'t0'},'data':{'k':'",
+                      i);
+        for (int n = 0; n < 20; n++) {
+            tt_buf_c(&more, "${r0.metadata.name}");
+        }
+        tt_buf_c(&more, "'}}},");
+    }
+    tt_buf_c(&more, MAP("a") ",{'name':'z','object':{'apiVersion':'v1','kind':'ConfigMap',"
+                             "'data':{'k':'${a.metadata.name}'}}}");
+    set_spec(world, stack_with(&one, one.count, more.ptr, ""));
+    reconcile(world);
+    assert_true(count_resources(world, "Failed", "") > 0);
+    assert_true(exists(world, map_ref("z")));
+}
+
+static void conflicts_in_one_namespace_do_not_block_others(void **state)
+{
+    static const struct objects two = {"apps", "deployments", DEPLOYMENT, 2, 1};
+    struct world *world = *state;
+    create(world, &two, MAP("a"), true);
+    set_spec(world, stack_with(&two, two.count, MAP("b"), ""));
+    uint64_t revision = revision_of(world, world_ref("apps", "deployments", "t1", "r1"));
+    for (int i = 0; exists(world, map_ref("a")) ||
+                    revision == revision_of(world, world_ref("apps", "deployments", "t1", "r1"));
+         i++) {
+        assert_true(i < PASSES_MAX);
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+        if (tt_pass_has_written(pass, TT_STR("o/apps/deployments/t0/r0"))) {
+            tt_pass_free(pass); /* the tenant has changed it again */
+        } else {
+            world_commit(world, pass);
+        }
+    }
+    assert_true(exists(world, map_ref("b")));
+}
+
 static void outputs_that_exceed_their_memory_fail_alone(void **state)
 {
     struct world *world = *state;
@@ -436,6 +494,8 @@ int main(void)
         TEST(denied_replacements_of_large_objects_are_reviewed_in_each_round),
         TEST(large_placements_affect_only_their_namespace),
         TEST(resource_that_exceeds_its_memory_fails_alone),
+        TEST(references_into_one_namespace_leave_others_their_limit),
+        TEST(conflicts_in_one_namespace_do_not_block_others),
         TEST(outputs_that_exceed_their_memory_fail_alone),
         TEST(plan_that_exceeds_its_memory_does_not_block_other_kinds),
         TEST(adoption_that_fills_the_pass_commits_with_its_row),

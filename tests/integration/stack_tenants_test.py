@@ -1,0 +1,282 @@
+#!/usr/bin/env python3
+"""Tests that a tenant cannot obstruct a Stack's resources in other namespaces, or an
+administrator's changes in its own.
+
+Usage: stack_tenants_test.py [--seed N] [unittest arguments]
+"""
+import itertools
+
+from cluster import run_tests, wait_for
+from deputy import INFRA, RBAC, DeputyTest, config_map, named, stack
+
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+OWNER = "infra.tutti.dev/stack"
+HOLD = {"metadata": {"finalizers": ["example.com/hold"]}}
+PROMPT_S = 10  # a tenant must not cause a longer delay
+
+
+def settings(namespace, value="1", **resource):
+    item = config_map(f"settings-{namespace}", namespace, **resource)
+    item["object"]["metadata"]["name"] = "settings"
+    item["object"]["data"]["a"] = value
+    return item
+
+
+def binding(namespace, user="bob"):
+    return {"name": f"access-{namespace}", "object": {
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+        "metadata": {"name": "access", "namespace": namespace},
+        "roleRef": {"kind": "ClusterRole", "name": "edit"},
+        "subjects": [{"kind": "User", "name": user}]}}  # fmt: skip
+
+
+def deployment(name, namespace, replicas=0, **resource):
+    """Returns a Deployment, which is ready only without replicas, because there is no node."""
+    template = {"metadata": {"labels": {"a": name}},
+                "spec": {"containers": [{"name": "c", "image": "i"}]}}  # fmt: skip
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"a": name}}, "template": template}
+    return {"name": name, **resource, "object": {
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"namespace": namespace},
+        "spec": spec}}  # fmt: skip
+
+
+def module(name, *resources, namespace=None):
+    item = stack(name, *resources)
+    item["metadata"] |= {"namespace": namespace} if namespace else {}
+    return {"name": f"{name}-{namespace}" if namespace else name, "object": item}
+
+
+def map_path(namespace, name="settings"):
+    return f"/api/v1/namespaces/{namespace}/configmaps/{name}"
+
+
+def binding_path(namespace):
+    return f"{RBAC}/namespaces/{namespace}/rolebindings/access"
+
+
+class Isolation(DeputyTest):
+    """The Stack `web` has resources in `hostile`, where ann is admin, and in `other`."""
+
+    def setUp(self):
+        super().setUp()
+        self.web, self.hostile, self.other = f"{self.stacks}/web", f"{self.ns}-a", f"{self.ns}-b"
+        self.call("POST", "/api/v1/namespaces", named(self.hostile))
+        self.call("POST", "/api/v1/namespaces", named(self.other))
+        self.call("POST", f"{RBAC}/namespaces/{self.hostile}/rolebindings", named(
+            "admin", roleRef={"kind": "ClusterRole", "name": "admin"},
+            subjects=[{"kind": "User", "name": "ann"}]))  # fmt: skip
+
+    def create(self, *resources, **spec):
+        self.call("POST", self.stacks, stack("web", *resources, **spec))
+        self.wait_reason(self.web, "Synced")
+
+    def update(self, *resources, **spec):
+        self.call("PATCH", self.web, {"spec": {"resources": resources, **spec}})
+
+    def run_as_account(self):
+        self.call("POST", f"{RBAC}/clusterrolebindings", named(
+            self.ns, roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+            subjects=[self.account("deployer")]))  # fmt: skip
+        return {"serviceAccountName": "deployer"}
+
+    def take_over(self):
+        self.call("PATCH", map_path(self.hostile), {"metadata": {"annotations": {OWNER: None}}},
+                  "ann")  # fmt: skip
+
+    def value(self, namespace):
+        return self.call("GET", map_path(namespace))["data"]["a"]
+
+    def wait_gone(self, path):
+        wait_for(f"{path} is pruned", lambda: not self.exists(path), PROMPT_S)
+
+    def test_failure_neither_rolls_back_nor_blocks_pruning(self):
+        role = {"name": "role", "object": named(
+            self.ns, apiVersion="rbac.authorization.k8s.io/v1", kind="ClusterRole", rules=[])}
+        self.create(settings(self.hostile), settings(self.other), binding(self.other),
+                    binding(self.hostile), config_map("own"), role)  # fmt: skip
+        self.take_over()
+        self.update(settings(self.hostile, "2"), settings(self.other, "2"))
+        for path in (binding_path(self.other), binding_path(self.hostile), f"{self.maps}/own",
+                     f"{RBAC}/clusterroles/{self.ns}"):  # fmt: skip
+            self.wait_gone(path)
+        self.assertEqual(self.value(self.other), "2")
+        self.assertIn(f"settings-{self.hostile}", self.wait_reason(self.web, "Failed"))
+
+        # A failure in the Stack's own namespace rolls back, but not to the revoked binding.
+        self.call("POST", self.maps, named("taken"))
+        self.update(settings(self.hostile, "2"), settings(self.other, "3"), config_map("taken"),
+                    config_map("new", self.other))  # fmt: skip
+        self.wait_reason(self.web, "RollbackFailed")
+        self.wait_gone(map_path(self.other, "new"))
+        self.assertEqual(self.value(self.other), "2")
+        self.assertFalse(self.exists(binding_path(self.other)))
+
+    def test_stack_in_one_namespace_rolls_back(self):
+        self.create(settings(self.other))
+        self.call("POST", f"/api/v1/namespaces/{self.other}/configmaps", named("taken"))
+        self.update(settings(self.other, "2"), config_map("taken", self.other))
+        self.wait_reason(self.web, "RolledBack")
+        self.assertEqual(self.value(self.other), "1")
+
+    def test_unready_workload_keeps_what_it_may_use(self):
+        self.create(deployment("app", self.hostile, dependsOn=["shared"]), config_map("shared"),
+                    settings(self.hostile), binding(self.other), config_map("own"),
+                    progressDeadlineSeconds=60)  # fmt: skip
+        waiting = config_map("after", self.other, dependsOn=["app"])
+        self.update(deployment("app", self.hostile, 1), waiting, progressDeadlineSeconds=1)
+        self.wait_gone(binding_path(self.other))
+        self.wait_gone(f"{self.maps}/own")
+        self.assertTrue(self.exists(f"{self.maps}/shared"))
+        self.assertTrue(self.exists(map_path(self.hostile)))
+        self.assertFalse(self.exists(map_path(self.other, "after")))
+        self.update(deployment("app", self.hostile, 0), progressDeadlineSeconds=60)
+        self.wait_gone(f"{self.maps}/shared")
+        self.wait_gone(map_path(self.hostile))
+
+    def test_failed_nested_stack_is_isolated(self):
+        self.create(module("b", binding(self.other), settings(self.other)),
+                    module("c", config_map("c", self.other)))  # fmt: skip
+        self.call("POST", f"/api/v1/namespaces/{self.hostile}/configmaps", named("settings"), "ann")
+        self.update(module("a", settings(self.hostile)), module("b", settings(self.other)))
+        self.wait_gone(binding_path(self.other))
+        self.wait_gone(map_path(self.other, "c"))
+        self.wait_reason(f"{self.stacks}/a", "Failed")
+
+    def test_nested_stacks_of_one_name_prune_separately(self):
+        hostile = module("team", config_map("a"), namespace=self.hostile)
+        self.create(hostile, module("team", config_map("a"), config_map("b"), namespace=self.other))
+        self.call("PATCH", f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks/team",
+                  {"metadata": {"annotations": {OWNER: None}}}, "ann")  # fmt: skip
+        self.update(hostile, module("team", config_map("a"), namespace=self.other))
+        self.wait_gone(map_path(self.other, "b"))
+
+    def test_stuck_repairs_leave_a_slot_to_others(self):
+        self.create(deployment("app", self.hostile), settings(self.other), driftLimit=1)
+        app = f"/apis/apps/v1/namespaces/{self.hostile}/deployments/app"
+        self.update(deployment("app", self.hostile, 1), settings(self.other), failurePolicy="Keep")
+        wait_for("the update", lambda: self.call("GET", app)["spec"]["replicas"] == 1)
+        self.call("PATCH", app, {"spec": {"replicas": 2}}, "ann")
+        wait_for("the repair", lambda: "repairing" in str(self.status(self.web)))
+        self.call("PATCH", map_path(self.other), {"data": {"a": "drifted"}})
+        wait_for("the other repair", lambda: self.value(self.other) == "1", PROMPT_S)
+
+    def test_contested_object_does_not_delay_others(self):
+        self.create(settings(self.hostile), settings(self.other))
+        revert = {"metadata": {"annotations": {LAST_APPLIED: None}}}  # not drift
+
+        def has_backed_off():
+            self.call("PATCH", map_path(self.hostile), revert, "ann")
+            return "turn" in str(self.status(self.web))
+
+        wait_for("the backoff", has_backed_off)
+        self.update(settings(self.hostile), settings(self.other, "2"))
+        wait_for("the update", lambda: has_backed_off() and self.value(self.other) == "2", PROMPT_S)
+
+    def test_exhausted_rbac_limit_does_not_pause(self):
+        self.create(binding(self.hostile), settings(self.other), **self.run_as_account())
+        roles = f"{RBAC}/namespaces/{self.hostile}/roles"
+        self.update(settings(self.other))
+        self.wait_gone(binding_path(self.hostile))
+        names = itertools.count()
+        for size in 250_000, 20_000, 1000, 0:
+            while self.send("POST", roles, {"metadata": {
+                    "name": f"r{next(names)}", "annotations": {"a": "x" * size}}},
+                    "ann").code == 201:  # fmt: skip
+                pass
+        large = binding(self.hostile, "b" * 2000)
+        self.update(large, settings(self.other, "2"))
+        self.assertIn("limited to", self.wait_reason(self.web, "Failed"))
+        self.assertEqual(self.value(self.other), "2")
+
+    def test_edited_nested_stack_does_not_pause(self):
+        """ann adds a kind to the nested Stack that the outer Stack's identity may not delete."""
+        rules = [{"apiGroups": ["", INFRA], "resources": ["configmaps", "stacks"], "verbs": ["*"]}]
+        self.grant(self.ns, *rules, subject=self.account("deployer"), is_cluster_wide=True)
+        self.create(module("team", namespace=self.hostile), settings(self.other),
+                    serviceAccountName="deployer", driftPolicy="Ignore")  # fmt: skip
+        secret = {"name": "s", "object": {"apiVersion": "v1", "kind": "Secret"}}
+        self.call("PATCH", f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks/team",
+                  {"spec": {"resources": [secret]}}, "ann")  # fmt: skip
+        path = f"/api/v1/namespaces/{self.hostile}/secrets/s"
+        wait_for("the Secret", lambda: self.exists(path))
+        self.update(settings(self.other, "2"))
+        self.assertIn("permission", self.wait_reason(self.web, "Deleting"))
+        self.assertEqual(self.value(self.other), "2")
+        self.assertTrue(self.exists(path))
+
+
+class Containment(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.grant_admin()
+        self.namespace = f"/api/v1/namespaces/{self.ns}"
+        self.bindings = f"{RBAC}/namespaces/{self.ns}/rolebindings"
+
+    def wait_revoked(self):
+        wait_for("the revocation", lambda: self.send("GET", self.maps, user="ann").code == 403,
+                 PROMPT_S)  # fmt: skip
+
+    def test_deleted_role_or_binding_grants_nothing(self):
+        self.grant("maps", {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]})
+        role = f"{RBAC}/namespaces/{self.ns}/roles/maps"
+        for path in role, f"{self.bindings}/admin":
+            self.call("PATCH", path, HOLD, "ann" if path != role else "admin")
+        self.call("DELETE", f"{self.bindings}/admin")
+        self.call("GET", self.maps, user="ann")
+        self.call("DELETE", role)
+        self.wait_revoked()
+        self.assertTrue(self.exists(role) and self.exists(f"{self.bindings}/admin"))
+
+    def test_full_share_does_not_block_containment(self):
+        """Follows "Containing a hostile tenant" in docs/ops/security.md."""
+        web, apps = f"{self.stacks}/web", f"/apis/apps/v1/namespaces/{self.ns}/deployments"
+        self.call("POST", self.stacks, stack("web", config_map("kept", protect=True)), "ann")
+        self.wait_reason(web, "Synced")
+        self.call("PATCH", web, HOLD, "ann")
+        self.call("PATCH", f"{self.bindings}/admin", HOLD, "ann")
+        self.call("POST", apps, deployment("app", self.ns, 1)["object"] | named("app"), "ann")
+        for i in range(6):
+            self.call("POST", self.maps, named(f"m{i}", data={"a": "x" * 900_000}), "ann")
+        share = {"metadata": {"annotations": {"tutti.dev/store-limit": "1Mi"}}}
+        self.call("PATCH", self.namespace, share)  # beyond the share and its reserves
+
+        policies = f"/apis/networking.k8s.io/v1/namespaces/{self.ns}/networkpolicies"
+        deny = named("deny", spec={"podSelector": {}})
+        self.forbidden("may store", "POST", policies, deny, "ann")
+        self.forbidden("may store", "POST", self.maps, named("more"))
+        self.call("POST", policies, deny)
+        hard = {"pods": "0", "count/rolebindings.rbac.authorization.k8s.io": "0"}
+        self.call("POST", f"{self.namespace}/resourcequotas", named("contain", spec={"hard": hard}))
+        self.call("POST", self.path("cost.tutti.dev", "scalingbounds"), named("stop", spec={
+            "targetRef": {"kind": "Deployment", "name": "app"}, "source": "Safety",
+            "max": 0}))  # fmt: skip
+        wait_for("the stop", lambda: not self.call("GET", f"{self.namespace}/pods")["items"])
+        self.call("PATCH", web, {"spec": {"suspend": True}})
+        limits = {"name": "limits", "object": {"apiVersion": "v1", "kind": "LimitRange",
+                  "metadata": {"namespace": self.ns}, "spec": {"limits": []}}}  # fmt: skip
+        self.call("POST", f"/apis/{INFRA}/v1/namespaces/default/stacks", stack("platform", limits))
+        wait_for("the LimitRange", lambda: self.exists(f"{self.namespace}/limitranges/limits"))
+
+        self.call("DELETE", self.bindings)
+        self.wait_revoked()
+        self.call("DELETE", f"{web}?propagationPolicy=Orphan")
+        wait_for("the deletion", lambda: self.send("DELETE", self.namespace).code < 300)
+        wait_for("the contents are deleted", lambda: not self.call("GET", self.maps)["items"])
+
+    def test_operating_a_stack_lends_no_permissions(self):
+        service = {"name": "front", "object": {"apiVersion": "v1", "kind": "Service", "spec": {
+            "ports": [{"port": 8080}], "externalIPs": ["192.0.2.1"]}}}  # fmt: skip
+        web = f"{self.stacks}/web"
+        self.call("POST", self.stacks, stack("web", service), "ann")
+        self.wait_reason(web, "Failed")
+        self.call("PATCH", web, {"spec": {"suspend": True}})
+        self.wait_reason(web, "Suspended")
+        self.call("PATCH", web, {"spec": {"suspend": None, "attempt": 1}})
+        wait_for("a pass", lambda: self.status(web)["observedGeneration"] == 3)
+        self.assertFalse(self.exists(f"{self.namespace}/services/front"))
+        self.call("PATCH", web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.wait_reason(web, "Synced")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
