@@ -6,8 +6,8 @@
  * other namespaces between the Stacks of a commit.
  *
  * Failure: one rejected change fails the whole commit, before any Stack is written. In a directory
- * with several namespaces, an existing object in another namespace than the GitRepository's is an
- * exception, because its users can cause the rejection. The Stack reports that failure. */
+ * with several namespaces, an existing object in another namespace that has tenants is an
+ * exception, because they can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
 
 #include "api/admission/plugins/infra/stack.h"
@@ -16,6 +16,7 @@
 #include "lib/json/build.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
+#include "reconciler/engine/tenants/tenants.h"
 #include "reconciler/gitops/repository.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, LISTED_MAX = 100, SUMMARY_SIZE_MAX = 256 };
@@ -35,13 +36,18 @@ static const struct action {
 enum { ACTION_COUNT = sizeof actions / sizeof actions[0] };
 _Static_assert((int)ACTION_COUNT == GITOPS_ACTION_COUNT, "each action needs a count");
 
+struct plan_namespace {
+    bool has_tenants;
+    size_t compared_size; /* of its stored objects */
+};
 struct planner {
     struct sync *sync;
     struct tt_identity identity;
-    struct tt_object_ref stack; /* the one being planned */
-    yyjson_mut_doc *doc;        /* in the rollout's arena */
-    bool is_isolating;          /* a failure in one namespace must not stop the commit */
-    struct tt_map *compared;    /* owned; bytes of stored objects by namespace */
+    struct tt_object_ref stack;     /* the one being planned */
+    yyjson_mut_doc *doc;            /* in the rollout's arena */
+    bool is_isolating;              /* a failure in one namespace must not stop the commit */
+    struct tt_map *namespaces;      /* owned; struct plan_namespace by name */
+    struct tt_inventory_index rows; /* of the Stack being planned */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -71,22 +77,39 @@ static int may_read(void *ctx, const struct tt_object_ref *ref, struct tt_err *e
                          TT_STR_ARG(ref->resource));
 }
 
-static bool is_isolated(const struct planner *planner, struct tt_str ns)
+/* Returns the state of `ns` if its failures must not stop the commit, and otherwise NULL. */
+static struct plan_namespace *find_isolated(struct planner *planner, struct tt_str ns)
 {
-    return planner->is_isolating && ns.len > 0 && !tt_str_eq(ns, planner->stack.ns);
+    if (!planner->is_isolating || ns.len == 0 || tt_str_eq(ns, planner->stack.ns)) {
+        return NULL;
+    }
+    struct plan_namespace *found = tt_map_get(planner->namespaces, ns);
+    if (found == NULL) {
+        found = TT_NEW(struct plan_namespace);
+        found->has_tenants =
+            tt_pass_has_tenants(planner->sync->pass, ns, &planner->identity, &planner->rows);
+        if (tt_map_set(planner->namespaces, ns, found, NULL) != TT_OK) {
+            tt_free(found);
+            return NULL;
+        }
+    }
+    return found->has_tenants ? found : NULL;
 }
 
 static int may_compare(void *ctx, const struct tt_object_ref *ref, struct tt_err *err)
 {
-    const struct planner *planner = ctx;
+    struct planner *planner = ctx;
     const struct tt_stack_world world = {.version = planner->sync->pass->version};
-    const struct tt_item *item = is_isolated(planner, ref->ns) ? tt_world_item(&world, ref) : NULL;
+    struct plan_namespace *ns = find_isolated(planner, ref->ns);
+    const struct tt_item *item = ns != NULL ? tt_world_item(&world, ref) : NULL;
     if (item == NULL) {
         return TT_OK;
     }
-    uintptr_t size = (uintptr_t)tt_map_get(planner->compared, ref->ns) + item->value.bytes.len;
-    return size <= COMPARED_SIZE_MAX ? tt_map_set(planner->compared, ref->ns, (void *)size, err)
-                                     : TT_FAIL(err, TT_ETOOLARGE, UNCOMPARED);
+    if (ns->compared_size + item->value.bytes.len > COMPARED_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, UNCOMPARED);
+    }
+    ns->compared_size += item->value.bytes.len;
+    return TT_OK;
 }
 
 /* Reports whether the Stack with this spec isolates its namespaces (ADR 0560), as far as the spec
@@ -125,9 +148,9 @@ static bool spans_namespaces(yyjson_mut_val *plan)
 }
 
 /* Reports whether the users of another namespace may have caused the refusal `line`. */
-static bool is_tolerated(const struct planner *planner, yyjson_mut_val *line)
+static bool is_tolerated(struct planner *planner, yyjson_mut_val *line)
 {
-    return is_isolated(planner, tt_json_mut_get_text(line, "namespace")) &&
+    return find_isolated(planner, tt_json_mut_get_text(line, "namespace")) != NULL &&
            (yyjson_mut_obj_get(line, "resourceVersion") != NULL ||
             tt_str_eq_c(tt_json_mut_get_text(line, "why"), UNCOMPARED));
 }
@@ -233,6 +256,9 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
     tt_err_init(&cause);
     tt_arena_hold_secret(arena);
     planner->stack = gitops_stack_ref(planner->sync, part, name);
+    planner->rows = (struct tt_inventory_index){.stack = {planner->stack.ns, planner->stack.name},
+                                                .arena = pass->arena,
+                                                .scanned_size = &pass->scanned_size};
     yyjson_mut_doc *doc = tt_json_new(arena);
     const char *text = tt_arena_printf(arena,
                                        "[{\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":"
@@ -305,9 +331,9 @@ bool gitops_plan_next(struct sync *sync, struct tt_buf *why)
         return false;
     }
     sync->pass->deputy = planner.identity.deputy;
-    planner.compared = tt_map_new(NAMESPACES_MAX, NULL);
+    planner.namespaces = tt_map_new(NAMESPACES_MAX, tt_free);
     bool ok = plan_part(&planner, rollout->planned_count, why);
-    tt_map_free(planner.compared);
+    tt_map_free(planner.namespaces);
     sync->pass->deputy = NULL;
     if (!ok || sync->pass->is_pending) {
         return sync->pass->is_pending;

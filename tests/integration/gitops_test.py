@@ -265,6 +265,9 @@ class GitOpsTest(Base):
         self.post(f"{RBAC}/clusterrolebindings", home,
                   roleRef={"kind": "ClusterRole", "name": "edit"},
                   subjects=[{"kind": "ServiceAccount", "name": "deployer", "namespace": home}])
+        self.post(f"{RBAC}/namespaces/{home}-a/rolebindings", "tenant",
+                  roleRef={"kind": "ClusterRole", "name": "edit"},
+                  subjects=[{"kind": "User", "name": "ann"}])
         files = {f"t{i}.json": config(f"t{i}", metadata={"namespace": f"{home}-a"})
                  for i in range(70)}  # fmt: skip
         self.start({**files, "a.json": config("a"), "b.json": config("b")})

@@ -111,12 +111,34 @@ class Isolation(DeputyTest):
         self.assertEqual(self.value(self.other), "2")
         self.assertFalse(self.exists(binding_path(self.other)))
 
+    def fail_in(self, namespace, *others):
+        """Updates the Stack with a resource that fails in `namespace`."""
+        self.create(settings(namespace), *others)
+        self.call("POST", f"/api/v1/namespaces/{namespace}/configmaps", named("taken"))
+        self.update(settings(namespace, "2"), config_map("taken", namespace), *others)
+
     def test_stack_in_one_namespace_rolls_back(self):
-        self.create(settings(self.other))
-        self.call("POST", f"/api/v1/namespaces/{self.other}/configmaps", named("taken"))
-        self.update(settings(self.other, "2"), config_map("taken", self.other))
+        self.fail_in(self.hostile)
+        self.wait_reason(self.web, "RolledBack")
+        self.assertEqual(self.value(self.hostile), "1")
+
+    def account_binding(self):
+        item = binding(self.other)
+        item["object"]["roleRef"]["name"] = "view"
+        item["object"]["subjects"] = [self.account("app")]
+        return item
+
+    def test_failure_in_a_namespace_without_tenants_rolls_back(self):
+        self.fail_in(self.other, self.account_binding(), config_map("own"))
         self.wait_reason(self.web, "RolledBack")
         self.assertEqual(self.value(self.other), "1")
+
+    def test_binding_that_the_stack_does_not_manage_marks_a_tenant(self):
+        self.call("POST", f"{RBAC}/namespaces/{self.other}/rolebindings",
+                  self.account_binding()["object"])  # fmt: skip
+        self.fail_in(self.other, config_map("own"))
+        self.wait_reason(self.web, "Failed")
+        wait_for("the spec's acceptance", lambda: self.status(self.web)["lastReadyGeneration"] == 2)
 
     def test_unready_workload_keeps_what_it_may_use(self):
         self.create(deployment("app", self.hostile, dependsOn=["shared"]), config_map("shared"),

@@ -1,6 +1,6 @@
-/* A resource is isolated if it is in a foreign namespace, is a nested Stack with objects in one, or
- * depends on such a resource. The Stack accepts a spec once all other resources are settled, and
- * each namespace is then pruned separately (stack_down.c).
+/* A resource is isolated if it is in a foreign namespace with tenants, is a nested Stack with
+ * objects in one, or depends on such a resource. The Stack accepts a spec once all other resources
+ * are settled, and each namespace is then pruned separately (stack_down.c).
  *
  * A pass commits one transaction. A user who keeps changing an object can make each transaction
  * conflict, or fill it. Objects that consecutive passes write repeatedly therefore take turns: each
@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "model/stack/expand.h"
+#include "reconciler/engine/tenants/tenants.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum {
@@ -40,12 +41,40 @@ struct stack_namespace *stack_namespace_of(const struct stack_pass *stack, struc
     return found;
 }
 
+/* Reports whether the object is in a foreign namespace that has tenants. */
+static bool is_exposed(const struct stack_pass *stack, const struct tt_object_ref *ref)
+{
+    if (!stack_is_foreign(stack, ref)) {
+        return false;
+    }
+    struct stack_namespace *ns = stack_namespace_of(stack, ref->ns);
+    if (!ns->is_searched) {
+        ns->is_searched = true;
+        ns->has_tenants = tt_pass_has_tenants(stack->pass, ref->ns, &stack->identity, stack->rows);
+    }
+    return ns->has_tenants;
+}
+
+/* Marks the namespaces to which the spec admits tenants, because a tenant can delete its binding
+ * until the Stack repairs it. */
+static void mark_listed_tenants(const struct stack_pass *stack)
+{
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        const struct tt_stack_resource *resource = &stack->graph.resources[i];
+        if (tt_str_eq_c(resource->ref.resource, "rolebindings") &&
+            tt_binding_admits_tenant(resource->object, &stack->identity)) {
+            struct stack_namespace *ns = stack_namespace_of(stack, resource->ref.ns);
+            ns->is_searched = ns->has_tenants = true;
+        }
+    }
+}
+
 /* ---- nested Stacks ---- */
 
 static bool has_foreign_rows(const struct stack_pass *stack, const struct tt_object_ref *ref,
                              unsigned depth);
 
-/* Reports whether the inventory of the Stack `ref`, or of one below it, has a foreign object.
+/* Reports whether the inventory of the Stack `ref`, or of one below it, has an exposed object.
  * Returns false if it is unreadable. */
 static bool find_foreign_rows(const struct stack_pass *stack, const struct tt_object_ref *ref,
                               unsigned depth)
@@ -59,7 +88,7 @@ static bool find_foreign_rows(const struct stack_pass *stack, const struct tt_ob
     }
     for (size_t i = 0; !is_found && i < inventory.count; i++) {
         const struct tt_object_ref *object = &inventory.items[i].ref;
-        is_found = stack_is_foreign(stack, object) ||
+        is_found = is_exposed(stack, object) ||
                    (stack_is_stack(object) && has_foreign_rows(stack, object, depth + 1));
     }
     return is_found;
@@ -88,7 +117,7 @@ static bool sets_namespace(yyjson_val *manifest)
     return false;
 }
 
-/* Reports whether the nested Stack `resource` of `outer`, or one below it, specifies a foreign
+/* Reports whether the nested Stack `resource` of `outer`, or one below it, specifies an exposed
  * object. Returns false if its spec is invalid. */
 static bool has_foreign_resources(const struct stack_pass *stack, const struct tt_graph *outer,
                                   const struct tt_stack_resource *resource, size_t *work)
@@ -107,17 +136,17 @@ static bool has_foreign_resources(const struct stack_pass *stack, const struct t
     for (uint32_t i = 0; !is_found && i < graph.resource_count; i++) {
         const struct tt_stack_resource *inner = &graph.resources[i];
         is_found =
-            stack_is_foreign(stack, &inner->ref) ||
+            is_exposed(stack, &inner->ref) ||
             (stack_is_stack(&inner->ref) && has_foreign_resources(stack, &graph, inner, work));
     }
     return is_found;
 }
 
-/* Reports whether the resource is a Stack in this namespace that has foreign objects. */
+/* Reports whether the resource is a Stack that is not exposed itself, but has exposed objects. */
 static bool is_spanning(const struct stack_pass *stack, const struct tt_stack_resource *resource,
                         size_t *work)
 {
-    if (!stack_is_stack(&resource->ref) || stack_is_foreign(stack, &resource->ref)) {
+    if (!stack_is_stack(&resource->ref) || is_exposed(stack, &resource->ref)) {
         return false;
     }
     bool is_found = has_foreign_resources(stack, &stack->graph, resource, work) ||
@@ -162,11 +191,12 @@ int stack_isolate(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     stack->is_acceptable = true;
+    mark_listed_tenants(stack);
     for (uint32_t i = 0; i < graph->resource_count; i++) {
         const struct tt_stack_resource *resource = &graph->resources[graph->order[i]];
         struct stack_state *state = &stack->states[graph->order[i]];
         bool spans = is_spanning(stack, resource, &work);
-        state->is_isolated = spans || stack_is_foreign(stack, &resource->ref);
+        state->is_isolated = spans || is_exposed(stack, &resource->ref);
         for (uint32_t n = 0; n < resource->need_count; n++) {
             state->is_isolated |= stack->states[resource->needs[n]].is_isolated;
         }

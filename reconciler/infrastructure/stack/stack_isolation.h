@@ -15,14 +15,16 @@
 struct stack_namespace {
     size_t read_size;  /* as in struct tt_stack_world */
     bool is_repairing; /* one of its resources has a repair slot */
+    bool is_searched;  /* has_tenants is known */
+    bool has_tenants;  /* its resources are isolated */
     bool is_pending;   /* one of its resources is not settled, which delays its pruning */
 };
 /* Returns the state of the namespace `ns`, which is "" for cluster-scoped objects. */
 struct stack_namespace *stack_namespace_of(const struct stack_pass *stack, struct tt_str ns);
 bool stack_is_foreign(const struct stack_pass *stack, const struct tt_object_ref *ref);
 
-/* Sets is_isolated in the states of the resources that a foreign namespace can make fail, and sets
- * stack->is_acceptable. Call it after stack_apply. */
+/* Sets is_isolated in the states of the resources that the tenants of a foreign namespace can make
+ * fail, and sets stack->is_acceptable. Call it after stack_apply. */
 int stack_isolate(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 
 /* Returns an empty table of the Stacks that are writing foreign objects. Free it with

@@ -405,26 +405,27 @@ static void renamed_object_is_a_different_object(void **state)
 
 static void unmet_dependency_fails_at_the_deadline(void **state)
 {
+    static const struct {
+        const char *spec, *why;
+    } cases[] = {
+        {SPEC_THAT("Rollback", WEB "," CONFIG "," LINK("new", "${config.data.never}")),
+         "new: still waiting for config.data.never"},
+        {SPEC_THAT("Rollback", WEB "," CONFIG ",{\"name\":\"far\",\"object\":{\"apiVersion\":"
+                                   "\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"namespace\":"
+                                   "\"nowhere\"}}}"),
+         "far: still waiting for the namespace nowhere"},
+    };
     struct world *world = *state;
     bring_up(world);
-    update_spec(world,
-                SPEC_THAT("Rollback", WEB "," CONFIG "," LINK("new", "${config.data.never}")));
-    assert_true(strstr(steps(world), ":Waiting") != NULL);
-    assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
-    world->now_ms += 700000;
-    world_settle(world);
-    assert_string_equal(text_at(world, stack_ref(), "status.failure"),
-                        "new: still waiting for config.data.never");
-    assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
-
-    /* A resource in another namespace is isolated. */
-    update_spec(world, SPEC_THAT("Rollback", WEB "," CONFIG ",{\"name\":\"far\",\"object\":{"
-                                                 "\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\","
-                                                 "\"metadata\":{\"namespace\":\"nowhere\"}}}"));
-    world->now_ms += 700000;
-    world_settle(world);
-    assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
-    assert_non_null(strstr(steps(world), "far:Waiting"));
+    for (size_t i = 0; i < 2; i++) {
+        update_spec(world, cases[i].spec);
+        assert_true(strstr(steps(world), ":Waiting") != NULL);
+        assert_string_equal(text_at(world, stack_ref(), "status.failure"), "");
+        world->now_ms += 700000;
+        world_settle(world);
+        assert_string_equal(text_at(world, stack_ref(), "status.failure"), cases[i].why);
+        assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
+    }
 }
 
 /* A nested Stack outputs an object where a string is expected, which can only be detected once the
