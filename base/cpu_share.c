@@ -11,6 +11,13 @@ enum {
     BUCKETS_MAX = 4096,
     REFILL_MS = TT_CPU_BURST_MS * TT_CPU_DIVISOR, /* from empty to full */
     LONGEST_MS_MAX = 1000,                        /* limits the quiet period */
+    SLICES_MAX = 32,                              /* the least used one makes room */
+};
+
+/* An account's time in one turn. It counts the ticks of the millisecond clock during the steps,
+ * which is right on average and needs no further reading of a clock. */
+struct slice {
+    uint64_t account, used_ms;
 };
 
 struct bucket {
@@ -28,6 +35,8 @@ struct tt_cpu_share {
     uint64_t other_ms;       /* start of the quiet period of all other accounts; 0: none */
     uint64_t sampled_ms;     /* when sampled_cpu_ns was read */
     uint64_t sampled_cpu_ns; /* the thread's CPU clock */
+    struct slice slices[SLICES_MAX];
+    size_t slice_count;
 };
 
 struct tt_cpu_share *tt_cpu_share_new(const struct tt_clock *clock, uint32_t quiet_factor)
@@ -138,12 +147,46 @@ struct tt_cpu_step tt_cpu_share_begin(struct tt_cpu_share *share, uint64_t accou
     return (struct tt_cpu_step){.account = account, .began_ms = now_ms};
 }
 
+static void use_slice(struct tt_cpu_share *share, uint64_t account, uint64_t used_ms)
+{
+    struct slice *least = &share->slices[0];
+    for (size_t i = 0; i < share->slice_count; i++) {
+        struct slice *slice = &share->slices[i];
+        if (slice->account == account) {
+            slice->used_ms += used_ms;
+            return;
+        }
+        least = slice->used_ms < least->used_ms ? slice : least;
+    }
+    struct slice *slice =
+        share->slice_count < SLICES_MAX ? &share->slices[share->slice_count++] : least;
+    *slice = (struct slice){account, used_ms};
+}
+
+void tt_cpu_share_turn(struct tt_cpu_share *share)
+{
+    share->slice_count = 0;
+}
+
+bool tt_cpu_share_has_slice(const struct tt_cpu_share *share, uint64_t account)
+{
+    for (size_t i = 0; i < share->slice_count; i++) {
+        if (share->slices[i].account == account) {
+            return share->slices[i].used_ms < TT_CPU_SLICE_MS;
+        }
+    }
+    return true;
+}
+
 void tt_cpu_share_end(struct tt_cpu_share *share, struct tt_cpu_step step)
 {
     uint64_t now_ms = tt_clock_ms(share->clock);
     uint64_t cpu_ms = 0;
     if (step.account != TT_CPU_EXEMPT && now_ms - step.began_ms >= TT_CPU_SLOW_MS) {
         cpu_ms = (tt_clock_thread_ns() - share->sampled_cpu_ns) / 1000000;
+    }
+    if (step.account != TT_CPU_EXEMPT && now_ms > step.began_ms) {
+        use_slice(share, step.account, now_ms - step.began_ms);
     }
     tt_cpu_share_record(share, step, cpu_ms, now_ms);
 }

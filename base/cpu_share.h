@@ -4,6 +4,8 @@
  * account's token bucket. An account with an empty bucket must wait, but only while the thread is
  * contended: another account had a step within `quiet_factor` times the account's longest step.
  *
+ * Steps of any length also count toward the account's time slice in the current turn (ADR 0555).
+ *
  * Ownership: the caller owns the struct tt_cpu_share; the clock is borrowed.
  * Thread: the one whose time is divided. There are no locks.
  * Errors: none. If too many accounts have charges, further ones are not charged. */
@@ -14,6 +16,7 @@
 
 enum {
     TT_CPU_SLOW_MS = 5,
+    TT_CPU_SLICE_MS = 5,
     TT_CPU_BURST_MS = 5000, /* the size of a bucket */
     TT_CPU_DIVISOR = 4,     /* a bucket refills by 1 ms in this many ms */
     TT_CPU_EXEMPT = 0,      /* the account that contends for the thread but is never charged */
@@ -44,5 +47,10 @@ void tt_cpu_share_record(struct tt_cpu_share *share, struct tt_cpu_step step, ui
  * bucket by `overdraft_ms` of CPU time. Steps of other accounts can extend the wait. */
 uint64_t tt_cpu_share_wait_ms(const struct tt_cpu_share *share, uint64_t account,
                               uint64_t overdraft_ms, uint64_t now_ms);
+/* Begins a turn, in which every account has a new time slice. */
+void tt_cpu_share_turn(struct tt_cpu_share *share);
+/* Reports whether the account's steps in this turn have lasted less than TT_CPU_SLICE_MS. Always
+ * returns true for TT_CPU_EXEMPT. */
+bool tt_cpu_share_has_slice(const struct tt_cpu_share *share, uint64_t account);
 
 #endif

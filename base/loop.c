@@ -29,6 +29,7 @@
 
 enum {
     ROUNDS_MAX = 8,
+    ROUNDS_MS_MAX = 5, /* no further round begins after this long */
     STALL_MS_DEFAULT = 10,
     STALL_LONG_MS = 1000,     /* long enough to cause an election */
     STALL_REPORT_MS = 600000, /* between reports of similar stalls */
@@ -166,13 +167,15 @@ static void on_prepare(uv_prepare_t *prepare)
     struct tt_loop *loop = prepare->data;
     turn(loop);
     watch_stall(loop);
+    uint64_t began_ms = 0;
     for (int round = 0; !tt_mailbox_sleep(loop->box); round++) {
-        if (round == ROUNDS_MAX) {
+        uv_update_time(&loop->uv);
+        loop->turn_start_ms = uv_now(&loop->uv);
+        began_ms = round == 0 ? loop->turn_start_ms : began_ms;
+        if (round == ROUNDS_MAX || loop->turn_start_ms - began_ms >= ROUNDS_MS_MAX) {
             wake(loop); /* let sockets and timers run first */
             return;
         }
-        uv_update_time(&loop->uv);
-        loop->turn_start_ms = uv_now(&loop->uv);
         tt_mailbox_drain_awake(loop->box);
         turn(loop);
         watch_stall(loop);

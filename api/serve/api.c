@@ -85,6 +85,7 @@ static void on_turn(uv_prepare_t *handle)
         api_reads_submit(worker);
     }
     update_interest(worker);
+    tt_cpu_share_turn(worker->cpu);
     clear_scratch(worker);
     api_rbac_release_previous(worker);
     if (worker->requests_open > 0) {

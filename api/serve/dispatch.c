@@ -357,17 +357,27 @@ static int begin_admitted(struct api_request *rq, struct tt_cpu_step *step, stru
     return serve_prepared(rq, r, err);
 }
 
+static int begin_step(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    int r = begin_admitted(rq, &step, err);
+    tt_cpu_share_end(cpu, step);
+    return r;
+}
+
+static void begin_postponed(struct api_request *rq)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = api_throttle_dequeue(rq, &err);
+    api_settle(rq, r != TT_OK ? r : begin_step(rq, &err), &err);
+}
+
 static int begin(struct api_request *rq, struct tt_err *err)
 {
     int r = api_throttle_admit(rq, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
-    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
-    r = begin_admitted(rq, &step, err);
-    tt_cpu_share_end(cpu, step);
-    return r;
+    return r != TT_OK || api_postpone(rq, begin_postponed) ? r : begin_step(rq, err);
 }
 
 /* Rechecks a client that connected before the revocations were loaded. Closing its connection takes

@@ -9,7 +9,7 @@ static bool request_invariant(const struct tt_sm *sm, uint32_t state)
     switch ((enum api_state)state) {
     case API_BARRIER:
     case API_WAITING:
-        return linked && rq->resume != NULL;
+        return linked && (rq->resume != NULL || rq->proceed != NULL);
     case API_WRITING:
         return !linked && rq->proposal != NULL;
     case API_RUNNING:
@@ -141,7 +141,7 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
     proposal->op.reply = tt_loop_mailbox(worker->loop);
     proposal->op.ctx = proposal;
     proposal->rq = rq;
-    proposal->result = result;
+    rq->result = result;
     if (tt_list_empty(&worker->corked)) {
         (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
     }

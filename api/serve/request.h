@@ -3,7 +3,7 @@
  *   new → running → (barrier | waiting | writing | streaming)... → done
  *
  *   barrier    needs a linearizable version; one read index serves a whole loop iteration
- *   waiting    needs a version at or above a revision; waits at most 3 s
+ *   waiting    needs a version at or above a revision, for at most 3 s, or a time slice
  *   writing    a proposal is in flight; its struct outlives a cancelled request
  *   streaming  the response has started; on_drain or the watch broadcaster continues it
  *
@@ -37,7 +37,11 @@ enum api_state {
 };
 /* The representation of objects that the client requested. */
 enum api_format { API_FORMAT_JSON, API_FORMAT_TABLE, API_FORMAT_METADATA };
-
+/* The result of a proposal. */
+struct api_outcome {
+    int code;                /* 0, TT_ECONFLICT, TT_ETIMEOUT, ... */
+    uint64_t revision_first; /* of its first op, if code is 0; 0 without ops */
+};
 struct api_request {
     struct tt_sm sm;       /* enum api_state */
     struct tt_list link;   /* in a read batch or a wait list; else self-linked */
@@ -79,6 +83,9 @@ struct api_request {
     struct tt_str expired_token;            /* continue token for a 410, or "" */
     /* Continues the request after a barrier or a wait. `version` is borrowed. */
     int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+    void (*proceed)(struct api_request *rq); /* replaces `resume` after api_postpone */
+    int (*result)(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err);
+    struct api_outcome outcome; /* of the last proposal, for `result` */
     /* Frees what the handler holds beyond the arena when the request ends; may be NULL. */
     void (*cleanup)(struct api_request *rq);
     /* Ends the stream cleanly when its permission is revoked. If NULL, the stream is aborted,
@@ -122,11 +129,6 @@ void api_barrier(struct api_request *rq,
 void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err));
-/* The result of a proposal. */
-struct api_outcome {
-    int code;                /* 0, TT_ECONFLICT, TT_ETIMEOUT, ... */
-    uint64_t revision_first; /* of its first op, if code is 0; 0 without ops */
-};
 /* Proposes the write `command` to the cluster at the end of the loop iteration, taking ownership of
  * it. Calls `result` once with the outcome, unless the client has disconnected. If the submission
  * is rejected (such as TT_EBUSY), the request fails without calling `result`. The handler must then

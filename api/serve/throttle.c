@@ -12,6 +12,8 @@
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
+/* Limits how long after its authentication a request begins, and leaves a write time to commit. */
+enum { QUEUED_MS_MAX = API_WRITE_WAIT_MS / 2 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
 /* The identities that tuttictl site join creates for a site agent. */
 #define SITE_AGENT_USER    "site"
@@ -199,6 +201,18 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err)
         return TT_FAIL(err, TT_EBUSY, "Too many requests: " TT_HTTP_RETAINED_MESSAGE);
     }
     return check(rq, OVERDRAFT_MS, err);
+}
+
+int api_throttle_dequeue(struct api_request *rq, struct tt_err *err)
+{
+    if (api_now_ms(rq->worker) - rq->start_ns / 1000000 < QUEUED_MS_MAX) {
+        return api_throttle_resume(rq, err);
+    }
+    rq->worker->metrics.throttled++;
+    return TT_FAIL(err, TT_EBUSY,
+                   "Too many requests: this request waited %d s behind others of this user, or of "
+                   "the ServiceAccounts of this namespace; send fewer at a time",
+                   QUEUED_MS_MAX / 1000);
 }
 
 int api_throttle_retry(struct api_request *rq, struct tt_err *err)

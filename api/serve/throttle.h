@@ -15,6 +15,9 @@
  * Nodes share one for each namespace whose Secrets and ConfigMaps they read. Call it before
  * impersonation, which must not change who is charged. */
 int api_throttle_admit(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EBUSY if an admitted request that was postponed before its first step must not begin:
+ * its account has exceeded its CPU share meanwhile, or it has waited for too long. */
+int api_throttle_dequeue(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Exempts a node's denied or invalid request, and its running *step, so that a node cannot exhaust
  * the account of an unrelated namespace. The request stays charged if the namespace's pods made it
  * slow, because a tenant can cause denials by deleting pods. Does nothing for other callers. */

@@ -7,6 +7,8 @@
  * iteration are submitted together before the loop blocks.
  * RBAC: a request that waits for the index keeps its version, so it is authorized by the roles of
  * the version that it reads and not by later ones.
+ * Time slices: a request whose account has used its slice of this loop iteration is postponed. It
+ * joins `waiting`, whose requests get a new slice whenever the worker is poked (ADR 0555).
  * If a submission is rejected, every affected request fails with that code. */
 #include <inttypes.h>
 
@@ -16,9 +18,6 @@
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 
-/* The requests that one version wakes run for about SLICE_NS per account and loop iteration. */
-enum { SLICE_NS = 5000000, SLICE_COUNT = 251 /* accounts may share a slice */ };
-
 static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err))
@@ -26,6 +25,33 @@ static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
     rq->resume = resume;
     tt_list_push_back(list, &rq->link);
     tt_sm_move(&rq->sm, state);
+}
+
+/* Returns false if the request's account has used its time slice. */
+static bool has_slice(const struct api_request *rq)
+{
+    return tt_cpu_share_has_slice(rq->worker->cpu, rq->account) || rq->worker->stopping;
+}
+
+/* Makes the running request wait for a new time slice and a version at or above `revision`. */
+static void postpone(struct api_request *rq, uint64_t revision)
+{
+    rq->min_revision = revision;
+    rq->deadline_ms = api_now_ms(rq->worker) + API_READ_WAIT_MS;
+    rq->resumes_on_timeout = false;
+    tt_list_push_back(&rq->worker->waiting, &rq->link);
+    tt_sm_move(&rq->sm, API_WAITING);
+    tt_poke_fire(&rq->worker->published);
+}
+
+bool api_postpone(struct api_request *rq, void (*proceed)(struct api_request *rq))
+{
+    if (has_slice(rq)) {
+        return false;
+    }
+    rq->proceed = proceed;
+    postpone(rq, 0);
+    return true;
 }
 
 /* Builds the error for a read that could not be confirmed. */
@@ -59,6 +85,16 @@ static void resume_request(struct api_request *rq, struct tt_version *version, i
 {
     tt_list_remove(&rq->link);
     tt_sm_move(&rq->sm, API_RUNNING);
+    if (rq->proceed != NULL) {
+        void (*proceed)(struct api_request * rq) = rq->proceed;
+        rq->proceed = NULL;
+        proceed(rq);
+        return;
+    }
+    if (code == TT_OK && !has_slice(rq)) {
+        postpone(rq, tt_version_revision(version));
+        return;
+    }
     struct tt_err err;
     tt_err_init(&err);
     int r = code;
@@ -244,27 +280,22 @@ static void fail_too_new(struct api_request *rq, uint64_t current)
     api_fail(rq, &err);
 }
 
-/* Resumes the requests, but postpones those of an account that has used its slice. One small write
- * can wake thousands of long polls, each too short to be charged to its account. */
+/* Gives every account a new time slice, and resumes its requests in order until that is used. */
 static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready,
                              struct tt_version *version)
 {
-    const struct tt_clock *clock = worker->api->config.clock;
-    uint64_t spent_ns[SLICE_COUNT] = {0};
     struct tt_list postponed;
     tt_list_init(&postponed);
+    tt_cpu_share_turn(worker->cpu);
     while (!tt_list_empty(ready)) {
         struct api_request *rq = TT_CONTAINER_OF(ready->next, struct api_request, link);
-        uint64_t *spent = &spent_ns[rq->account % SLICE_COUNT];
-        if (*spent >= SLICE_NS && rq->account != TT_CPU_EXEMPT && !worker->stopping) {
-            rq->min_revision = tt_u64_min(rq->min_revision, tt_version_revision(version));
-            tt_list_remove(&rq->link);
-            tt_list_push_back(&postponed, &rq->link);
+        if (has_slice(rq)) {
+            resume_request(rq, version, TT_OK);
             continue;
         }
-        uint64_t began_ns = tt_clock_ns(clock);
-        resume_request(rq, version, TT_OK);
-        *spent += tt_clock_ns(clock) - began_ns;
+        rq->min_revision = tt_u64_min(rq->min_revision, tt_version_revision(version));
+        tt_list_remove(&rq->link);
+        tt_list_push_back(&postponed, &rq->link);
     }
     if (!tt_list_empty(&postponed)) {
         /* They go first, or requests that wait again could starve them. */
@@ -373,18 +404,12 @@ void api_rbac_resume(struct tt_api_worker *worker)
 
 /* ---- waiting for webhooks ---- */
 
-static void on_reviews_done(struct tt_async_review *review)
+static void resume_reviewed(struct api_request *rq)
 {
-    struct api_reviews *reviews = TT_CONTAINER_OF(review, struct api_reviews, async);
-    struct api_request *rq = reviews->rq;
+    struct api_reviews *reviews = rq->reviews;
     struct tt_err err;
-    if (rq == NULL) {
-        api_reviews_free(reviews);
-        return;
-    }
     tt_err_init(&err);
-    tt_loop_mark(reviews->worker->loop, "api reviews");
-    int r = review->is_busy ? tt_async_review_busy(&err) : api_throttle_resume(rq, &err);
+    int r = reviews->async.is_busy ? tt_async_review_busy(&err) : api_throttle_resume(rq, &err);
     if (r != TT_OK) {
         api_settle(rq, r, &err);
         return;
@@ -395,6 +420,20 @@ static void on_reviews_done(struct tt_async_review *review)
     api_settle(rq, reviews->resume(rq, version, &err), &err);
     tt_cpu_share_end(cpu, step);
     tt_version_unref(version);
+}
+
+static void on_reviews_done(struct tt_async_review *review)
+{
+    struct api_reviews *reviews = TT_CONTAINER_OF(review, struct api_reviews, async);
+    struct api_request *rq = reviews->rq;
+    if (rq == NULL) {
+        api_reviews_free(reviews);
+        return;
+    }
+    tt_loop_mark(reviews->worker->loop, "api reviews");
+    if (tt_sm_state(&rq->sm) == API_STREAMING || !api_postpone(rq, resume_reviewed)) {
+        resume_reviewed(rq);
+    }
 }
 
 int api_reviews_send(struct api_request *rq,
@@ -409,12 +448,22 @@ int api_reviews_send(struct api_request *rq,
 
 /* ---- writes ---- */
 
+static void deliver_outcome(struct api_request *rq)
+{
+    const struct api_outcome outcome = rq->outcome;
+    struct tt_err err;
+    tt_err_init(&err);
+    struct tt_cpu_share *cpu = rq->worker->cpu; /* the step may free rq */
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
+    api_settle(rq, rq->result(rq, &outcome, &err), &err);
+    tt_cpu_share_end(cpu, step);
+}
+
 static void proposal_done(struct tt_propose_op *op)
 {
     struct api_proposal *proposal = op->ctx;
     struct tt_api_worker *worker = proposal->worker;
     struct api_request *rq = proposal->rq;
-    struct api_outcome outcome = {op->code, op->revision_first};
     worker->ops_in_flight--;
     tt_loop_mark(worker->loop, "api writes");
     proposal->rq = NULL;
@@ -423,14 +472,13 @@ static void proposal_done(struct tt_propose_op *op)
         return; /* the client disconnected; the write stands */
     }
     rq->proposal = NULL;
-    rq->is_recorded |= rq->carries_record && outcome.code == TT_OK;
+    rq->outcome = (struct api_outcome){op->code, op->revision_first};
+    rq->is_recorded |= rq->carries_record && op->code == TT_OK;
     rq->carries_record = false;
     tt_sm_move(&rq->sm, API_RUNNING);
-    struct tt_err err;
-    tt_err_init(&err);
-    struct tt_cpu_step step = tt_cpu_share_begin(worker->cpu, rq->account);
-    api_settle(rq, proposal->result(rq, &outcome, &err), &err);
-    tt_cpu_share_end(worker->cpu, step);
+    if (!api_postpone(rq, deliver_outcome)) {
+        deliver_outcome(rq);
+    }
 }
 
 /* Fails a proposal that the proposer rejected. The proposer has consumed the command. */

@@ -51,8 +51,6 @@ struct api_proposal {
     struct tt_list link;          /* in corked, unlinked, then in free_proposals */
     struct api_request *rq;       /* in state WRITING; NULL when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
-    /* Called when the proposal completes, if rq is still set. */
-    int (*result)(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err);
 };
 /* Streams that can lose their permission while open (guard.c). Both lists link struct api_request
  * by guard. */
@@ -176,6 +174,9 @@ void api_writes_submit(struct tt_api_worker *worker);
  * also handles those past their deadline: api_wait requests resume, and others fail with
  * TT_ETIMEOUT. */
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
+/* Suspends a running request if its account has used its time slice, and returns whether it did.
+ * `proceed` is then called in a later slice, unless the client has disconnected. */
+bool api_postpone(struct api_request *rq, void (*proceed)(struct api_request *rq));
 /* Frees the pools of read batches and proposals. */
 void api_pools_free(struct tt_api_worker *worker);
 

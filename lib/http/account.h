@@ -24,6 +24,12 @@ struct http_share {
     uint64_t idle_timeout_ms;
 };
 
+/* The time that a tenant's connections have used in one iteration of the loop (ADR 0555). */
+struct http_slice {
+    uint64_t now_ms; /* the loop's time, which identifies the iteration */
+    uint64_t used_ns;
+};
+
 /* The current usage of one client: an identity, or a network before authentication. */
 struct http_account {
     struct http_share *share; /* also charged for this usage */
@@ -34,7 +40,8 @@ struct http_account {
     size_t body_bytes;     /* request bytes awaiting a response */
     size_t out_bytes;      /* queued response bytes */
     size_t retained_bytes; /* see retained.h; only in the account of http_account_owner */
-    char key[272];         /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
+    struct http_slice reads, flushes; /* only in the account of http_account_owner */
+    char key[272];                    /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
 };
 
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
@@ -50,6 +57,9 @@ void http_exchange_charge(struct tt_http_exchange *ex);
 /* Reports whether the connection's tenant (see retained.h) retains less than HTTP_RETAINED_MAX plus
  * `extra_bytes`. Always returns true if the client has a server, agent or site certificate. */
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
+
+/* Reports whether the connection's tenant has time left for flushes in this iteration. */
+bool http_conn_may_flush(const struct http_conn *conn);
 
 /* Returns the namespace's account if `account` is that of a ServiceAccount, and otherwise `account`
  * itself. */

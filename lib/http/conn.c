@@ -4,16 +4,43 @@
  * server's dirty list, and the end of the turn flushes each with one coalesced write. Streams are
  * also closed and aborted there, so a connection is never freed inside its own callback. A
  * connection is unauthenticated until a certificate or the handler identifies the client.
+ * In each iteration of the loop, a tenant has one time slice for reads and one for flushes.
  * Failure modes: the peer disconnects (closed), violates the protocol or floods (aborted), or stops
  * reading or writing (detected by the sweep). */
 #include "lib/http/server_internal.h"
 
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/share.h"
 
-enum { FILL_ROUNDS_MAX = 32 };
+enum { FILL_ROUNDS_MAX = 32, SLICE_NS = 10000000 };
+
+static bool has_time(const struct http_slice *slice, const struct http_conn *conn)
+{
+    return slice->used_ns < SLICE_NS || slice->now_ms != http_now(conn->server);
+}
+
+/* Charges the time since `began_ns` to the slice, and returns the current time. */
+static uint64_t charge(struct http_slice *slice, const struct http_conn *conn, uint64_t began_ns)
+{
+    uint64_t now_ms = http_now(conn->server), now_ns = tt_clock_ns(tt_clock_real());
+    slice->used_ns = (slice->now_ms == now_ms ? slice->used_ns : 0) + (now_ns - began_ns);
+    slice->now_ms = now_ms;
+    return now_ns;
+}
+
+bool http_conn_may_flush(const struct http_conn *conn)
+{
+    return has_time(&http_account_owner(conn->account)->flushes, conn);
+}
+
+static bool conn_may_read(void *ctx)
+{
+    const struct http_conn *conn = ctx;
+    return has_time(&http_account_owner(conn->account)->reads, conn);
+}
 
 void http_conn_dirty(struct http_conn *conn)
 {
@@ -139,9 +166,11 @@ static void conn_data(void *ctx, struct tt_tls_stream *stream, struct tt_str byt
     if (conn->is_aborting || !conn->protocol) {
         return;
     }
+    uint64_t began_ns = tt_clock_ns(tt_clock_real());
     if (conn->protocol->receive(conn, bytes) < 0) {
         http_conn_abort(conn);
     }
+    (void)charge(&http_account_owner(conn->account)->reads, conn, began_ns);
     http_conn_dirty(conn);
 }
 
@@ -206,6 +235,7 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
         .unauth = &conn->unauth,
         .handshake_timeout_ms = server->limits.header_timeout_ms,
         .events = {conn_opened, conn_data, conn_writable, conn_closed},
+        .may_read = conn_may_read,
         .ctx = conn,
     };
     struct tt_err err;
@@ -216,9 +246,9 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
     }
 }
 
-/* Runs the pending drain callbacks. Most connections have none, so a flag avoids touching every
- * exchange. */
-static void drain_callbacks(struct http_conn *conn)
+/* Runs the pending drain callbacks while the tenant has time left, and charges them from *lap_ns,
+ * which it advances. Most connections have none, so a flag avoids touching every exchange. */
+static void drain_callbacks(struct http_conn *conn, uint64_t *lap_ns)
 {
     if (!conn->wants_drain) {
         return;
@@ -226,9 +256,20 @@ static void drain_callbacks(struct http_conn *conn)
     conn->wants_drain = false; /* exchanges that still wait set it again */
     struct tt_list *node = conn->exchanges.next;
     for (uint32_t left = conn->exchange_count; left > 0 && node != &conn->exchanges; left--) {
-        struct tt_list *next = node->next;
-        http_exchange_drained(TT_CONTAINER_OF(node, struct tt_http_exchange, link));
-        node = next;
+        struct tt_http_exchange *ex = TT_CONTAINER_OF(node, struct tt_http_exchange, link);
+        node = node->next;
+        if (!ex->wants_drain) {
+            continue;
+        }
+        http_exchange_drained(ex);
+        *lap_ns = charge(&http_account_owner(conn->account)->flushes, conn, *lap_ns);
+        if (!http_conn_may_flush(conn) && node != &conn->exchanges) {
+            tt_list_remove(&conn->exchanges); /* the remaining exchanges go first next time */
+            tt_list_push_back(node, &conn->exchanges);
+            conn->wants_drain = true;
+            http_conn_dirty(conn);
+            return;
+        }
     }
 }
 
@@ -246,13 +287,15 @@ void http_conn_flush(struct http_conn *conn)
     if (!conn->protocol) {
         return;
     }
+    uint64_t lap_ns = tt_clock_ns(tt_clock_real());
     bool more = true;
     for (int round = 0; more && round < FILL_ROUNDS_MAX && !conn->is_aborting; round++) {
         more = conn->protocol->fill(conn);
         tt_tls_stream_flush(conn->stream);
         more = more && http_conn_may_fill(conn);
     }
-    drain_callbacks(conn);
+    drain_callbacks(conn, &lap_ns);
+    (void)charge(&http_account_owner(conn->account)->flushes, conn, lap_ns);
     if (conn->is_aborting || more) {
         http_conn_dirty(conn);
     } else if (conn->protocol->is_finished(conn)) {

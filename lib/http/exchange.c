@@ -207,6 +207,14 @@ void http_exchange_drained(struct tt_http_exchange *ex)
     }
 }
 
+void tt_http_stream_yield(struct tt_http_exchange *ex)
+{
+    TT_ASSERT(ex->state == HTTP_EX_STREAMING);
+    ex->wants_drain = true;
+    ex->conn->wants_drain = true;
+    http_conn_dirty(ex->conn);
+}
+
 static void push_part(struct tt_http_exchange *ex, struct http_out_part part)
 {
     TT_ASSERT(part.bytes.len > 0);

@@ -70,9 +70,16 @@ static void flush_dirty(struct tt_http_server *server)
 {
     /* A connection that its own flush marks dirty again waits for the next round. */
     uint32_t left = server->conn_count;
-    while (left > 0 && !tt_list_empty(&server->dirty)) {
-        left--;
-        http_conn_flush(TT_CONTAINER_OF(server->dirty.next, struct http_conn, dirty_link));
+    struct tt_list *node = server->dirty.next;
+    /* One whose tenant has no time left keeps its place, and so goes first in the next round. */
+    for (; left > 0 && node != &server->dirty; left--) {
+        struct http_conn *conn = TT_CONTAINER_OF(node, struct http_conn, dirty_link);
+        struct tt_list *before = node->prev;
+        if (http_conn_may_flush(conn)) {
+            http_conn_flush(conn);
+            node = before;
+        }
+        node = node->next;
     }
 }
 

@@ -213,6 +213,8 @@ void tt_http_stream_begin(struct tt_http_exchange *ex, int status,
  * above 4 KiB also aborts the connection if the tenant is far over its limit (retained.h). */
 int tt_http_stream_write(struct tt_http_exchange *ex, const struct tt_http_part *parts,
                          size_t part_count) TT_MUST_USE;
+/* Requests a call of on_drain without a rejected write, after other clients have had their turn. */
+void tt_http_stream_yield(struct tt_http_exchange *ex);
 /* Returns the number of bytes not yet written to the kernel: the response's queued output plus the
  * connection's TLS write queue, which may include other responses. */
 size_t tt_http_stream_backlog(const struct tt_http_exchange *ex);

@@ -93,6 +93,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     stream->server_name = config->server_name != NULL ? tt_xstrdup(config->server_name) : NULL;
     stream->alpn = config->alpn;
     stream->unauth = config->unauth;
+    stream->may_read = config->may_read;
     stream->user_timeout_ms = config->user_timeout_ms;
     stream->handshake_timeout_ms =
         config->handshake_timeout_ms > 0 ? config->handshake_timeout_ms : HANDSHAKE_MS;
@@ -495,16 +496,21 @@ static bool read_once(struct tt_tls_stream *stream, size_t size_max)
     return state_of(stream) == STREAM_OPEN && SSL_has_pending(stream->ssl) == 1;
 }
 
-/* Reads from an unauthenticated peer if time is left in this iteration of the loop, and otherwise
- * defers the stream. Returns true if another read may yield more. */
-static bool read_unauthenticated(struct tt_tls_stream *stream, bool has_read)
+/* Reads if the peer has time left in this iteration of the loop, and otherwise defers the stream.
+ * Returns true if another read may yield more. */
+static bool read_or_defer(struct tt_tls_stream *stream, bool has_read)
 {
     uint64_t now_ms = tt_loop_now_ms(stream->loop);
-    if (!tt_unauth_conn_may_read(stream->unauth, now_ms)) {
+    bool is_unauthenticated = stream->unauth != NULL && stream->unauth->set != NULL;
+    if (is_unauthenticated ? !tt_unauth_conn_may_read(stream->unauth, now_ms)
+                           : stream->may_read != NULL && !stream->may_read(stream->ctx)) {
         /* Timers fire in order, so streams take turns: one that has read goes to the back. */
         stream->is_deferred = true;
         tt_timer_start(&stream->timer, has_read ? 2 : 1, 0);
         return false;
+    }
+    if (!is_unauthenticated) {
+        return read_once(stream, READ_SIZE);
     }
     uint64_t began_ns = tt_clock_ns(tt_clock_real());
     bool has_more = read_once(stream, UNAUTH_READ_SIZE);
@@ -517,9 +523,7 @@ static void read_some(struct tt_tls_stream *stream)
     int budget = READ_BATCH;
     stream->is_deferred = false;
     while (state_of(stream) == STREAM_OPEN && !stream->paused && budget > 0 &&
-           (stream->unauth != NULL && stream->unauth->set != NULL
-                ? read_unauthenticated(stream, budget < READ_BATCH)
-                : read_once(stream, READ_SIZE))) {
+           read_or_defer(stream, budget < READ_BATCH)) {
         budget--;
     }
     if (state_of(stream) == STREAM_OPEN && !stream->paused && budget == 0) {

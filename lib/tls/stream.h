@@ -35,8 +35,10 @@ struct tt_tls_stream_config {
     const char *alpn; /* clients: the only protocol to offer; NULL: the context's list; borrowed */
     size_t write_queue_max;        /* bytes; tt_tls_stream_write rejects more */
     struct tt_unauth_conn *unauth; /* servers: limits its work; borrowed until `closed`, or NULL */
-    uint64_t handshake_timeout_ms; /* 0 = 10 s */
-    uint32_t user_timeout_ms;      /* TCP_USER_TIMEOUT; 0 = kernel default */
+    /* Returns false to defer a read to a later iteration of the loop; may be NULL. */
+    bool (*may_read)(void *ctx);
+    uint64_t handshake_timeout_ms;      /* 0 = 10 s */
+    uint32_t user_timeout_ms;           /* TCP_USER_TIMEOUT; 0 = kernel default */
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };

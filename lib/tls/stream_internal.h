@@ -50,6 +50,7 @@ struct tt_tls_stream {
     char *server_name;             /* owned; NULL: any server of the CA */
     const char *alpn;              /* borrowed; NULL: the context's list */
     struct tt_unauth_conn *unauth; /* borrowed; NULL: no handshake rate limit */
+    bool (*may_read)(void *ctx);   /* as in the config */
     uint64_t handshake_timeout_ms; /* never 0: the default is applied */
     uint32_t user_timeout_ms;      /* 0: kernel default */
     struct tt_peer_identity peer;  /* valid when has_peer */

@@ -77,6 +77,36 @@ class CpuShare(unittest.TestCase):
         wait_for("a ThrottlingException", is_signer_throttled, step_s=0)
         wait_for("the refill", lambda: self.signer.call("ListStateMachines")[0] == 200)
 
+    def test_a_burst_of_requests_does_not_delay_other_clients(self):
+        path = f"{NS}/configmaps?fieldSelector=metadata.namespace!%3Ddefault"
+        admin, bob = (self.enterContext(self.cluster.client(user=u)) for u in ("admin", "bob"))
+        wait_for("the permission", lambda: bob.call("GET", f"{NS}/secrets").code == 200)
+        connections = [self.enterContext(contextlib.closing(bob.open())) for _ in range(400)]
+        for connection in connections:
+            connection.request("GET", "/version")
+            connection.getresponse().read()
+        began_s = self.cpu_s()
+        for _ in range(20):
+            self.assertEqual(admin.call("GET", path).code, 200)
+        each_s = (self.cpu_s() - began_s) / 20
+        self.cluster.leader().pause()
+        for connection in connections:
+            connection.request("GET", path)
+        began_s = cpu_s(self.cluster.first[0])
+        self.cluster.first[0].resume()
+        self.cluster.call("POST", f"{NS}/configmaps", {"metadata": {"name": "x"}}, codes=(201,))
+        self.assertLess(cpu_s(self.cluster.first[0]) - began_s, 150 * each_s)
+
+    def test_a_streamed_list_that_yields_is_complete(self):
+        names = [f"a{i:02}" for i in range(70)] + [f"b{i}" for i in range(9)]
+        for name in names:
+            config = {"metadata": {"name": name}, "data": {"a": "x" * 600000 * (name > "b")}}
+            self.cluster.call("POST", f"{NS}/configmaps", config, codes=(201,))
+        omitted = ["kube-root-ca.crt", "wide", *names[71:-1]]
+        query = ",".join(f"metadata.name!%3D{name}" for name in omitted)
+        items = self.cluster.call("GET", f"{NS}/configmaps?fieldSelector={query}")["items"]
+        self.assertEqual([item["metadata"]["name"] for item in items], [*names[:71], "b8"])
+
     def test_a_plan_validates_only_objects_that_the_user_may_write(self):
         rbac, group = "/apis/rbac.authorization.k8s.io/v1", "apiextensions.k8s.io"
         rule = {"apiGroups": [group], "resources": ["customresourcedefinitions"]}

@@ -35,6 +35,7 @@ enum {
     CONVERT_ITEMS = 32,       /* objects per batch of conversions */
     CONVERT_SIZE = 256 << 10, /* a batch also ends when its requests reach this size */
     CHUNK_SIZE = 64 << 10,
+    STEP_SIZE = 1 << 20,   /* a stream yields the thread after it has read this many bytes */
     SLOW_MS = 5000,        /* a shorter list survives compaction, which any tenant can cause */
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
@@ -59,6 +60,7 @@ struct list_op {
     uint64_t limit;                /* 0 if unlimited */
     uint64_t sent;                 /* objects written so far */
     size_t sent_size;              /* their bytes */
+    size_t read_size;              /* bytes of the objects read since the stream last yielded */
     uint64_t expected;             /* remaining count from the token; 0 if unknown */
     uint64_t remaining;            /* objects after this page; 0 if not reported */
     uint64_t slow_ms;              /* monotonic; when the stream becomes slow */
@@ -288,10 +290,18 @@ static bool is_buffered(const struct api_request *rq, const struct list_op *op)
     return (rq->format == API_FORMAT_TABLE && op->limit > 0) || rq->dialect || rq->is_yaml;
 }
 
+/* Reports whether a chunk of `count` objects can take another. The first chunk is not limited by
+ * the bytes that it reads, so that a list with few matches is not streamed. */
+static bool has_room(const struct list_op *op, unsigned count)
+{
+    return count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE &&
+           (op->read_size < STEP_SIZE || tt_sm_state(&op->rq->sm) != API_STREAMING);
+}
+
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
 {
     bool is_whole = is_buffered(rq, op);
-    for (unsigned count = 0; is_whole || (count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE);) {
+    for (unsigned count = 0; is_whole || has_room(op, count);) {
         const struct tt_item *item = next_item(op);
         if (!item) {
             *ret_end = true;
@@ -307,6 +317,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             op->pending = r == TT_EPENDING ? item : NULL;
             return r;
         }
+        op->read_size += item->value.bytes.len;
         if (view.text.len == 0) {
             continue;
         }
@@ -430,7 +441,7 @@ static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_e
     return r ? r : api_reviews_send(rq, resume_list, err);
 }
 
-/* Streams until the client's backlog is full or the list is complete. */
+/* Streams until the client's backlog is full, STEP_SIZE bytes are read or the list is complete. */
 static void pump(struct api_request *rq)
 {
     struct list_op *op = rq->op;
@@ -451,6 +462,13 @@ static void pump(struct api_request *rq)
         }
         if (op->ended) {
             api_stream_end(rq);
+            return;
+        }
+        if (op->read_size >= STEP_SIZE && op->pending == NULL) {
+            op->read_size = 0;
+            tt_buf_reset(&op->chunk);
+            api_reviews_clear(rq);
+            tt_http_stream_yield(rq->ex);
             return;
         }
         int r = next_chunk(rq, op, &err);

@@ -1,6 +1,7 @@
 /* Tests malicious clients: each flood is bounded, and a well-behaved client is still served. Frames
  * are built by hand (RFC 9113 section 4.1): 24 bits length, 8 type, 8 flags and 32 stream. */
 #include <nghttp2/nghttp2.h>
+#include <time.h>
 
 #include "lib/http/retained.h"
 #include "tests/unit/lib/http/raw.h"
@@ -76,6 +77,88 @@ static void rapid_resets_end_the_connection(void **state)
     tt_buf_fini(&frames);
     honest_client_is_served(&web);
     web_down(&web);
+}
+
+/* The slow callbacks of the latest iteration of the loop, and the most in any iteration. */
+struct iterations {
+    uint64_t now_ms;
+    int count, count_max, total, expected;
+};
+
+static void take_long(struct web *web)
+{
+    struct iterations *seen = web->route_ctx;
+    const struct timespec duration = {.tv_nsec = 11000000};
+    uint64_t now_ms = tt_loop_now_ms(web->fixture.loop);
+    seen->count = now_ms == seen->now_ms ? seen->count + 1 : 1;
+    seen->count_max = seen->count > seen->count_max ? seen->count : seen->count_max;
+    seen->now_ms = now_ms;
+    seen->total++;
+    (void)nanosleep(&duration, NULL);
+}
+
+static bool has_run_all(void *ctx)
+{
+    return ((struct iterations *)ctx)->total == ((struct iterations *)ctx)->expected;
+}
+
+static bool read_slowly(struct web *web, struct tt_http_exchange *ex)
+{
+    (void)ex;
+    take_long(web);
+    return false;
+}
+
+static void drain_slowly(void *ctx, struct tt_http_exchange *ex)
+{
+    take_long(ctx);
+    tt_http_stream_end(ex);
+}
+
+static bool yield_once(struct web *web, struct tt_http_exchange *ex)
+{
+    (void)web;
+    tt_http_stream_begin(ex, 200, NULL, 0, drain_slowly);
+    tt_http_stream_yield(ex);
+    return true;
+}
+
+/* Sends `count` requests on each of four connections of one client, all at once. */
+static void assert_one_per_iteration(bool (*route)(struct web *, struct tt_http_exchange *),
+                                     int count)
+{
+    enum { CONNECTIONS = 4 };
+    struct web web;
+    struct raw raws[CONNECTIONS];
+    struct tt_buf frames[CONNECTIONS];
+    struct iterations seen = {.expected = CONNECTIONS * count};
+    web_up(&web, NULL);
+    web.route = route;
+    web.route_ctx = &seen;
+    for (int i = 0; i < CONNECTIONS; i++) {
+        evil_connect(&web, &raws[i], &frames[i]);
+        for (int k = 0; k < count; k++) {
+            put_frame(&frames[i], F_HEADERS, END_STREAM | END_HEADERS, (uint32_t)(2 * k + 1),
+                      tt_str(get_root, sizeof get_root));
+        }
+    }
+    for (int i = 0; i < CONNECTIONS; i++) {
+        raw_send(&raws[i], tt_buf_view(&frames[i]));
+    }
+    assert_true(fixture_turn_until(&web.fixture, has_run_all, &seen));
+    assert_int_equal(seen.count_max, 1);
+    for (int i = 0; i < CONNECTIONS; i++) {
+        raw_end(&web, &raws[i]);
+        tt_buf_fini(&frames[i]);
+    }
+    web_down(&web);
+}
+
+static void connections_of_a_client_share_one_time_slice(void **state)
+{
+    (void)state;
+    assert_one_per_iteration(read_slowly, 1);
+    assert_one_per_iteration(yield_once, 3);
 }
 
 static void endless_continuations_end_the_connection(void **state)
@@ -417,6 +500,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rapid_resets_end_the_connection),
+        cmocka_unit_test(connections_of_a_client_share_one_time_slice),
         cmocka_unit_test(endless_continuations_end_the_connection),
         cmocka_unit_test(header_blocks_over_the_limit_end_their_stream_only),
         cmocka_unit_test(repeated_trailers_end_the_connection),
