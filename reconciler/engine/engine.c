@@ -2,7 +2,7 @@
  *
  *   follower ──gained──▶ listing: all rows in steps ──▶ following: history ──▶ dispatch
  *      ◀──────lost────────┘            ▲                               │
- *                                      └── history compacted, overflow ┘
+ *                                      └─────── queue overflow ────────┘
  *
  * The loop runs between the steps of a listing. It follows history for the rows already listed
  * (later rows are listed in their state at that time) and runs the controllers that have no cache.
@@ -524,7 +524,7 @@ static bool step_fanout(struct tt_engine *engine)
 static void dispatch(struct tt_engine *engine)
 {
     size_t count = engine->config.controller_count + 1;
-    uint64_t now = now_ms(engine), until_ms = now + TIME_SLICE_MS;
+    uint64_t now = now_ms(engine), until_ms = now + tt_u64_max(TIME_SLICE_MS, engine->follow_ms);
     size_t idle = 0; /* consecutive lanes without work */
     engine_follow_wall_clock(engine);
     while (engine->term != 0 && idle < count && now < until_ms) {

@@ -50,9 +50,9 @@ struct tt_engine {
     atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
     /* When the core thread published the oldest version that is not observed yet; 0: none. */
     _Atomic uint64_t unobserved_since_ms;
-    struct tt_poke more;             /* fired by dispatch when it yields with work left */
-    uint64_t term;                   /* 0 = not leading */
-    struct tt_history_cursor cursor; /* position in the observed history */
+    struct tt_poke more; /* fired by dispatch when it yields with work left */
+    uint64_t term;       /* 0 = not leading */
+    uint64_t follow_ms;  /* duration of the last observation; passes then get as much time */
     /* Referenced; the last observed version, which passes read; NULL: not leading. */
     struct tt_version *seen;
     int64_t clock_offset_ms;    /* the wall clock minus the monotonic one, as last accounted for */
@@ -60,6 +60,7 @@ struct tt_engine {
     uint64_t unsteady_until_ms; /* until then, further steps are expected */
     bool is_listing;            /* rows from `listed` on are not observed yet */
     struct tt_buf listed;       /* while listing: the first key not yet observed */
+    uint64_t listed_ms;         /* while listing: when the last step ended */
     bool is_paused;             /* after a restore; as of the last listing */
     bool resync_due;            /* a queue overflowed: list everything again */
     uint64_t resync_after_ms;   /* earliest start of the next listing for resync_due */
@@ -78,12 +79,12 @@ void engine_set_seen(struct tt_engine *engine, struct tt_version *version);
  * controllers' caches, drops queued fan-outs, reloads the Quarantines and the pause state, and
  * enqueues each always_key. Keys that are already queued remain. */
 void engine_resync(struct tt_engine *engine);
-/* Observes the next 256 rows of the listing (objects, then effects) as if they had been created,
- * and clears is_listing at the end. Effects are listed because an object would otherwise wait
- * forever for one whose change was not observed. */
+/* Observes the next rows of the listing (objects, then effects) as if they had been created: 256,
+ * or more if other work has taken longer since the last step. Clears is_listing at the end. Effects
+ * are listed because an object would otherwise wait forever for one whose change was missed. */
 void engine_list_step(struct tt_engine *engine);
 /* Observes the changes up to the newest version, then calls each controller's `poll`. Starts a
- * listing instead if a queue overflowed (not before resync_after_ms), the history was compacted, or
+ * listing instead if a queue overflowed (not before resync_after_ms), or
  * a Quarantine or the pause after a restore was created or deleted. Does nothing unless this server
  * leads. */
 void engine_follow(struct tt_engine *engine);

@@ -1,13 +1,20 @@
 /* Offers the store's rows to the controllers: first all of them in a listing, then each change.
- * The engine lists again if the history was compacted, a queue overflowed, a Quarantine was created
- * or deleted, or the cluster was resumed. */
+ * If changes were compacted before they were observed, it offers the differences between the two
+ * versions instead (ADR 0556). The engine lists again if a queue overflowed, a Quarantine was
+ * created or deleted, or the cluster was resumed. */
 #include "reconciler/engine/engine_internal.h"
 
+#include "base/intmath.h"
 #include "reconciler/engine/effects/effects.h"
 #include "store/pause.h"
 
+/* The range of the observed rows: objects, then effects. */
+#define ROWS_FROM "o/"
+#define ROWS_TO   "t/" TT_EFFECT_TABLE "0"
+
 enum {
     LIST_STEP = 256,          /* rows listed before yielding: a few milliseconds */
+    TURN_MS_MAX = 1000,       /* limits a turn that makes up for the time of other work */
     CLOCK_STEP_MS_MIN = 500,  /* smaller differences between the clocks are not steps */
     CLOCK_UNSTEADY_MS = 5000, /* further steps are expected for this long after one */
     /* A listing delays all namespaces, and a namespace whose share of a queue is full overflows it
@@ -116,13 +123,12 @@ void engine_resync(struct tt_engine *engine)
     const struct tt_crash_site *unrecorded = guard != NULL ? atomic_load(&guard->unrecorded) : NULL;
     struct tt_version *version = tt_store_version(engine->config.store);
     engine_set_seen(engine, version);
-    int r = tt_history_seek(version, tt_version_revision(version), &engine->cursor, NULL);
-    TT_ASSERT(r == TT_OK); /* the newest revision is never compacted */
     engine->resync_due = false;
     engine->is_paused = tt_version_is_paused(version);
     engine->is_listing = true;
     tt_buf_reset(&engine->listed);
-    tt_buf_str(&engine->listed, TT_STR("o/"));
+    tt_buf_str(&engine->listed, TT_STR(ROWS_FROM));
+    engine->listed_ms = now_ms(engine);
     restart_controllers(engine, unrecorded, now_ms(engine));
 }
 
@@ -130,18 +136,24 @@ void engine_list_step(struct tt_engine *engine)
 {
     tt_loop_mark(engine->loop, "reconcile: list");
     TT_AUTO(tt_scan) scan = NULL;
-    int r = tt_scan_new(engine->seen, tt_buf_view(&engine->listed),
-                        TT_STR("t/" TT_EFFECT_TABLE "0"), 0, &scan, NULL);
+    int r =
+        tt_scan_new(engine->seen, tt_buf_view(&engine->listed), TT_STR(ROWS_TO), 0, &scan, NULL);
     TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
     const struct tt_item *item = NULL;
     uint64_t now = now_ms(engine);
-    for (size_t i = 0; i < LIST_STEP && (item = tt_scan_next(scan)) != NULL; i++) {
+    /* Most controllers wait for the listing, so slow passes must not take most of the time. */
+    uint64_t until_ms = now + tt_u64_min(now - engine->listed_ms, TURN_MS_MAX);
+    for (size_t i = 1; (item = tt_scan_next(scan)) != NULL; i++) {
         const struct tt_change change = {.revision = item->mod_revision, .item = item};
         observe(engine, &change, now);
         tt_buf_reset(&engine->listed);
         tt_buf_str(&engine->listed, item->key);
         tt_buf_char(&engine->listed, '\0'); /* the smallest key after it */
+        if (i % LIST_STEP == 0 && now_ms(engine) >= until_ms) {
+            break;
+        }
     }
+    engine->listed_ms = now_ms(engine);
     TT_ASSERT(tt_buf_ok(&engine->listed));
     engine->is_listing = item != NULL;
 }
@@ -158,6 +170,89 @@ static bool needs_listing(const struct tt_change *change)
     return (change->item == NULL || change->prev == NULL) &&
            (tt_str_starts(item->key, TT_STR(TT_QUARANTINE_PREFIX)) ||
             tt_str_eq(item->key, TT_STR(TT_PAUSE_KEY)));
+}
+
+/* Observes a change of a listed row. Returns false if the change requires a new listing. */
+static bool follow_change(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
+{
+    if (needs_listing(change)) {
+        return false;
+    }
+    if (is_listed(engine, change)) {
+        observe(engine, change, now);
+    }
+    return true;
+}
+
+/* Observes the difference between two states of a row, either of which may be NULL, as at most one
+ * update, or a deletion and a creation. Returns false as follow_change does. */
+static bool follow_row(struct tt_engine *engine, const struct tt_item *prev,
+                       const struct tt_item *item, uint64_t now)
+{
+    if (prev != NULL && (item == NULL || item->create_revision != prev->create_revision)) {
+        const struct tt_change deletion = {
+            .revision = item != NULL ? item->create_revision : tt_version_revision(engine->seen),
+            .prev = prev};
+        if (!follow_change(engine, &deletion, now)) {
+            return false;
+        }
+        prev = NULL;
+    }
+    if (item == NULL || (prev != NULL && prev->mod_revision == item->mod_revision)) {
+        return true;
+    }
+    const struct tt_change change = {.revision = item->mod_revision, .item = item, .prev = prev};
+    return follow_change(engine, &change, now);
+}
+
+static struct tt_scan *scan_rows(struct tt_version *version)
+{
+    struct tt_scan *scan = NULL;
+    int r = tt_scan_new(version, TT_STR(ROWS_FROM), TT_STR(ROWS_TO), 0, &scan, NULL);
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
+    return scan;
+}
+
+/* Observes the differences between `before` and engine->seen, in key order. Returns false as
+ * follow_change does. */
+static bool follow_differences(struct tt_engine *engine, struct tt_version *before, uint64_t now)
+{
+    TT_AUTO(tt_scan) old_rows = scan_rows(before);
+    TT_AUTO(tt_scan) new_rows = scan_rows(engine->seen);
+    const struct tt_item *prev = tt_scan_next(old_rows), *item = tt_scan_next(new_rows);
+    while (prev != NULL || item != NULL) {
+        int order = prev == NULL ? 1 : -1;
+        if (prev != NULL && item != NULL) {
+            order = prev == item ? 0 : tt_str_cmp(prev->key, item->key);
+        }
+        if (prev != item &&
+            !follow_row(engine, order <= 0 ? prev : NULL, order >= 0 ? item : NULL, now)) {
+            return false;
+        }
+        prev = order <= 0 ? tt_scan_next(old_rows) : prev;
+        item = order >= 0 ? tt_scan_next(new_rows) : item;
+    }
+    return true;
+}
+
+/* Observes what has changed between `before` and engine->seen. Returns false as follow_change
+ * does. */
+static bool follow_changes(struct tt_engine *engine, struct tt_version *before, uint64_t now)
+{
+    struct tt_version *version = engine->seen;
+    struct tt_history_cursor cursor;
+    struct tt_change change;
+    uint64_t after = tt_version_revision(before);
+    if (after < tt_version_compacted(version) ||
+        tt_history_seek(version, after, &cursor, NULL) != TT_OK) {
+        return follow_differences(engine, before, now);
+    }
+    while (tt_history_next(version, &cursor, &change)) {
+        if (!follow_change(engine, &change, now)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void poll_controllers(struct tt_engine *engine, uint64_t now)
@@ -183,26 +278,14 @@ void engine_follow(struct tt_engine *engine)
         return;
     }
     tt_loop_mark(engine->loop, "reconcile: follow history");
-    struct tt_version *version = tt_store_version(engine->config.store);
-    struct tt_history_cursor cursor;
-    engine_set_seen(engine, version);
-    if (engine->cursor.next_revision <= tt_version_compacted(version) ||
-        tt_history_seek(version, engine->cursor.next_revision - 1, &cursor, NULL) != TT_OK) {
+    TT_AUTO(tt_version) before = engine->seen;
+    engine->seen = tt_store_version(engine->config.store);
+    uint64_t now = now_ms(engine);
+    if (!follow_changes(engine, before, now)) {
         engine_resync(engine);
         return;
     }
-    uint64_t now = now_ms(engine);
-    struct tt_change change;
-    while (tt_history_next(version, &cursor, &change)) {
-        if (needs_listing(&change)) {
-            engine_resync(engine);
-            return;
-        }
-        if (is_listed(engine, &change)) {
-            observe(engine, &change, now);
-        }
-    }
-    engine->cursor = cursor;
+    engine->follow_ms = tt_u64_min(now_ms(engine) - now, TURN_MS_MAX);
     poll_controllers(engine, now);
 }
 

@@ -12,6 +12,9 @@
  * replaces it immediately and the agent stops it if it returns. If more nodes failed together than
  * are healthy, the servers may be partitioned, and lifecycle taints evict nothing (docs/adr/0080).
  *
+ * A key is the name of a node. Pods can name any number of nodes that do not exist, so those have
+ * the key "NAMESPACE/NODE", which takes turns with the real nodes and is charged to the namespace.
+ *
  * Uncertainty never deletes a pod: durations count only time that this leader observed (nodes.h),
  * and a server that was suspended starts over like a new leader. */
 #include <stdlib.h>
@@ -45,8 +48,10 @@ struct node_controller {
     struct tt_controller base; /* first member */
     struct nodes *nodes;       /* owned; observed node health */
     struct tt_index *pods;     /* owned; node name to pod keys */
+    struct tt_map *existing;   /* owned set of nodes */
     struct tt_map *untainted;  /* owned set of nodes without NoExecute taints */
-    uint64_t last_pass_ms;     /* monotonic time of the last pass; 0: none yet */
+    uint64_t term;         /* in which `nodes` was observed; a new listing in that term keeps it */
+    uint64_t last_pass_ms; /* monotonic time of the last pass; 0: none yet */
 };
 
 /* A node's problem, which determines its lifecycle taint. */
@@ -475,6 +480,8 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
                           struct tt_err *err)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
+    struct tt_str ns;
+    bool is_for_pods = tt_object_key_split(key, &ns, &key);
     struct node_pass rec = {.self = self, .pass = pass, .name = key};
     const struct tt_object_ref node = {.resource = TT_STR("nodes"), .name = key};
     const struct tt_object_ref lease_ref = {.group = TT_STR("coordination.k8s.io"),
@@ -482,10 +489,12 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
                                             .ns = TT_STR("kube-node-lease"),
                                             .name = key};
     struct tt_view lease;
-    if (pass->monotonic_ms - self->last_pass_ms > SUSPENDED_MS) {
+    pass->ns = TT_STR(""); /* the pass serves the pods of all namespaces */
+    if (pass->term != self->term || pass->monotonic_ms - self->last_pass_ms > SUSPENDED_MS) {
         nodes_free(self->nodes);
         self->nodes = nodes_new(NODES_MAX);
     }
+    self->term = pass->term;
     self->last_pass_ms = pass->monotonic_ms;
     int r = tt_pass_get(pass, &node, &rec.node, err);
     if (r == TT_OK && rec.node.item != NULL) {
@@ -499,6 +508,9 @@ static int reconcile_node(struct tt_controller *base, struct tt_pass *pass, stru
     }
     if (rec.node.item == NULL) {
         return reconcile_missing(&rec, err);
+    }
+    if (is_for_pods) {
+        return TT_OK; /* the Node has its own key */
     }
     r = reconcile_present(&rec, &lease, err);
     /* After another write, the next heartbeat or change enqueues the node again. */
@@ -520,13 +532,33 @@ static void track_node(struct node_controller *self, const struct tt_change *cha
     if (!is_untainted || tt_map_set(self->untainted, name, self, NULL) != TT_OK) {
         (void)tt_map_remove(self->untainted, name); /* may be absent */
     }
+    if (change->item == NULL || tt_map_set(self->existing, name, self, NULL) != TT_OK) {
+        (void)tt_map_remove(self->existing, name); /* may be absent */
+    }
     tt_observe_add(observer, name, 0);
+}
+
+/* Enqueues a node because of a pod in `ns`, unless the node has no NoExecute taint. */
+static void enqueue_for_pod(const struct node_controller *self, struct tt_observer *observer,
+                            struct tt_str ns, struct tt_str node, uint64_t delay_ms)
+{
+    if (node.len == 0 || tt_map_get(self->untainted, node) != NULL) {
+        return;
+    }
+    if (tt_map_get(self->existing, node) != NULL) {
+        tt_observe_add(observer, node, delay_ms);
+        return;
+    }
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_printf(&key, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(node));
+    tt_observe_add(observer, tt_buf_view(&key), delay_ms);
 }
 
 /* Indexes a pod by node. A new binding to a missing or tainted node enqueues that node, so no
  * periodic scan is needed. */
 static void observe_pod(struct node_controller *self, const struct tt_change *change,
-                        struct tt_observer *observer)
+                        struct tt_str ns, struct tt_observer *observer)
 {
     struct tt_str before = tt_observe_node(observer, change->prev, NULL);
     struct tt_str now = tt_observe_node(observer, change->item, change->prev);
@@ -536,15 +568,13 @@ static void observe_pod(struct node_controller *self, const struct tt_change *ch
     if (change->prev != NULL) {
         tt_index_remove(self->pods, before, change->prev->key);
     }
-    if (tt_index_count(self->pods, before) == 0 && tt_map_get(self->untainted, before) == NULL) {
-        tt_observe_add(observer, before, 0); /* forgets a missing node */
+    if (tt_index_count(self->pods, before) == 0) {
+        enqueue_for_pod(self, observer, ns, before, 0); /* forgets a missing node */
     }
     if (now.len > 0) {
         tt_index_add(self->pods, now, change->item->key);
-    }
-    if (now.len > 0 && tt_map_get(self->untainted, now) == NULL) {
-        tt_observe_add(observer, now,
-                       tt_index_count(self->pods, now) >= BATCH_PODS_MIN ? BATCH_MS : 0);
+        enqueue_for_pod(self, observer, ns, now,
+                        tt_index_count(self->pods, now) >= BATCH_PODS_MIN ? BATCH_MS : 0);
     }
 }
 
@@ -558,14 +588,14 @@ static void observe_node(struct tt_controller *base, const struct tt_change *cha
                tt_str_eq(ref->ns, TT_STR("kube-node-lease"))) {
         tt_observe_add(observer, ref->name, 0);
     } else if (ref->group.len == 0 && tt_str_eq(ref->resource, TT_STR("pods"))) {
-        observe_pod(self, change, observer);
+        observe_pod(self, change, ref->ns, observer);
     }
 }
 
 static void free_caches(struct node_controller *self)
 {
-    nodes_free(self->nodes);
     tt_index_free(self->pods);
+    tt_map_free(self->existing);
     tt_map_free(self->untainted);
 }
 
@@ -573,16 +603,16 @@ static void reset_node(struct tt_controller *base)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
     free_caches(self);
-    self->nodes = nodes_new(NODES_MAX);
+    self->existing = tt_map_new(NODES_MAX, NULL);
     self->pods = tt_index_new("pods by node", PODS_MAX);
     self->untainted = tt_map_new(NODES_MAX, NULL);
-    self->last_pass_ms = 0;
 }
 
 static void free_node(struct tt_controller *base)
 {
     struct node_controller *self = TT_CONTAINER_OF(base, struct node_controller, base);
     free_caches(self);
+    nodes_free(self->nodes);
     tt_free(self);
 }
 
@@ -601,6 +631,7 @@ struct tt_controller *tt_node_controller_new(void)
 {
     struct node_controller *self = TT_NEW(struct node_controller);
     tt_controller_init(&self->base, &declaration);
+    self->nodes = nodes_new(NODES_MAX);
     reset_node(&self->base);
     return &self->base;
 }

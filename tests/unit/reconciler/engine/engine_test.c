@@ -8,6 +8,7 @@
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -436,12 +437,15 @@ struct keeper {
     struct tt_map *keys;     /* names of the existing ConfigMaps */
     _Atomic size_t complete; /* cache size at its first reconcile; 0: none yet */
     _Atomic size_t early;    /* cache size at the first copy */
-    _Atomic bool is_wrong;   /* saw a duplicate or an unknown object */
+    _Atomic size_t reset_count, change_count;
+    _Atomic bool is_held, is_holding; /* blocks the engine in a pass; such a pass has begun */
+    _Atomic bool is_wrong;            /* saw a duplicate or an unknown object */
 };
 
 static void keeper_reset(struct tt_controller *base)
 {
     struct keeper *keeper = TT_CONTAINER_OF(base, struct keeper, base);
+    keeper->reset_count++;
     tt_map_free(keeper->keys);
     keeper->keys = tt_map_new(1 << 20, NULL);
 }
@@ -453,6 +457,7 @@ static void keeper_observe(struct tt_controller *base, const struct tt_change *c
     if (!tt_str_eq(ref->resource, TT_STR("configmaps"))) {
         return;
     }
+    keeper->change_count++;
     bool is_known = tt_map_get(keeper->keys, ref->name) != NULL;
     if (is_known != (change->prev != NULL)) {
         keeper->is_wrong = true;
@@ -472,6 +477,10 @@ static int reconcile_keeper(struct tt_controller *base, struct tt_pass *pass, st
     (void)pass;
     (void)key;
     (void)err;
+    while (keeper->is_held) {
+        keeper->is_holding = true;
+        (void)sched_yield();
+    }
     keeper->complete = keeper->complete > 0 ? keeper->complete : tt_map_count(keeper->keys);
     return 0;
 }
@@ -542,6 +551,103 @@ static void incremental_listing_lets_other_controllers_run(void **state)
     assert_true(keeper.complete >= EXISTING);
     assert_false(keeper.is_wrong);
     assert_int_equal(tt_map_count(keeper.keys), EXISTING + MORE);
+    tt_map_free(keeper.keys);
+}
+
+static void delete_key(struct fixture *f, const char *key)
+{
+    const struct tt_txn_op op = {.kind = TT_OP_DELETE, .key = tt_str_c(key)};
+    commit(f, &op, 1);
+}
+
+static void compact(struct fixture *f)
+{
+    TT_AUTO(tt_version) version = tt_store_version(f->store);
+    struct tt_proposer *proposer = tt_direct_proposer(f->direct);
+    struct tt_propose_op *op = &f->ops[f->op_count++];
+    *op = (struct tt_propose_op){.command = tt_command_compact(tt_version_revision(version)),
+                                 .reply = tt_loop_mailbox(f->loop),
+                                 .done = ignore};
+    assert_int_equal(proposer->propose(proposer, op), 0);
+}
+
+static void compacted_changes_are_observed_without_a_listing(void **state)
+{
+    static const char *const names[] = {"deleted", "kept", "recreated", "updated"};
+    struct fixture *f = *state;
+    struct keeper keeper = {.base = {.name = "keeper",
+                                     .reset = keeper_reset,
+                                     .observe = keeper_observe,
+                                     .reconcile = reconcile_keeper},
+                            .is_held = true};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        put(f, names[i], "");
+    }
+    f->controllers[f->first = OTHERS - 1] = &keeper.base;
+    start(f);
+    while (!keeper.is_holding) {
+        (void)sched_yield();
+    }
+    delete_key(f, "o/core/configmaps/default/deleted");
+    delete_key(f, "o/core/configmaps/default/recreated");
+    put(f, "recreated", "");
+    put(f, "added", "");
+    put(f, "updated", "1");
+    put(f, "updated", "2");
+    compact(f);
+    keeper.is_held = false;
+    assert_true(wait_for_copy(f, "updated", "2"));
+    tt_engine_free(TT_TAKE(f->engine));
+    assert_int_equal(keeper.reset_count, 1);
+    assert_false(keeper.is_wrong);
+    assert_in_range(keeper.change_count, 4 + 5, 4 + 6); /* the copy may be observed too */
+    assert_int_equal(tt_map_count(keeper.keys), 4);
+    assert_null(tt_map_get(keeper.keys, TT_STR("deleted")));
+    tt_map_free(keeper.keys);
+}
+
+/* A controller whose passes are slow until the keeper has seen all objects. */
+struct slow {
+    struct tt_controller base;
+    struct keeper *keeper;
+    size_t pass_count;
+};
+
+static int reconcile_slowly(struct tt_controller *base, struct tt_pass *pass,
+                            const struct tt_view *view, struct tt_err *err)
+{
+    struct slow *slow = TT_CONTAINER_OF(base, struct slow, base);
+    const struct timespec duration = {.tv_nsec = 100000000};
+    (void)pass, (void)view, (void)err;
+    if (slow->keeper->complete == 0) {
+        slow->pass_count++;
+        (void)nanosleep(&duration, NULL);
+    }
+    return 0;
+}
+
+static void slow_passes_do_not_prolong_a_listing(void **state)
+{
+    struct fixture *f = *state;
+    struct keeper keeper = {.base = {.name = "keeper",
+                                     .reset = keeper_reset,
+                                     .observe = keeper_observe,
+                                     .reconcile = reconcile_keeper}};
+    struct slow slow = {.base = {.name = "slow",
+                                 .resource = {.plural = "configmaps"},
+                                 .reconcile_object = reconcile_slowly},
+                        .keeper = &keeper};
+    put_many(f, 8000); /* 32 steps of the minimum size */
+    f->controllers[0] = &keeper.base;
+    f->controllers[1] = &slow.base;
+    f->first = 0;
+    f->count = 2;
+    start(f);
+    while (keeper.complete == 0) {
+        (void)sched_yield();
+    }
+    tt_engine_free(TT_TAKE(f->engine));
+    assert_in_range(slow.pass_count, 0, 16);
     tt_map_free(keeper.keys);
 }
 
@@ -624,6 +730,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(busy_controller_does_not_starve_others, setup, teardown),
         cmocka_unit_test_setup_teardown(incremental_listing_lets_other_controllers_run, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(compacted_changes_are_observed_without_a_listing, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(slow_passes_do_not_prolong_a_listing, setup, teardown),
         cmocka_unit_test_setup_teardown(events_of_a_committed_pass_are_recorded, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -103,12 +103,65 @@ static void missing_nodes_leave_room_for_real_ones(void **state)
     nodes_free(nodes);
 }
 
+static void invented_nodes_do_not_delay_real_ones(void **state)
+{
+    (void)state;
+    struct world *world = world_new();
+    struct tt_str key;
+    char json[256];
+    world_add(world, tt_node_controller_new());
+    for (int i = 0; i < 20; i++) {
+        (void)snprintf(json, sizeof json,
+                       "{\"metadata\":{\"name\":\"p%d\"},\"spec\":{\"nodeName\":\"x%d\","
+                       "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                       i, i);
+        world_create(world, "v1", "Pod", "attacker", json);
+    }
+    world_observe(world);
+    world->now_ms++;
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"real\"}}");
+    world_observe(world);
+    assert_true(tt_key_queue_take(world->queues[0], world->now_ms, &key));
+    assert_int_not_equal(tt_controller_account(world->controllers[0], key), 0);
+    assert_true(tt_key_queue_take(world->queues[0], world->now_ms, &key));
+    assert_true(tt_str_eq_c(key, "real"));
+    world_free(world);
+}
+
+/* Returns whether a node without a lease is marked unreachable although the engine lists all
+ * objects every six seconds, in terms that differ by `term_step`. */
+static bool is_failure_detected(uint64_t term_step)
+{
+    struct world *world = world_new();
+    world_add(world, tt_node_controller_new());
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
+    for (int i = 0; i < 4; i++) {
+        world->term += term_step;
+        tt_controller_reset(world->controllers[0]);
+        world_show_all(world);
+        world_run(world);
+        world->now_ms += 6000;
+    }
+    bool is_detected = world_has_event(world, "Node/n Warning NodeNotReady");
+    world_free(world);
+    return is_detected;
+}
+
+static void only_a_new_term_restarts_the_timeouts_of_nodes(void **state)
+{
+    (void)state;
+    assert_true(is_failure_detected(0));
+    assert_false(is_failure_detected(1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pods_with_finalizers_do_not_block_eviction),
         cmocka_unit_test(changing_pods_do_not_block_eviction),
         cmocka_unit_test(protected_pods_do_not_block_eviction),
+        cmocka_unit_test(invented_nodes_do_not_delay_real_ones),
+        cmocka_unit_test(only_a_new_term_restarts_the_timeouts_of_nodes),
         cmocka_unit_test(missing_nodes_leave_room_for_real_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
