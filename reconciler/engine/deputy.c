@@ -426,7 +426,14 @@ bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object
                           struct tt_observer *observer)
 {
     (void)observer; /* the key suffices */
-    return change->prev != NULL && tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP));
+    return change->prev != NULL && ref->ns.len == 0 && tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP));
+}
+
+bool tt_predicate_revokes_locally(const struct tt_change *change, const struct tt_object_ref *ref,
+                                  struct tt_observer *observer)
+{
+    (void)observer; /* the key suffices */
+    return change->prev != NULL && ref->ns.len > 0 && tt_str_eq(ref->group, TT_STR(TT_RBAC_GROUP));
 }
 
 bool tt_predicate_account_deleted(const struct tt_change *change, const struct tt_object_ref *ref,

@@ -42,20 +42,28 @@ yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
                             const struct tt_err *cause);
 
-/* Filters watched changes: returns true for every update or deletion of an object in the RBAC group
- * (a role or a binding), because it may revoke a permission. */
+/* Filters watched changes: returns true for every update or deletion of a ClusterRole or a
+ * ClusterRoleBinding, because it may revoke a permission. */
 bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,
                           struct tt_observer *observer);
+/* Filters watched changes as tt_predicate_revokes does, but for Roles and RoleBindings. */
+bool tt_predicate_revokes_locally(const struct tt_change *change, const struct tt_object_ref *ref,
+                                  struct tt_observer *observer);
 /* Filters watched changes: returns true for the deletion of a ServiceAccount. */
 bool tt_predicate_account_deleted(const struct tt_change *change, const struct tt_object_ref *ref,
                                   struct tt_observer *observer);
 /* The `watches` entries of a controller whose objects may have to pause. Any tenant can delete a
- * ServiceAccount, so that enqueues only its namespace; other objects pause in their next pass. */
+ * ServiceAccount or change a RoleBinding, so that enqueues only its namespace; other objects pause
+ * in their next pass. */
 #define TT_WATCH_REVOCATIONS                                                                       \
     {.plural = TT_ANY_RESOURCE,                                                                    \
      .enqueue = TT_ENQUEUE_ALL,                                                                    \
      .delay_ms = TT_PAUSED_POLL_MS / 2,                                                            \
      .predicate = tt_predicate_revokes},                                                           \
+        {.plural = TT_ANY_RESOURCE,                                                                \
+         .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,                                                   \
+         .delay_ms = TT_PAUSED_POLL_MS / 2,                                                        \
+         .predicate = tt_predicate_revokes_locally},                                               \
     {                                                                                              \
         .plural = "serviceaccounts", .enqueue = TT_ENQUEUE_ALL_IN_NAMESPACE,                       \
         .delay_ms = TT_PAUSED_POLL_MS / 2, .predicate = tt_predicate_account_deleted               \

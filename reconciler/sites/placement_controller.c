@@ -15,6 +15,7 @@
 enum {
     PLACEMENTS_MAX = 1 << 20,
     SIGNATURE_SIZE_MAX = 64 << 10,
+    FOREIGN_RBAC_MS = 30000,
     BATCH_MS = 500, /* batches site reports: each pass checks everything */
     DELAY_MS_MAX = 50,
     TYPES_MAX = 8192,
@@ -32,6 +33,7 @@ struct placement_controller {
     struct placement_cache cache; /* `settled` is owned */
     uint64_t delay_ms;            /* delay for batching changes */
     int64_t clock_offset_ms;      /* the wall clock minus the monotonic one, at the last pass */
+    uint64_t term; /* of the last pass; a new listing in that term keeps cache.since_ms */
 };
 
 static void enqueue_namespace(void *ctx, struct tt_str key)
@@ -125,6 +127,16 @@ static bool is_placed(const struct placement_controller *self, const struct tt_o
     return strcmp(type, "events") != 0 && tt_map_get(self->cache.types, tt_str_c(type)) != NULL;
 }
 
+/* Enqueues the Placements of `ns` soon, and the others late, because a tenant can repeat this. */
+static void observe_revocation(const struct placement_controller *self, struct tt_str ns,
+                               struct tt_observer *observer)
+{
+    tt_observe_each(observer, self->placements, ALL, enqueue_namespace, FOREIGN_RBAC_MS);
+    if (tt_index_count(self->placements, ns) > 0) {
+        tt_observe_namespace(observer, ns, BATCH_MS);
+    }
+}
+
 static void placement_observe(struct tt_controller *base, const struct tt_change *change,
                               const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -142,6 +154,8 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
     } else if (tt_predicate_revokes(change, ref, observer) ||
                tt_str_eq_c(ref->resource, "customresourcedefinitions")) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, BATCH_MS);
+    } else if (tt_predicate_revokes_locally(change, ref, observer)) {
+        observe_revocation(self, ref->ns, observer);
     } else if (tt_index_count(self->placements, ref->ns) > 0 && is_placed(self, ref)) {
         tt_observe_namespace(observer, ref->ns, self->delay_ms);
     }
@@ -156,9 +170,11 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
     struct placement_cache *cache = &self->cache;
     int64_t offset_ms = (int64_t)pass->now_ms - (int64_t)pass->monotonic_ms;
     int64_t step_ms = offset_ms - self->clock_offset_ms;
-    if (cache->since_ms == 0 || step_ms > CLOCK_STEP_MS || step_ms < -CLOCK_STEP_MS) {
+    if (cache->since_ms == 0 || pass->term != self->term || step_ms > CLOCK_STEP_MS ||
+        step_ms < -CLOCK_STEP_MS) {
         cache->since_ms = pass->now_ms;
     }
+    self->term = pass->term;
     self->clock_offset_ms = offset_ms;
     (void)tt_str_cut(&key, '/', &pass->ns); /* the key is "<namespace>/" */
     int r = placement_reconcile(cache, pass, pass->ns, err);
@@ -171,8 +187,9 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
 static void init_caches(struct placement_controller *self)
 {
     self->placements = tt_index_new("Placements", PLACEMENTS_MAX);
-    self->cache =
-        (struct placement_cache){.settled = settled_new(), .types = tt_map_new(TYPES_MAX, NULL)};
+    self->cache = (struct placement_cache){.since_ms = self->cache.since_ms,
+                                           .settled = settled_new(),
+                                           .types = tt_map_new(TYPES_MAX, NULL)};
 }
 
 static void free_caches(struct placement_controller *self)

@@ -5,10 +5,12 @@
  * format plus the log group name. The controller writes nothing to the store, and executions never
  * wait for it. Delivery is best effort, as in Step Functions: events may be lost during a failover.
  *
- * Changes that exceed the buffer, fail to be written or may have been missed are counted. The next
- * line reports the total since this server started. */
+ * Changes that exceed the buffer or their namespace's share, fail to be written or may have been
+ * missed are counted. The next line reports the total since this server started. */
 #include "base/intmath.h"
 #include "base/line_file.h"
+#include "base/map.h"
+#include "base/siphash.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/workflow/resource.h"
@@ -21,7 +23,13 @@ enum {
     LINES_SIZE_MAX = 8 << 20, /* bytes per change; a row has at most 256 KiB */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    LATE_MS = 1000, /* object timestamps are whole seconds */
+    /* For SHARED_MS after a namespace has logged, every other one can log SHARE_SIZE bytes per
+     * PERIOD_MS. It then cannot rotate lines away before a collector has read them. */
+    SHARE_SIZE = 8 << 20,
+    PERIOD_MS = 4000,
+    SHARED_MS = 60000,
+    NAMESPACES_MAX = 1 << 16, /* per period; further ones are not limited */
+    LATE_MS = 1000,           /* object timestamps are whole seconds */
 };
 
 struct event_log {
@@ -29,11 +37,17 @@ struct event_log {
     char *path;                /* owned */
     struct tt_line_file *file; /* owned; NULL: nothing logged yet */
     struct tt_arena *scratch;  /* owned; reset after each change */
-    uint64_t since_ms;         /* wall time when observing began; 0: not yet */
-    uint64_t newest;           /* newest observed revision */
-    uint64_t before;           /* `newest` at the last reset */
-    uint64_t lost;             /* total changes dropped or possibly missed */
-    uint64_t reported;         /* losses reported so far, including write failures */
+    struct tt_map
+        *sizes;      /* owned; namespace to the size_t bytes that it has logged in the period */
+    uint64_t period; /* monotonic time divided by PERIOD_MS */
+    uint64_t last_ns,
+        last_ms;       /* hash of the namespace of the last change, and its monotonic time */
+    uint64_t other_ms; /* time of the last change in any other namespace; 0: none */
+    uint64_t since_ms; /* wall time when observing began; 0: not yet */
+    uint64_t newest;   /* newest observed revision */
+    uint64_t before;   /* `newest` at the last reset */
+    uint64_t lost;     /* total changes dropped or possibly missed */
+    uint64_t reported; /* losses reported so far, including write failures */
 };
 /* The output for one change. */
 struct batch {
@@ -185,9 +199,40 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
                             title_or(tt_view_str(view, "spec.title"), view->ref.name));
 }
 
+/* Returns the counter of the bytes that `ns` has logged in the current period, or NULL if it is not
+ * limited. */
+static size_t *logged_size(struct event_log *log, struct tt_str ns, uint64_t now_ms)
+{
+    uint64_t hash = tt_keyed_hash(ns);
+    log->other_ms = hash != log->last_ns ? log->last_ms : log->other_ms;
+    log->last_ns = hash;
+    log->last_ms = now_ms;
+    if (log->other_ms == 0 || now_ms - log->other_ms >= SHARED_MS) {
+        return NULL;
+    }
+    if (log->sizes == NULL || log->period != now_ms / PERIOD_MS) {
+        tt_map_free(log->sizes);
+        log->sizes = tt_map_new(NAMESPACES_MAX, tt_free);
+        log->period = now_ms / PERIOD_MS;
+    }
+    size_t *size = tt_map_get(log->sizes, ns);
+    if (size == NULL) {
+        size = TT_NEW(size_t);
+        if (tt_map_set(log->sizes, ns, size, NULL) != TT_OK) {
+            tt_free(TT_TAKE(size));
+        }
+    }
+    return size;
+}
+
 static void log_change(struct event_log *log, struct tt_observer *observer,
                        const struct tt_view *view, int64_t after)
 {
+    size_t *size = logged_size(log, view->ref.ns, observer->now_ms);
+    if (size != NULL && *size >= SHARE_SIZE) {
+        log->lost++;
+        return;
+    }
     struct batch batch = {
         .log = log,
         .observer = observer,
@@ -209,6 +254,9 @@ static void log_change(struct event_log *log, struct tt_observer *observer,
     if (ok && batch.lines.len > 0) {
         ok = tt_line_file_add(log->file, tt_buf_view(&batch.lines));
         log->reported = ok ? lost : log->reported;
+    }
+    if (size != NULL) {
+        *size += batch.lines.len;
     }
     log->lost += !ok;
     tt_buf_fini(&batch.lines);
@@ -270,6 +318,7 @@ static void log_free(struct tt_controller *base)
     struct event_log *log = log_of(base);
     tt_line_file_free(log->file);
     tt_arena_free(log->scratch);
+    tt_map_free(log->sizes);
     tt_free(log->path);
     tt_free(log);
 }

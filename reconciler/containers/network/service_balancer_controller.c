@@ -27,6 +27,7 @@ enum {
     TURN_SIZE = 128,
     MESSAGE_SIZE = 256,
     BATCH_MS = 100,
+    ENDPOINTS_SIZE_MAX = 8 << 20, /* that one pass parses for a namespace */
     SCRATCH_MAX = 16 << 20
 };
 
@@ -51,6 +52,8 @@ struct balancer_pass {
     struct tt_map *names;  /* the name of a node that can receive traffic -> its address */
     yyjson_mut_val *nodes; /* their addresses, ordered by name */
     yyjson_mut_doc *doc;   /* holds `nodes` */
+    struct tt_str ns;      /* whose Endpoints were read last; borrowed from the version */
+    size_t endpoints_size; /* bytes of those in `ns` */
     bool has_wrapped;      /* the pass is at the namespaces up to that of the last turn */
 };
 /* The desired status of one Service. */
@@ -303,6 +306,19 @@ static void add_node(struct assignment *out, yyjson_mut_val *address)
                                               TT_IN(tt_json_mut_str_of(address)), TT_IN("Proxy")));
 }
 
+/* Counts Endpoints toward the limit of their namespace, and reports whether they are within it. */
+static bool may_read_endpoints(struct balancer_pass *rec, const struct tt_item *item)
+{
+    struct tt_object_ref ref;
+    if (item == NULL || !tt_key_parse(item->key, &ref)) {
+        return false;
+    }
+    rec->endpoints_size = tt_str_eq(ref.ns, rec->ns) ? rec->endpoints_size : 0;
+    rec->endpoints_size += item->value.bytes.len;
+    rec->ns = ref.ns;
+    return rec->endpoints_size <= ENDPOINTS_SIZE_MAX;
+}
+
 /* Adds the nodes that have a ready endpoint of the Service. */
 static int add_endpoint_nodes(struct balancer_pass *rec, const struct tt_view *service,
                               struct assignment *out, struct tt_err *err)
@@ -320,7 +336,8 @@ static int add_endpoint_nodes(struct balancer_pass *rec, const struct tt_view *s
         r == TT_OK ? tt_version_get(rec->pass->version, tt_buf_view(&key)) : NULL;
     /* In the pass's arena, the large Endpoints of one namespace would make every pass fail. */
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, TT_PASS_ARENA_MAX);
-    if (item == NULL || tt_json_read(arena, item->value.bytes, &endpoints, NULL) != TT_OK) {
+    if (!may_read_endpoints(rec, item) ||
+        tt_json_read(arena, item->value.bytes, &endpoints, NULL) != TT_OK) {
         return r;
     }
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(endpoints), "subsets"), i, subset_count,

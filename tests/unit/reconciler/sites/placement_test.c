@@ -319,6 +319,7 @@ static void new_leader_waits_before_declaring_a_site_lost(void **state)
     check(world, at_south, "spec.object.spec.replicas", "2");
 
     world->now_ms += 3600000;
+    world->term++;
     tt_controller_reset(world->controllers[1]);
     world->cursor.next_revision = 1;
     world_edit(world, south, next_heartbeat);
@@ -326,6 +327,8 @@ static void new_leader_waits_before_declaring_a_site_lost(void **state)
     check(world, at_south, "spec.object.spec.replicas", "2");
     check(world, at_north, "spec.moved", "");
     world->now_ms += 61000;
+    tt_controller_reset(world->controllers[1]); /* a listing in the same term keeps the time */
+    world->cursor.next_revision = 1;
     world_edit(world, south, next_heartbeat);
     settle(world);
     check(world, at_south, "spec.object.spec.replicas", "4");

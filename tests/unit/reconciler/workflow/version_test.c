@@ -124,7 +124,7 @@ static size_t count_lines(const char *dir, const char *word)
     if (!tt_path_exists(path)) {
         return 0;
     }
-    assert_int_equal(tt_file_read(path, 1 << 20, &text, NULL), TT_OK);
+    assert_int_equal(tt_file_read(path, 16 << 20, &text, NULL), TT_OK);
     struct tt_str rest = tt_buf_view(&text), line;
     while (rest.len > 0 && tt_str_cut(&rest, '\n', &line)) {
         count += tt_str_find_str(line, tt_str_c(word)) >= 0;
@@ -182,6 +182,41 @@ static void each_level_logs_its_events_once(void **state)
     assert_int_equal(tt_dir_remove_tree(other, NULL), TT_OK);
 }
 
+/* Runs `count` executions in `ns` that each log more than 100 KB. */
+static void log_much(struct world *world, const char *ns, int first, int count)
+{
+    for (int i = first; i < first + count; i++) {
+        TT_AUTO_FREE char *text =
+            tt_xasprintf(OBJECT("e%d", "\"stateMachine\":\"m\",\"input\":\"%060000d\""), i, 0);
+        world_create(world, API, "Execution", ns, text);
+        world_run(world);
+    }
+}
+
+static void a_namespace_cannot_flood_a_shared_log(void **state)
+{
+    char dir[] = "/tmp/tutti-events-XXXXXX";
+    struct world *world = *state;
+    const char *machine = OBJECT("m", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"All\","
+                                      "\"includeExecutionData\":true}");
+    assert_non_null(mkdtemp(dir));
+    world_add(world, tt_event_log_controller_new(dir));
+    world_create(world, API, "StateMachine", "shop", machine);
+    world_create(world, API, "StateMachine", "other", machine);
+    log_much(world, "other", 0, 1);
+    log_much(world, "shop", 0, 90);
+    log_much(world, "other", 1, 1);
+    world->now_ms += 4000;
+    log_much(world, "shop", 90, 1);
+    world_free(world);
+    *state = NULL;
+    assert_int_equal(count_lines(dir, "\"namespace\":\"other\""), 6);
+    assert_int_equal(count_lines(dir, ":execution:m:e89\""), 0);
+    assert_int_equal(count_lines(dir, ":execution:m:e90\""), 3);
+    assert_int_equal(count_lines(dir, "LinesLost"), 1);
+    assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
+}
+
 static void log_omits_invalid_titles(void **state)
 {
     char dir[] = "/tmp/tutti-events-XXXXXX";
@@ -212,6 +247,24 @@ static void log_omits_invalid_titles(void **state)
     assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
 }
 
+static void a_role_enqueues_only_the_machines_of_its_namespace(void **state)
+{
+    struct world *world = *state;
+    const size_t i = world->controller_count;
+    world_add(world, tt_machine_pause_controller_new());
+    world_create(world, API, "StateMachine", "shop", OBJECT("m", "\"definition\":\"" FAIL "\""));
+    world_run(world);
+    static const char *const namespaces[] = {"other", "shop"};
+    for (size_t k = 0; k < 2; k++) {
+        const char *group = "rbac.authorization.k8s.io";
+        world_create(world, "rbac.authorization.k8s.io/v1", "Role", namespaces[k],
+                     "{\"metadata\":{\"name\":\"r\"}}");
+        world_delete(world, world_ref(group, "roles", namespaces[k], "r"));
+        world_observe(world);
+        assert_int_equal(tt_key_queue_has(world->queues[i], TT_STR("shop/m")), k);
+    }
+}
+
 static int teardown_if_needed(void **state)
 {
     return *state != NULL ? teardown(state) : 0;
@@ -222,10 +275,14 @@ int main(void)
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(an_execution_keeps_a_version_that_is_deleted, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_role_enqueues_only_the_machines_of_its_namespace, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(missing_version_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(orphaned_version_is_not_run, setup, teardown),
         cmocka_unit_test_setup_teardown(another_workflow_may_start_an_alias, setup, teardown),
         cmocka_unit_test_setup_teardown(each_level_logs_its_events_once, setup, teardown_if_needed),
+        cmocka_unit_test_setup_teardown(a_namespace_cannot_flood_a_shared_log, setup,
+                                        teardown_if_needed),
         cmocka_unit_test_setup_teardown(log_omits_invalid_titles, setup, teardown_if_needed),
     };
     return cmocka_run_group_tests(cases, NULL, NULL);

@@ -152,6 +152,35 @@ static void large_endpoints_do_not_block_other_namespaces(void **state)
     expect(world, "b", "web", "NodeAddresses 192.0.2.1");
 }
 
+static void start_second_node(struct tt_object *node)
+{
+    start_node(node);
+    yyjson_mut_val *entry = yyjson_mut_arr_get(tt_json_mut_get(node->root, "status.addresses"), 0);
+    assert_true(tt_json_set_str(node->doc, entry, "address", TT_STR("192.0.2.2")));
+}
+
+static void endpoints_are_read_up_to_a_limit_per_namespace(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"o\"}}");
+    world_edit(world, world_ref("", "nodes", "", "o"), start_second_node);
+    for (int i = 10; i <= 50; i++) {
+        TT_AUTO_FREE char *endpoints = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"s%d\",\"annotations\":{\"a\":\"%250000d\"}},\"subsets\":"
+            "[{\"addresses\":[{\"ip\":\"10.0.0.1\",\"nodeName\":\"o\"}]}]}",
+            i, 0);
+        TT_AUTO_FREE char *service =
+            tt_xasprintf("{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"type\":\"LoadBalancer\","
+                         "\"externalTrafficPolicy\":\"Local\",\"ports\":[{\"port\":%d}]}}",
+                         i, 2000 + i);
+        world_create(world, "v1", "Endpoints", i < 50 ? "a" : "b", endpoints);
+        world_create(world, "v1", "Service", i < 50 ? "a" : "b", service);
+    }
+    expect(world, "a", "s10", "NodeAddresses 192.0.2.2");
+    expect(world, "a", "s49", "NodeAddresses 192.0.2.1");
+    expect(world, "b", "s50", "NodeAddresses 192.0.2.2");
+}
+
 static void namespace_whose_writes_conflict_loses_its_turn(void **state)
 {
     struct world *world = *state;
@@ -226,6 +255,7 @@ int main(void)
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
         TEST(large_endpoints_do_not_block_other_namespaces),
+        TEST(endpoints_are_read_up_to_a_limit_per_namespace),
         TEST(namespace_whose_writes_conflict_loses_its_turn),
         TEST(large_services_are_assigned_like_others),
         cmocka_unit_test(unchanged_large_service_is_not_parsed),
