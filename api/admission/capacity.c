@@ -7,7 +7,6 @@
 #include "lib/json/find.h"
 #include "model/execution/journal.h"
 #include "model/kinds/core/pod_slots.h"
-#include "model/object/object.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -85,6 +84,27 @@ int tt_capacity_check(const struct tt_version *version, const struct tt_capacity
                        limit / MIB);
     }
     return TT_OK;
+}
+
+void tt_capacity_trim_pod_status(const struct tt_version *version, const struct tt_object *pod)
+{
+    static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses",
+                                        "status.ephemeralContainerStatuses"};
+    static const char *const states[] = {"state.waiting", "state.terminated",
+                                         "lastState.terminated"};
+    const struct tt_capacity_request request = {.ns = tt_object_namespace(pod),
+                                                .priority = TT_WRITE_REPORT};
+    if (fits(tt_usage_in(version, request.ns), tt_capacity_share(version, request.ns), &request)) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(tt_json_mut_get(pod->root, lists[i]));
+        for (yyjson_mut_val *status; (status = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
+            for (size_t k = 0; k < sizeof states / sizeof states[0]; k++) {
+                (void)yyjson_mut_obj_remove_key(tt_json_mut_get(status, states[k]), "message");
+            }
+        }
+    }
 }
 
 int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op)

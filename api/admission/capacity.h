@@ -8,6 +8,7 @@
 #ifndef API_ADMISSION_CAPACITY_H
 #define API_ADMISSION_CAPACITY_H
 
+#include "model/object/object.h"
 #include "store/txn.h"
 #include "store/usage.h"
 
@@ -27,6 +28,11 @@ struct tt_capacity_request {
 };
 int tt_capacity_check(const struct tt_version *version, const struct tt_capacity_request *request,
                       struct tt_err *err) TT_MUST_USE;
+
+/* Removes the messages from the container statuses of `pod` if its namespace is so far beyond its
+ * share that it has no reserve left. A node's status is never rejected, and the pod chooses
+ * them. */
+void tt_capacity_trim_pod_status(const struct tt_version *version, const struct tt_object *pod);
 
 /* Returns the bytes of usage that a put or delete adds to `version`; negative if it frees some. */
 int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn_op *op);

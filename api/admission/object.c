@@ -3,6 +3,7 @@
  * Kubernetes' NamespaceLifecycle admission, because clients display and match them. */
 #include "api/admission/object.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
@@ -206,6 +207,10 @@ int tt_admit_status(struct tt_admission *admission, struct tt_object *object,
     int r = is_site ? check_site_status(object, err) : TT_OK;
     if (r != TT_OK) {
         return r;
+    }
+    if (admission->subject != NULL && admission->subject->kind == TT_SUBJECT_AGENT &&
+        tt_str_eq_c(object->kind->plural, "pods")) {
+        tt_capacity_trim_pod_status(admission->version, object);
     }
     return admission_chain_status_update(admission, object, old, err);
 }

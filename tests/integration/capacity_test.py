@@ -132,6 +132,27 @@ class Capacity(unittest.TestCase):
             self.cluster.call("DELETE", shop)
             self.wait_gone(shop)
 
+    def test_container_messages_do_not_grow_a_namespace_beyond_its_share(self):
+        with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
+            pods, count = f"{NAMESPACES}/shop/pods", 380
+            self.cluster.issue("agent", "n1")
+            self.create(NAMESPACES, "shop")
+            self.create("/api/v1/nodes", "n1")
+            state = {"terminated": {"exitCode": 1, "message": "x" * 12000}}
+            status = {"status": {"containerStatuses": [{
+                "name": "c", "image": "i", "imageID": "", "ready": False, "restartCount": 1,
+                "state": state, "lastState": state}]}}  # fmt: skip
+            with self.cluster.client() as client, self.cluster.client(user="n1") as node:
+                count = sum(client.call("POST", pods, {"metadata": {"name": f"p{i}"}, "spec": {
+                    "nodeName": "n1", "containers": [{"name": "c", "image": "i"}]}}).code == 201
+                    for i in range(count))  # fmt: skip
+                responses = [node.call("PATCH", f"{pods}/p{i}/status", status, MERGE)
+                             for i in range(count)]  # fmt: skip
+            self.assertEqual({response.code for response in responses}, {200})
+            self.assertLess(usage_of(self.cluster.servers["s1"], "shop"), 5.5 * MIB)
+            self.assertIn("xxx", responses[0].text)
+            self.assertIn('"exitCode":1', responses[-1].text)
+
     def test_namespace_pays_for_the_state_of_its_executions(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             flow = "/apis/workflow.tutti.dev/v1/namespaces/default"
