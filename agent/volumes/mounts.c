@@ -3,11 +3,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "agent/pod/expand.h"
@@ -22,6 +24,7 @@
 enum {
     LOOKUP_WORK = 4,        /* cost of checking one volume for a mount */
     CREATED_DEPTH_MAX = 16, /* of a new subPath; in a tmpfs, the agent is charged for its memory */
+    CREATED_COUNT_MAX = 1024, /* such directories in the lifetime of a pod */
     PRIVATE_MODE = 0700,
     MESSAGE_MODE = 0666, /* writable by any container user */
     HOSTS_MODE = 0644,
@@ -438,18 +441,53 @@ static int bind_fd(int fd, const char *target, struct tt_err *err)
     return r;
 }
 
-static bool may_create(const struct mount_part *part)
+static size_t depth_of(const char *path)
 {
     size_t depth = 1;
-    for (const char *path = part->sub_path; *path != '\0'; path++) {
+    for (; *path != '\0'; path++) {
         depth += *path == '/';
     }
-    return part->may_create && depth <= CREATED_DEPTH_MAX;
+    return depth;
 }
 
-static int apply_part(const struct mount_part *part, struct tt_err *err)
+/* Counts `depth` new directories in `volume` if it is in memory. Returns 0, or an errno such as
+ * EDQUOT. The count is the size of a sparse file in `parts`, so it outlasts the agent. */
+static int count_created(const char *parts, int volume, size_t depth)
+{
+    struct statfs fs;
+    struct stat st;
+    if (fstatfs(volume, &fs) == 0 && fs.f_type != TMPFS_MAGIC) {
+        return 0;
+    }
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/.created", parts);
+    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return errno;
+    }
+    int failed = fstat(fd, &st) == 0 ? 0 : errno;
+    if (failed == 0 && st.st_size + (off_t)depth > CREATED_COUNT_MAX) {
+        failed = EDQUOT;
+    } else if (failed == 0 && ftruncate(fd, st.st_size + (off_t)depth) != 0) {
+        failed = errno;
+    }
+    (void)close(fd); /* nothing was written */
+    return failed;
+}
+
+/* Creates the part's subPath in its open `volume`. Returns 0 or errno. */
+static int create_sub_path(const char *parts, const struct mount_part *part, int volume)
 {
     struct stat st;
+    size_t depth = depth_of(part->sub_path);
+    if (!part->may_create || depth > CREATED_DEPTH_MAX) {
+        return ENOENT;
+    }
+    int failed = fstat(volume, &st) == 0 ? count_created(parts, volume, depth) : errno;
+    return failed != 0 ? failed : create_beneath(volume, part->sub_path, st.st_mode & 07777);
+}
+
+static int apply_part(const char *parts, const struct mount_part *part, struct tt_err *err)
+{
     if (part->volume == NULL) {
         const struct atomic_writer_file file = {.bytes = part->text, .mode = HOSTS_MODE};
         return part->text.len > 0 ? atomic_writer_write_file(part->target, &file, err)
@@ -461,10 +499,8 @@ static int apply_part(const struct mount_part *part, struct tt_err *err)
     }
     int fd = open_beneath(directory, part->sub_path);
     int failed = fd < 0 ? errno : 0;
-    if (failed == ENOENT && may_create(part)) {
-        failed = fstat(directory, &st) == 0
-                     ? create_beneath(directory, part->sub_path, st.st_mode & 07777)
-                     : errno;
+    if (failed == ENOENT) {
+        failed = create_sub_path(parts, part, directory);
         fd = failed == 0 ? open_beneath(directory, part->sub_path) : -1;
         failed = failed == 0 && fd < 0 ? errno : failed;
     }
@@ -485,7 +521,7 @@ int mounts_apply(const struct mount_parts *parts, struct tt_err *err)
 {
     int r = parts->count > 0 ? tt_dir_create(parts->directory, PRIVATE_MODE, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < parts->count; i++) {
-        r = apply_part(&parts->parts[i], err);
+        r = apply_part(parts->directory, &parts->parts[i], err);
     }
     return r;
 }

@@ -302,9 +302,31 @@ static void deep_subpath_is_not_created(void **state)
     assert_false(tt_path_exists(first));
 }
 
+static void a_pod_gets_a_limited_number_of_new_subpaths_in_memory(void **state)
+{
+    struct fixture *f = *state;
+    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
+        print_message("skipped: no mount namespace of the test's own\n");
+        skip();
+    }
+    TT_AUTO_FREE char *first = tt_xasprintf("%s/a", f->host);
+    assert_int_equal(mount("tmpfs", f->host, "tmpfs", 0, NULL), 0);
+    assert_int_equal(plan(f, ",\"subPath\":\"a/b/c/d/e/f/g/h/i/j/k/l/m/n/o/p\"", ""), TT_OK);
+    for (int i = 0; i < 64; i++) {
+        TT_AUTO_FREE char *renamed = tt_xasprintf("%s/%d", f->host, i);
+        assert_int_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+        assert_int_equal(rename(first, renamed), 0);
+    }
+    assert_int_not_equal(mounts_apply(&f->parts, &f->err), TT_OK);
+    assert_false(tt_path_exists(first));
+    assert_int_equal(umount2(f->host, MNT_DETACH), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_pod_gets_a_limited_number_of_new_subpaths_in_memory,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(deep_subpath_is_not_created, setup, teardown),
         cmocka_unit_test_setup_teardown(subpath_is_created_bound_and_outlives_pod, setup, teardown),
         cmocka_unit_test_setup_teardown(mounts_below_subpath_stay_mounted, setup, teardown),
