@@ -4,20 +4,23 @@
  *   pulled  image ID, repository  the agent pulled the image from there; "" means from anywhere
  *   grant   image ID, credentials these credentials pulled the image
  *   public  image ID              the image was preloaded or pulled anonymously
+ *   crowded image ID              replaces further pulled records: all repositories have one
+ *   kept    image ID              the image was preloaded when it became crowded
  *
  * An image is preloaded if one of its names is in a repository with neither an intent nor a pulled
  * record. A pull first marks the preloaded images of its repository as public, so it cannot take
  * them away from other pods.
  *
  * A name does not reveal the image, so each image also has a directory with hard links to its
- * records. Only pruning reads it. An image without its pulled records would count as preloaded, so
- * its absence from a list is not enough: a restarted runtime may have lost access to its storage.
- * Records are pruned only if the same run of the runtime had the image earlier. */
+ * records. Only pruning and the limits read it. An image without its pulled records would count as
+ * preloaded, so its absence from a list is not enough: a restarted runtime may have lost access to
+ * its storage. Records are pruned only if the same run of the runtime had the image earlier. */
 #include "agent/runtime/pull_records.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -31,6 +34,8 @@ enum {
     PATH_SIZE = 640,
     INTENTS_MAX = 1024,
     IMAGES_MAX = 16384,
+    PULLED_MAX = 16, /* records per image */
+    GRANTS_MAX = 32,
     PRUNE_COUNT_MAX = 256, /* files per call; a pull usually adds four */
 };
 
@@ -82,7 +87,8 @@ static int put(const struct pull_records *records, struct record record, struct 
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "create %s", path);
     }
-    (void)close(fd); /* nothing was written */
+    (void)futimens(fd, NULL); /* see count_records */
+    (void)close(fd);          /* nothing was written */
     if (strcmp(record.kind, "intent") != 0) {
         char dir[PATH_SIZE];
         path_of(records, (struct record){"image", {record.subject[0]}}, dir);
@@ -91,6 +97,36 @@ static int put(const struct pull_records *records, struct record record, struct 
         TT_IGNORE(link(path, entry)); /* a record without a link is never pruned */
     }
     return TT_OK;
+}
+
+/* Returns the number of the image's records of `kind`, and the name of the least recently written
+ * one in `oldest`. */
+static size_t count_records(const struct pull_records *records, const char *id, const char *kind,
+                            char oldest[NAME_MAX + 1])
+{
+    char path[PATH_SIZE];
+    size_t count = 0;
+    int64_t oldest_ns = INT64_MAX;
+    path_of(records, (struct record){"image", {id}}, path);
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return 0;
+    }
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+        struct stat st;
+        if (strncmp(entry->d_name, kind, strlen(kind)) != 0 ||
+            fstatat(dirfd(dir), entry->d_name, &st, 0) != 0) {
+            continue;
+        }
+        count++;
+        int64_t time_ns = st.st_mtim.tv_sec * 1000000000 + st.st_mtim.tv_nsec;
+        if (time_ns < oldest_ns) {
+            oldest_ns = time_ns;
+            (void)snprintf(oldest, NAME_MAX + 1, "%s", entry->d_name);
+        }
+    }
+    (void)closedir(dir);
+    return count;
 }
 
 /* Notes that the runtime has the image. */
@@ -153,6 +189,9 @@ static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__I
 {
     char repository[PULL_REPOSITORY_SIZE];
     size_t i = 0;
+    if (look_up(records, (struct record){"crowded", {image->id}}) != ENOENT) {
+        return false;
+    }
     for (; repository_at(image, i, repository); i++) {
         if (look_up(records, (struct record){"intent", {repository}}) == ENOENT &&
             look_up(records, (struct record){"pulled", {image->id, repository}}) == ENOENT) {
@@ -182,17 +221,58 @@ bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cr
     pull_records_repository_of(sandbox_image, repository);
     bool may_remove =
         !is_in(image, repository) && look_up(records, (struct record){"pulled", {image->id}}) == 0;
+    if (look_up(records, (struct record){"crowded", {image->id}}) == 0) {
+        return may_remove && look_up(records, (struct record){"kept", {image->id}}) == ENOENT;
+    }
     for (size_t i = 0; may_remove && repository_at(image, i, repository); i++) {
         may_remove = look_up(records, (struct record){"pulled", {image->id, repository}}) == 0;
     }
     return may_remove;
 }
 
+/* Records that all names of the image count as pulled. A preloaded image keeps its privileges. */
+static int put_crowded(const struct pull_records *records, const Tutti__Cri__Image *image,
+                       struct tt_err *err)
+{
+    int r = TT_OK;
+    if (is_preloaded(records, image)) {
+        r = put(records, (struct record){"public", {image->id}}, err);
+        if (r == TT_OK) {
+            r = put(records, (struct record){"kept", {image->id}}, err);
+        }
+    }
+    return r != TT_OK ? r : put(records, (struct record){"crowded", {image->id}}, err);
+}
+
 static int put_pulled(const struct pull_records *records, const Tutti__Cri__Image *image,
                       const char *repository, struct tt_err *err)
 {
+    char oldest[NAME_MAX + 1];
+    const struct record record = {"pulled", {image->id, repository}};
     int r = put(records, (struct record){"pulled", {image->id}}, err);
-    return r != TT_OK ? r : put(records, (struct record){"pulled", {image->id, repository}}, err);
+    if (r != TT_OK || look_up(records, record) == 0) {
+        return r;
+    }
+    return count_records(records, image->id, "pulled", oldest) < PULLED_MAX
+               ? put(records, record, err)
+               : put_crowded(records, image, err);
+}
+
+/* Records the credentials. Beyond GRANTS_MAX, those that pulled least recently must pull again. */
+static int put_grant(const struct pull_records *records, const Tutti__Cri__Image *image,
+                     const struct rt_auth *auth, struct tt_err *err)
+{
+    char oldest[NAME_MAX + 1], dir[PATH_SIZE];
+    const struct record grant = grant_of(image, auth);
+    if (look_up(records, grant) != 0 &&
+        count_records(records, image->id, "grant", oldest) >= GRANTS_MAX) {
+        path_of(records, (struct record){"image", {image->id}}, dir);
+        TT_AUTO_FREE char *record = tt_xasprintf("%s/%s", records->dir, oldest);
+        TT_AUTO_FREE char *entry = tt_xasprintf("%s/%s", dir, oldest);
+        (void)unlink(record); /* a record that remains is harmless */
+        (void)unlink(entry);
+    }
+    return put(records, grant, err);
 }
 
 /* Records the origin of the repository's images. An intent that an interrupted pull left behind
@@ -276,7 +356,7 @@ int pull_records_add(struct pull_records *records, const char *name, const Tutti
         r = put_pulled(records, image, repository, err);
     }
     if (r == TT_OK) {
-        r = put(records, grant_of(image, auth), err);
+        r = put_grant(records, image, auth, err);
     }
     return r != TT_OK ? r : tt_dir_sync(records->dir, err);
 }

@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 #include <glob.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "agent/runtime/pull_records.h"
@@ -132,11 +133,44 @@ static void only_records_of_removed_images_are_pruned(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void the_records_of_an_image_are_limited(void **state)
+{
+    char root[] = "/tmp/tutti-pulls-XXXXXX", id[] = "1", other_id[] = "2", tag[64], password[16];
+    char imported[] = "docker.io/library/imported:1", *tags[] = {tag, imported};
+    Tutti__Cri__Image images[] = {{.id = id, .n_repo_tags = 1, .repo_tags = tags},
+                                  {.id = other_id, .n_repo_tags = 2, .repo_tags = tags}};
+    const struct rt_auth anonymous = {NULL, NULL}, auth = {"user", password};
+    struct pull_records *records;
+    glob_t found = {0};
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
+    for (int i = 0; i < 140; i++) {
+        (void)snprintf(tag, sizeof tag, "docker.io/library/app%d:1", i / 2);
+        (void)snprintf(password, sizeof password, "%d", i / 2);
+        assert_int_equal(pull_records_begin(records, tag, NULL, NULL), TT_OK);
+        assert_int_equal(pull_records_add(records, tag, &images[i % 2], &auth, NULL), TT_OK);
+        pull_records_end(records, tag, true);
+    }
+    TT_AUTO_FREE char *pattern = tt_xasprintf("%s/image-pulls/*", root);
+    assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+    assert_in_range(found.gl_pathc, 1, 2 * 52);
+    globfree(&found);
+    assert_true(pull_records_allow(records, &images[0], &auth));
+    assert_false(pull_records_allow(records, &images[0], &anonymous));
+    assert_true(pull_records_may_remove(records, &images[0], "pause"));
+    assert_true(pull_records_allow(records, &images[1], &anonymous));
+    assert_false(pull_records_may_remove(records, &images[1], "pause"));
+    pull_records_free(records);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_records_of_removed_images_are_pruned),
         cmocka_unit_test(a_pull_without_a_list_does_not_restrict_a_published_image),
+        cmocka_unit_test(the_records_of_an_image_are_limited),
         cmocka_unit_test(only_preloaded_images_survive_an_interrupted_pull)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
