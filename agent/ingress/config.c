@@ -13,6 +13,8 @@
 enum {
     DESCRIPTORS_MAX = 65536, /* fd-hard-limit */
     NAMESPACE_MAX = 63,
+    /* What each /24, such as the pods of a node, may hold once seven eighths are in use. */
+    SUBNET_CONNECTIONS = 64,
     EXCLUSIONS_MAX = 1000 /* HAProxy rejects a line of the certificate list with 2,048 words */
 };
 
@@ -47,6 +49,8 @@ static const char settings[] =
     "    timeout client-fin 30s\n"
     "    timeout server 60s\n"
     "    timeout tunnel 1h\n"
+    "backend clients\n"
+    "    stick-table type ip size 100k expire 1s store conn_cur\n"
     "backend services\n"
     "    option http-server-close\n"
     "    http-reuse never\n"
@@ -117,11 +121,14 @@ void ingress_config_init(struct ingress_config *config, const struct services *s
     for (size_t i = 0; i < INGRESS_FILE_COUNT; i++) {
         tt_buf_init(&config->files[i], INGRESS_FILE_SIZE_MAX);
     }
-    tt_buf_printf(&config->files[INGRESS_MAIN],
-                  "%sfrontend ingress\n"
-                  "    bind %s:80\n"
-                  "    bind %s:443 ssl crt-list certificates.list alpn h2,http/1.1\n%s",
-                  settings, listen, listen, rules);
+    tt_buf_printf(
+        &config->files[INGRESS_MAIN],
+        "%sfrontend ingress\n"
+        "    bind %s:80\n"
+        "    bind %s:443 ssl crt-list certificates.list alpn h2,http/1.1\n"
+        "    tcp-request connection track-sc1 src,ipmask(24) table clients\n"
+        "    tcp-request connection reject if { sc1_conn_cur gt %d } { fe_conn gt %u }\n%s",
+        settings, listen, listen, SUBNET_CONNECTIONS, capacity() / 8 * 7, rules);
     /* With a filter, HAProxy ignores the names in a certificate, which its owner can choose. */
     tt_buf_c(&config->files[INGRESS_CERTIFICATES], INGRESS_FALLBACK_CERTIFICATE " !*\n");
     if (is_shared) {

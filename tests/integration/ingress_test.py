@@ -6,6 +6,7 @@ import glob
 import http.client
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -304,6 +305,23 @@ class IngressTest(unittest.TestCase):
         while tunnel.recv(4096):
             pass
         self.admin("set map routes.map =capacity 1000")
+
+    def test_5bb_one_subnet_cannot_take_the_last_connections(self):
+        def connect(source):
+            client = socket.create_connection((self.node.address, 80), HANG_S, (source, 0))
+            self.addCleanup(client.close)
+            try:
+                client.sendall(b"GET / HTTP/1.1\r\nHost: none.test\r\n\r\n")
+                return client.recv(100)
+            except ConnectionError:
+                return b""
+
+        acl = re.search(r"^(\d+) .*'fe_conn'", self.admin("show acl"), re.M)[1]
+        self.assertTrue(all([connect(lan.OUTSIDE) for _ in range(70)]))
+        self.admin(f"add acl #{acl} 0:")  # HAProxy now counts as nearly full
+        self.addCleanup(self.admin, f"del acl #{acl} 0:")
+        self.assertFalse(connect(lan.OUTSIDE))
+        self.assertTrue(connect(lan.HUB))
 
     def test_5c_wildcard_certificate_is_not_presented_for_hosts_of_other_namespaces(self):
         hosts = ["rsa.zone.test", "released.zone.test"]
