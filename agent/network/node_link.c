@@ -13,8 +13,11 @@
 
 #include "agent/network/netlink.h"
 #include "agent/network/pod_link.h"
+#include "base/file.h"
+#include "base/intmath.h"
 
 enum { LOOPBACK_INDEX = 1, HOST_PREFIX_LEN = 32, VXLAN_OVERHEAD = 50, MTU_DEFAULT = 1500 };
+enum { NEIGHBOURS_SPARE = 768, NEIGHBOURS_MAX = 1 << 18, SYSCTL_SIZE_MAX = 64 };
 
 #define DISABLE_IPV6(link) "/proc/sys/net/ipv6/conf/" link "/disable_ipv6"
 #define ARP_FILTER(link)   "/proc/sys/net/ipv4/conf/" link "/arp_filter"
@@ -85,8 +88,35 @@ void node_link_remove_address(uint32_t address)
     TT_IGNORE(change_address(address, false, NULL));
 }
 
+void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *path)
+{
+    uint64_t needed = NEIGHBOURS_SPARE, current = 0;
+    for (const struct ifaddrs *one = interfaces; one != NULL; one = one->ifa_next) {
+        struct sockaddr_in mask;
+        if (one->ifa_netmask != NULL && one->ifa_netmask->sa_family == AF_INET &&
+            (one->ifa_flags & (IFF_LOOPBACK | IFF_NOARP)) == 0) {
+            memcpy(&mask, one->ifa_netmask, sizeof mask);
+            needed += (uint64_t)~ntohl(mask.sin_addr.s_addr) + 1;
+        }
+    }
+    needed = tt_u64_min(needed, NEIGHBOURS_MAX);
+    TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
+    bool is_low = tt_file_read(path, SYSCTL_SIZE_MAX, &text, NULL) == TT_OK &&
+                  tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &current) && current < needed;
+    int fd = is_low ? open(path, O_WRONLY | O_TRUNC | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        (void)dprintf(fd, "%u", (unsigned)needed);
+        (void)close(fd); /* the write has taken effect */
+    }
+}
+
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
 {
+    struct ifaddrs *all = NULL;
+    if (getifaddrs(&all) == 0) {
+        node_link_size_neighbours(all, "/proc/sys/net/ipv4/neigh/default/gc_thresh3");
+        freeifaddrs(all);
+    }
     enable_sysctls(DISABLE_IPV6(POD_LINK_PREFIX "*"));
     enable_sysctls(ARP_FILTER(POD_LINK_PREFIX "*"));
     int r = enable_sysctl("/proc/sys/net/ipv4/ip_forward", err);

@@ -12,8 +12,13 @@ enum { NODE_LINK_MTU_MIN = 1280 };
 
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. Both are IPv4 addresses in host byte order. Also
- * disables IPv6 and filters ARP on the existing pod interfaces. */
+ * disables IPv6 and filters ARP on the existing pod interfaces, and sizes the neighbour table. */
 int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
+struct ifaddrs;
+/* Raises the limit of the neighbour table in the file `path` if the addresses of the IPv4 subnets
+ * in `interfaces` could fill it, because a pod can make the node resolve each. Ignores errors: only
+ * the initial network namespace has the setting. */
+void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *path);
 /* Adds an IPv4 address, in host byte order, to the loopback interface. */
 int node_link_add_address(uint32_t address, struct tt_err *err) TT_MUST_USE;
 /* Removes an address that node_link_add_address added, if it exists. */

@@ -62,9 +62,9 @@ static int add_pair(struct netlink *node, const struct pod_link *link, struct tt
     return netlink_send(node, "create the pod's veth pair", err);
 }
 
-static int set_up(struct netlink *netlink, int index, struct tt_err *err)
+static int set_flags(struct netlink *netlink, int index, unsigned flags, struct tt_err *err)
 {
-    const struct ifinfomsg up = {.ifi_index = index, .ifi_flags = IFF_UP, .ifi_change = IFF_UP};
+    const struct ifinfomsg up = {.ifi_index = index, .ifi_flags = flags, .ifi_change = flags};
     netlink_begin(netlink, RTM_NEWLINK, 0, &up, sizeof up);
     return netlink_send(netlink, "bring up a pod interface", err);
 }
@@ -140,10 +140,12 @@ static int configure_pod(struct netlink *pod, const struct pod_link *link, struc
     int index = 0;
     int r = pod_ifindex(pod, link->pod_ifname, &index, err);
     if (r == TT_OK) {
-        r = set_up(pod, LOOPBACK_INDEX, err);
+        r = set_flags(pod, LOOPBACK_INDEX, IFF_UP, err);
     }
     if (r == TT_OK) {
-        r = set_up(pod, index, err);
+        /* All network namespaces share one neighbour table, and the kernel cannot reclaim an entry
+         * while it resolves the address. MSG_DONTROUTE would let a pod resolve any address. */
+        r = set_flags(pod, index, IFF_UP | IFF_NOARP, err);
     }
     if (r == TT_OK) {
         r = add_address(pod, index, link->address, err);
