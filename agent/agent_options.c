@@ -69,7 +69,7 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Time for which an image is kept after a container was created from it (default: 2m)"},
         {"volume-namespace-share", 0, TT_OPTION_U64, &o->eviction.volume_percent, "PERCENT",
          "Share of the available disk space that the persistent volumes of one namespace can "
-         "reserve; 0 creates volumes as directories without any limit (default: 90)"},
+         "reserve; 0 creates volumes as directories without any limit (default: 75)"},
         {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
          "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
          "(default: tutti)"},
@@ -315,7 +315,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
         .system_reserved = "",
         .transition_period = "5m",
         .image_age = "2m",
-        .eviction = {.image_high_percent = 85, .image_low_percent = 80, .volume_percent = 90},
+        .eviction = {.image_high_percent = 85, .image_low_percent = 80, .volume_percent = 75},
         .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);

@@ -8,8 +8,9 @@
  *
  * Disk usage comes from a scan: the runtime reports the writable layers, and the pool measures the
  * files. Without disk pressure, a scan covers only the pods that have storage limits. With it, the
- * scan also covers deleted files that are still open, and provisioned PersistentVolumes. If those
- * volumes are the cause, step 4 stops the pods that write to them and spares all others. */
+ * scan also covers deleted files, images and provisioned PersistentVolumes, and the pool measures
+ * containerd's layers too. If those volumes are the cause, step 4 stops the pods that write to them
+ * and spares all others. */
 #include "agent/eviction/eviction.h"
 
 #include <inttypes.h>
@@ -18,6 +19,7 @@
 
 #include "agent/eviction/deleted_files.h"
 #include "agent/eviction/local_volumes.h"
+#include "agent/eviction/orphan_inodes.h"
 #include "agent/eviction/usage.h"
 #include "agent/metrics/meter.h"
 #include "agent/runtime/pod_cgroup.h"
@@ -37,6 +39,8 @@ enum {
     BASELINE_PAUSE_FACTOR = 100,
     RESERVED_MS = 10000, /* between measurements of the images while space is not ample */
     LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
+    IMAGE_LAYERS_MAX = 65536,
+    IMAGES_DIVISOR = 4, /* the images and volumes of a namespace are free up to this fraction */
 };
 
 static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
@@ -75,6 +79,7 @@ struct eviction {
     uv_work_t work;
     struct usages scanned;        /* the pool thread's while `work` runs */
     struct local_volumes volumes; /* the pool thread's while `work` runs */
+    struct tt_map *images;        /* see images_of; exists while the pods are listed */
     bool scans_all;               /* it began under disk pressure */
     uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */
@@ -248,6 +253,7 @@ static bool must_reclaim(struct eviction *eviction, struct pressure *pressure)
         !sync_is_present(eviction->config.sync, pressure->awaited)) {
         pressure->awaited[0] = '\0';
         pressure->resume_ms = now + SETTLE_MS;
+        eviction->images_due_ms = 0; /* its images may be unused now */
     }
     if (pressure->signal == EVICTION_SIGNALS || now < pressure->resume_ms) {
         return false;
@@ -362,6 +368,7 @@ static void reclaim_disk(struct eviction *eviction)
     if (purge_finished(eviction, query) && !pressure->has_purged) {
         pressure->has_purged = true;
         pressure->resume_ms = now_ms(eviction) + 2 * SETTLE_MS;
+        eviction->images_due_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
     const struct pod_usage *chosen =
@@ -400,6 +407,9 @@ static void measure(uv_work_t *work)
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
     deleted_files_measure(eviction->scanned.items, eviction->scanned.count, &query);
+    if (eviction->scans_all) {
+        orphan_inodes_measure(eviction->scanned.items, eviction->scanned.count, &scan);
+    }
     local_volumes_measure(&eviction->volumes, &scan);
 }
 
@@ -427,6 +437,9 @@ static void measured(uv_work_t *work, int status)
         enforce_limits(eviction);
         observe(eviction);
         if (eviction->scans_all && must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK])) {
+            /* A scan reads the inode tables, so it must not repeat at once if nothing helps. */
+            uint64_t pause_ms = SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms);
+            eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + tt_u64_min(pause_ms, SCAN_MS);
             reclaim_disk(eviction);
         }
     }
@@ -439,6 +452,23 @@ static bool is_scanned(const struct eviction *eviction, const struct pod *pod)
     return eviction->scans_all || (!pod->is_finished && usage_has_limits(pod));
 }
 
+/* Returns the set of image layers that the scan has attributed to the namespace. */
+static struct tt_map *images_of(struct eviction *eviction, const char *ns)
+{
+    struct tt_map *seen = tt_map_get(eviction->images, tt_str_c(ns));
+    if (seen == NULL) {
+        seen = tt_map_new(IMAGE_LAYERS_MAX, NULL);
+        int r = tt_map_set(eviction->images, tt_str_c(ns), seen, NULL);
+        TT_ASSERT(r == TT_OK); /* it has room for each container that has a layer */
+    }
+    return seen;
+}
+
+static void free_images(void *seen)
+{
+    tt_map_free(seen);
+}
+
 static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
     struct eviction *eviction = ctx;
@@ -446,7 +476,7 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
         return;
     }
     struct pod_usage *usage = usages_add(&eviction->scanned, pod);
-    usage_select_runtime(usage, observed);
+    usage_select_runtime(usage, observed, eviction->storage.layers);
     for (size_t i = 0; i < observed->container_count; i++) {
         const struct rt_container *container = &observed->containers[i];
         const struct rt_layer none = {0};
@@ -454,15 +484,43 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
             tt_map_get(eviction->storage.layers, tt_str_c(container->id));
         size_t index = pod_find(pod, tt_str_c(container->name));
         layer = layer != NULL ? layer : &none;
+        if (container->state == RT_RUNNING && eviction->scans_all) {
+            deleted_files_add_container(usage, container->id);
+        }
+        if (layer->parent[0] != '\0') {
+            usage_add_image(usage, layer, &eviction->storage, images_of(eviction, pod->namespace));
+        }
+        if (layer->directory[0] != '\0') {
+            continue; /* the pool measures it */
+        }
         usage->layers.bytes += layer->bytes;
         usage->layers.inodes += layer->inodes;
         if (container->state == RT_RUNNING && index < pod->container_count) {
             usage->container_bytes[index] = layer->bytes;
             eviction->layers_ms = tt_u64_min(eviction->layers_ms, layer->time_ms);
         }
-        if (container->state == RT_RUNNING && eviction->scans_all) {
-            deleted_files_add_container(usage, container->id);
+    }
+}
+
+/* Charges each namespace for the images beyond its allowance. Its volumes use the allowance first,
+ * because they could otherwise leave less free space than that. */
+static void charge_images(struct eviction *eviction)
+{
+    struct tt_str key;
+    void *seen;
+    for (size_t cursor = 0; tt_map_next(eviction->images, &cursor, &key, &seen);) {
+        TT_AUTO_FREE char *ns = tt_str_xdup(key);
+        struct disk_usage allowance = {
+            eviction->observed[EVICTION_IMAGEFS].capacity / IMAGES_DIVISOR,
+            eviction->observed[EVICTION_IMAGEFS_INODES].capacity / IMAGES_DIVISOR};
+        size_t count = is_one_fs(eviction) && eviction->reserved > 0 ? eviction->volumes.count : 0;
+        for (size_t i = 0; i < count; i++) {
+            const struct local_volume *volume = &eviction->volumes.items[i];
+            if (strcmp(volume->namespace, ns) == 0) {
+                allowance.bytes = without(allowance.bytes, volume->capacity);
+            }
         }
+        usage_charge_images(eviction->scanned.items, eviction->scanned.count, ns, allowance);
     }
 }
 
@@ -474,15 +532,19 @@ static void storage_read(struct rt_call *call, const struct tt_err *err)
         TT_LOG(TT_LOG_DEBUG, "eviction", "failed to read the runtime's disk usage", TT_F_ERR(err));
     }
     eviction->layers_ms = UINT64_MAX;
+    eviction->images = tt_map_new(LAYERS_MAX, free_images);
     if (!eviction->is_stopped && eviction->storage.layers != NULL) {
         sync_each_present(eviction->config.sync, list_scanned, eviction);
     }
     tt_map_free(TT_TAKE(eviction->storage.layers));
+    tt_map_free(TT_TAKE(eviction->storage.image_layers));
     eviction->scan_began_ms = now_ms(eviction);
     eviction->is_busy = eviction->scanned.count > 0;
     if (eviction->is_busy && eviction->scans_all) {
         local_volumes_list(&eviction->volumes, eviction->config.claims, eviction->baseline);
+        charge_images(eviction);
     }
+    tt_map_free(TT_TAKE(eviction->images));
     if (eviction->is_busy) {
         int r =
             uv_queue_work(tt_loop_uv(eviction->config.loop), &eviction->work, measure, measured);
@@ -507,11 +569,13 @@ static void start_scan(struct eviction *eviction, bool scans_all)
     if (eviction->storage.layers == NULL && eviction->storage.image_fs[0] != '\0') {
         return;
     }
+    eviction->storage.image_layers = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, tt_free) : NULL;
     eviction->call = (struct rt_call){
         .verb = RT_STORAGE, .storage = &eviction->storage, .done = storage_read, .ctx = eviction};
     eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;
     if (!eviction->is_busy) {
         tt_map_free(TT_TAKE(eviction->storage.layers));
+        tt_map_free(TT_TAKE(eviction->storage.image_layers));
     }
 }
 
@@ -610,7 +674,8 @@ static void image_removed(struct rt_call *call, const struct tt_err *err)
         tt_timer_start(&eviction->tick, 1, TICK_MS);
         return;
     }
-    eviction->images_due_ms = now_ms(eviction) + IMAGES_MS;
+    eviction->images_due_ms =
+        now_ms(eviction) + (err->code == TT_ENOTFOUND ? IMAGES_MS : SETTLE_MS);
     if (err->code != TT_ENOTFOUND) {
         TT_LOG(TT_LOG_WARN, "eviction", "failed to remove an unused image", TT_F_ERR(err));
     }
@@ -625,13 +690,13 @@ static bool collect_image(struct eviction *eviction)
         eviction->is_collecting ? options->image_low_percent : options->image_high_percent;
     eviction->is_collecting =
         (tt_i128)(fs.capacity - fs.available) * 100 > (tt_i128)fs.capacity * percent;
-    if (now_ms(eviction) < eviction->images_due_ms ||
-        !(eviction->is_collecting ||
-          concerns_images(eviction, eviction->pressures[TT_PRESSURE_DISK].signal))) {
+    bool is_urgent = concerns_images(eviction, eviction->pressures[TT_PRESSURE_DISK].signal);
+    if (now_ms(eviction) < eviction->images_due_ms || !(eviction->is_collecting || is_urgent)) {
         return false;
     }
+    /* No pod may be evicted for an image that another pod has pulled and not used. */
     eviction->call = (struct rt_call){.verb = RT_COLLECT_IMAGE,
-                                      .image_age_ms = options->image_age_ms,
+                                      .image_age_ms = is_urgent ? 0 : options->image_age_ms,
                                       .done = image_removed,
                                       .ctx = eviction};
     eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;

@@ -11,6 +11,7 @@
 
 #include "agent/volumes/collect.h"
 #include "agent/volumes/volumes.h"
+#include "base/map.h"
 #include "model/schema/quantity.h"
 
 #define STORAGE "ephemeral-storage"
@@ -172,36 +173,53 @@ static void add_directory(struct pod_usage *usage, const char *kind, const char 
                           size_t container)
 {
     struct runtime_directory *directory = &usage->directories[usage->directory_count++];
-    (void)snprintf(directory->name, sizeof directory->name, "%s/%s", kind, id);
+    (void)snprintf(directory->name, sizeof directory->name, "%s%s", kind, id);
     directory->container = container;
 }
 
-void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed)
+void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed,
+                          const struct tt_map *layers)
 {
-    usage->directories = tt_xcalloc(observed->sandbox_count + observed->container_count + 1,
+    usage->directories = tt_xcalloc(observed->sandbox_count + 2 * observed->container_count + 1,
                                     sizeof *usage->directories);
     for (size_t i = 0; i < observed->sandbox_count; i++) {
-        add_directory(usage, "sandboxes", observed->sandboxes[i].id, POD_CONTAINERS_MAX);
+        add_directory(usage, USAGE_SANDBOXES, observed->sandboxes[i].id, POD_CONTAINERS_MAX);
     }
     for (size_t i = 0; i < observed->container_count; i++) {
         const struct rt_container *container = &observed->containers[i];
-        add_directory(usage, "containers", container->id,
-                      container->state == RT_RUNNING
-                          ? pod_find(usage->pod, tt_str_c(container->name))
-                          : POD_CONTAINERS_MAX);
+        const struct rt_layer *layer =
+            layers != NULL ? tt_map_get(layers, tt_str_c(container->id)) : NULL;
+        size_t index = container->state == RT_RUNNING
+                           ? pod_find(usage->pod, tt_str_c(container->name))
+                           : POD_CONTAINERS_MAX;
+        add_directory(usage, USAGE_CONTAINERS, container->id, index);
+        if (layer != NULL && layer->directory[0] != '\0') {
+            add_directory(usage, "", layer->directory, index);
+        }
     }
 }
 
-/* Adds the selected directories to usage->layers. They hold /etc/resolv.conf, /etc/hostname and the
- * volumes that images declare, which the CRI does not report. */
-static void measure_runtime(struct pod_usage *usage, const char *image_fs, struct usage_walk *walk)
+void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MAX])
 {
     const char *slash = strrchr(image_fs, '/');
+    if (slash == NULL) {
+        out[0] = '\0';
+    } else if (tt_str_starts(tt_str_c(name), TT_STR(USAGE_SNAPSHOTS))) {
+        (void)snprintf(out, PATH_MAX, "%s/%s", image_fs, name);
+    } else {
+        (void)snprintf(out, PATH_MAX, "%.*s/" CRI_PLUGIN "/%s", (int)(slash - image_fs), image_fs,
+                       name);
+    }
+}
+
+/* Adds the selected directories to usage->layers. The CRI does not report /etc/resolv.conf,
+ * /etc/hostname and the volumes that images declare, nor a layer with a path beyond PATH_MAX. */
+static void measure_runtime(struct pod_usage *usage, const char *image_fs, struct usage_walk *walk)
+{
     char path[PATH_MAX];
-    for (size_t i = 0; slash != NULL && i < usage->directory_count; i++) {
+    for (size_t i = 0; i < usage->directory_count; i++) {
         const struct runtime_directory *directory = &usage->directories[i];
-        (void)snprintf(path, sizeof path, "%.*s/" CRI_PLUGIN "/%s", (int)(slash - image_fs),
-                       image_fs, directory->name);
+        usage_runtime_path(image_fs, directory->name, path);
         const struct disk_usage sum = measure_tree(path, walk);
         usage_add(&usage->layers, sum);
         if (directory->container < usage->pod->container_count) {
@@ -222,6 +240,40 @@ void usage_measure(struct pod_usage *usages, size_t count, const struct usage_sc
         walks[i] = (struct usage_walk){scan->cancel, scan->entries_max};
         measure_files(&usages[i], scan->root, &walks[first]);
         measure_runtime(&usages[i], scan->image_fs, &walks[first]);
+    }
+}
+
+/* ---- images ---- */
+
+void usage_add_image(struct pod_usage *usage, const struct rt_layer *layer,
+                     const struct rt_storage *storage, struct tt_map *seen)
+{
+    while (layer->parent[0] != '\0') {
+        const struct tt_str name = tt_str_c(layer->parent);
+        layer = tt_map_get(storage->image_layers, name);
+        if (layer == NULL || tt_map_get(seen, name) != NULL ||
+            tt_map_set(seen, name, usage->pod, NULL) != TT_OK) {
+            return;
+        }
+        usage_add(&usage->images, (struct disk_usage){layer->bytes, layer->inodes});
+    }
+}
+
+static void deduct(int64_t *amount, int64_t *allowance)
+{
+    int64_t both = *amount < *allowance ? *amount : *allowance;
+    *amount -= both;
+    *allowance -= both;
+}
+
+void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
+                         struct disk_usage allowance)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(usages[i].pod->namespace, ns) == 0) {
+            deduct(&usages[i].images.bytes, &allowance.bytes);
+            deduct(&usages[i].images.inodes, &allowance.inodes);
+        }
     }
 }
 
@@ -321,6 +373,7 @@ int64_t usage_of(const struct pod_usage *usage, struct usage_query query)
     bool is_images = query.signal >= EVICTION_IMAGEFS;
     struct disk_usage files = query.is_one_fs || !is_images ? usage->files : none;
     struct disk_usage layers = query.is_one_fs || is_images ? usage->layers : none;
+    usage_add(&layers, query.is_one_fs || is_images ? usage->images : none);
     return usage_is_space(query.signal)
                ? at_least(add_capped(files.bytes, layers.bytes), BYTES_MIN)
                : at_least(add_capped(files.inodes, layers.inodes), INODES_MIN);
@@ -339,24 +392,37 @@ bool usage_is_critical(const struct pod *pod)
     return tt_json_get_i64(pod->spec, "priority", 0) >= CRITICAL_PRIORITY;
 }
 
+/* Returns, for each pod, the sum of what the evictable pods of its namespace use beyond their
+ * requests. The caller frees the array. */
+static int64_t *sum_excesses(const struct pod_usage *usages, size_t count, struct usage_query query,
+                             bool ignores_requests)
+{
+    int64_t *sums = tt_xcalloc(count + 1, sizeof *sums);
+    TT_AUTO_FREE size_t *first = tt_xcalloc(count + 1, sizeof *first); /* pod of the namespace */
+    for (size_t i = 0; i < count; i++) {
+        const struct pod *pod = usages[i].pod;
+        while (strcmp(usages[first[i]].pod->namespace, pod->namespace) != 0) {
+            first[i]++;
+        }
+        int64_t excess =
+            usage_of(&usages[i], query) - (ignores_requests ? 0 : usage_request(pod, query.signal));
+        if (excess > 0 && !pod->is_finished && !usage_is_critical(pod)) {
+            sums[first[i]] = add_capped(sums[first[i]], excess);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        sums[i] = sums[first[i]];
+    }
+    return sums;
+}
+
 int64_t usage_largest_excess(const struct pod_usage *usages, size_t count, struct usage_query query,
                              bool ignores_requests)
 {
     int64_t largest = 0;
-    TT_AUTO_FREE int64_t *sums = tt_xcalloc(count + 1, sizeof *sums);
+    TT_AUTO_FREE int64_t *sums = sum_excesses(usages, count, query, ignores_requests);
     for (size_t i = 0; i < count; i++) {
-        const struct pod *pod = usages[i].pod;
-        int64_t excess =
-            usage_of(&usages[i], query) - (ignores_requests ? 0 : usage_request(pod, query.signal));
-        if (excess <= 0 || pod->is_finished || usage_is_critical(pod)) {
-            continue;
-        }
-        size_t first = 0; /* the namespace's first pod holds its sum */
-        while (strcmp(usages[first].pod->namespace, pod->namespace) != 0) {
-            first++;
-        }
-        sums[first] = add_capped(sums[first], excess);
-        largest = sums[first] > largest ? sums[first] : largest;
+        largest = sums[i] > largest ? sums[i] : largest;
     }
     return largest;
 }
@@ -381,6 +447,7 @@ const struct pod_usage *usage_choose_in(const struct pod_usage *usages, size_t c
 struct rank {
     tt_i128 excess; /* usage minus request */
     int64_t priority;
+    int64_t namespace_excess; /* so that a tenant cannot hide behind many small pods */
 };
 
 static bool goes_before(struct rank a, struct rank b)
@@ -388,7 +455,12 @@ static bool goes_before(struct rank a, struct rank b)
     if ((a.excess > 0) != (b.excess > 0)) {
         return a.excess > 0;
     }
-    return a.priority != b.priority ? a.priority < b.priority : a.excess > b.excess;
+    if (a.priority != b.priority) {
+        return a.priority < b.priority;
+    }
+    return a.excess > 0 && a.namespace_excess != b.namespace_excess
+               ? a.namespace_excess > b.namespace_excess
+               : a.excess > b.excess;
 }
 
 const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
@@ -396,6 +468,7 @@ const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t coun
 {
     const struct pod_usage *chosen = NULL;
     struct rank first = {0};
+    TT_AUTO_FREE int64_t *sums = sum_excesses(usages, count, query, false);
     for (size_t i = 0; i < count; i++) {
         const struct pod *pod = usages[i].pod;
         int64_t used = usage_of(&usages[i], query);
@@ -403,7 +476,7 @@ const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t coun
             continue;
         }
         const struct rank rank = {(tt_i128)used - usage_request(pod, query.signal),
-                                  tt_json_get_i64(pod->spec, "priority", 0)};
+                                  tt_json_get_i64(pod->spec, "priority", 0), sums[i]};
         if (chosen == NULL || goes_before(rank, first)) {
             chosen = &usages[i];
             first = rank;

@@ -6,6 +6,7 @@
 #ifndef AGENT_EVICTION_USAGE_H
 #define AGENT_EVICTION_USAGE_H
 
+#include <limits.h>
 #include <stdatomic.h>
 
 #include "agent/eviction/thresholds.h"
@@ -19,15 +20,19 @@ enum { USAGE_MESSAGE_SIZE = 320, USAGE_ENTRIES_MAX = 20000000 };
 struct disk_usage {
     int64_t bytes, inodes;
 };
-/* A directory in which containerd keeps files that a pod can write outside its writable layers. */
+#define USAGE_SANDBOXES  "sandboxes/"
+#define USAGE_CONTAINERS "containers/"
+#define USAGE_SNAPSHOTS  "snapshots/"
+/* A directory in which containerd keeps files that a pod can write. */
 struct runtime_directory {
-    char name[sizeof "containers/" + RT_ID_SIZE]; /* relative to the root of the CRI plugin */
+    char name[sizeof USAGE_CONTAINERS + RT_ID_SIZE]; /* begins with one of the three above */
     size_t container; /* index of the running container to charge too, or POD_CONTAINERS_MAX */
 };
 struct pod_usage {
     struct pod *pod;
     struct disk_usage files;                     /* own volumes on disk, logs, messages */
     struct disk_usage layers;                    /* writable layers and runtime directories */
+    struct disk_usage images;                    /* see usage_charge_images */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */
@@ -42,8 +47,19 @@ void usage_add(struct disk_usage *sum, struct disk_usage part);
 void usage_fini(struct pod_usage *usage);
 /* Reports whether the pod has an ephemeral-storage limit, or a sizeLimit on a volume on disk. */
 bool usage_has_limits(const struct pod *pod);
-/* Selects the directories of the pod's sandboxes and containers for usage_measure. */
-void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed);
+/* Selects the directories of the pod's sandboxes and containers for usage_measure. That includes
+ * each writable layer whose directory `layers` (rt_storage.layers, or NULL) knows. */
+void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed,
+                          const struct tt_map *layers);
+/* Formats the path of the runtime directory `name`, or "" if `image_fs` is unknown. */
+void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MAX]);
+/* Adds to usage->images the image layers below the writable `layer` that are not in `seen`, the
+ * layers of the pod's namespace so far, and adds them to `seen`. */
+void usage_add_image(struct pod_usage *usage, const struct rt_layer *layer,
+                     const struct rt_storage *storage, struct tt_map *seen);
+/* Reduces the `images` of the pods of `ns` to the part of their sum that exceeds `allowance`. */
+void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
+                         struct disk_usage allowance);
 struct usage_scan {
     const char *root;     /* the data directory */
     const char *image_fs; /* the directory of containerd's snapshotter, or "" */
@@ -80,15 +96,16 @@ struct usage_query {
 /* Reports whether the signal is the free bytes, not the inodes, of nodefs or imagefs. */
 bool usage_is_space(enum eviction_signal signal);
 /* Returns how much of the signal's resource the pod uses, or 0 if that is below 1 MiB, 100 inodes
- * or 10 process IDs. `files` counts for nodefs and `layers` for imagefs; both count for either if
- * query.is_one_fs is set. */
+ * or 10 process IDs. `files` counts for nodefs, and `layers` and `images` for imagefs; all count
+ * for either if query.is_one_fs is set. */
 int64_t usage_of(const struct pod_usage *usage, struct usage_query query);
 /* Returns the pod's memory or ephemeral-storage request in bytes, depending on the signal. Returns
  * 0 for inodes and process IDs. */
 int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
 /* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
- * then those with the lowest priority, then those with the largest excess. Skips finished and
- * critical pods, and those for which usage_of returns 0. */
+ * then those with the lowest priority. Among those that exceed their requests, the namespace with
+ * the largest sum of excesses goes first, and in it the pod with the largest excess. Skips finished
+ * and critical pods, and those for which usage_of returns 0. */
 const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
                                      struct usage_query query);
 /* Returns the largest sum of what the running pods of one namespace use beyond their requests, or

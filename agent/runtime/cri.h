@@ -12,6 +12,8 @@
 #define CRI_RUNTIME "/runtime.v1.RuntimeService/"
 #define CRI_IMAGES  "/runtime.v1.ImageService/"
 /* containerd's own service on the same socket (proto/containerd.proto). */
-#define CONTAINERD_IMAGES "/containerd.services.images.v1.Images/"
+#define CONTAINERD_SERVICES  "/containerd.services."
+#define CONTAINERD_IMAGES    CONTAINERD_SERVICES "images.v1.Images/"
+#define CONTAINERD_SNAPSHOTS CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
 
 #endif

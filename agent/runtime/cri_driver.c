@@ -84,7 +84,7 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
                                                         {value, sizeof value - 1}};
     tt_unary_fini(&op->cri);
     op->cri.metadata =
-        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_IMAGES)) ? &cri_namespace : NULL;
+        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_SERVICES)) ? &cri_namespace : NULL;
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
@@ -538,6 +538,7 @@ static void driver_free(struct cri_driver *driver)
     pull_records_free(driver->records);
     tt_map_free(driver->details);
     tt_map_free(driver->image_uses);
+    tt_map_free(driver->pull_pauses);
     tt_share_pool_free(driver->execs);
     tt_share_pool_free(driver->stops);
     tt_share_pool_free(driver->pulls);
@@ -644,6 +645,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->pulls = tt_share_pool_new(PULLS_MAX);
     driver->details = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_details_free);
     driver->image_uses = tt_map_new((size_t)4 * RT_SNAPSHOT_COUNT_MAX, tt_free);
+    driver->pull_pauses = tt_map_new(RT_SNAPSHOT_COUNT_MAX, tt_free);
     *ret_driver = &driver->base;
     return TT_OK;
 }

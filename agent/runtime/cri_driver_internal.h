@@ -24,6 +24,7 @@ struct cri_driver {
     struct tt_http_client *long_client;          /* owned; for calls that hold a share */
     struct tt_share_pool *execs, *stops, *pulls; /* owned; one unit per running call */
     struct tt_http_client *event_client;         /* for the event stream and the health poll */
+    struct tt_map *pull_pauses;                  /* owned; by namespace (cri_storage.c) */
     struct pull_records *records;                /* owned */
     struct cri_pruner *pruner;                   /* owned */
     struct devices *devices;                     /* borrowed; may be NULL */
@@ -65,7 +66,9 @@ struct cri_op {
     bool is_settled;            /* the pull has left no unrecorded image */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
-    char id[RT_ID_SIZE];                                       /* copy of call->id, or "" */
+    size_t cursor;                                             /* in call->storage->layers */
+    struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
+    char id[RT_ID_SIZE];              /* copy of call->id, or "" */
     char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
     char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
@@ -106,8 +109,11 @@ int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
  * images would make ListImages fail, and with it the collection of images. If `err` is set, reports
  * whether op's last call failed because of the size of its response. */
 bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err);
-/* Removes the oversized image op->id that `op` has pulled, and ends `op` with an error. */
+/* Removes the oversized image op->id that `op` has pulled, pauses the pulls of its namespace, and
+ * ends `op` with an error. */
 void cri_reject_image(struct cri_op *op);
+/* Returns TT_EBUSY while cri_reject_image has paused the pulls of op's namespace. */
+int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Records that a container is about to use the image `id`, which defers its removal. */
 void cri_image_resolved(struct cri_driver *driver, const char *id);
 /* Prunes the pull records of removed images. `present` lists the node's images, or is NULL. */

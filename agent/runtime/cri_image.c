@@ -89,7 +89,10 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
 
 static int send_pull(struct cri_op *op, struct tt_err *err)
 {
-    int r = cri_op_take_share(op, op->driver->pulls, "image pulls", err);
+    int r = cri_check_pull_pause(op, err);
+    if (r == TT_OK) {
+        r = cri_op_take_share(op, op->driver->pulls, "image pulls", err);
+    }
     if (r != TT_OK) {
         return r;
     }

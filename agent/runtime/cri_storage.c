@@ -1,5 +1,6 @@
 /* The operations that concern disk space:
  *   storage        ImageFsInfo -> ListContainerStats
+ *                  then for each container, with containerd: Mounts -> Stat -> (Usage -> Stat)...
  *   collect image  ListContainers -> ListImages -> RemoveImage
  *   reject image   RemoveImage
  * Only images that this agent pulled are removed, because others may not be available from any
@@ -8,8 +9,11 @@
 
 #include "agent/runtime/cri_driver_internal.h"
 #include "base/clock.h"
+#include "proto/containerd.pb-c.h"
 
-enum { LIST_MS = 20000, REMOVE_MS = 120000, USER_SIZE_MAX = 256 };
+#define SNAPSHOTTER "/io.containerd.snapshotter.v1."
+
+enum { LIST_MS = 20000, REMOVE_MS = 120000, USER_SIZE_MAX = 256, PULL_PAUSE_MS = 60000 };
 
 struct image_use {       /* monotonic times */
     uint64_t kept_ms;    /* it was last resolved for a container; 0 = not by this agent */
@@ -24,6 +28,117 @@ static int64_t value_of(const Tutti__Cri__Int64Value *value)
     return value != NULL && value->value > 0 ? value->value : 0;
 }
 
+static void describe_next(struct cri_op *op);
+
+/* Sends a request about the snapshot op->id. The snapshotter's directory is named after it. */
+static void send_snapshot(struct cri_op *op, const char *path,
+                          const ProtobufCMessageDescriptor *type)
+{
+    Tutti__Containerd__SnapshotKey request = TUTTI__CONTAINERD__SNAPSHOT_KEY__INIT;
+    request.snapshotter = strrchr(op->call->storage->image_fs, '.') + 1;
+    request.key = op->id;
+    cri_op_send(op, path, &request.base, type, LIST_MS);
+}
+
+/* Handles a failed request, which is normal for a removed container. Returns false if it is not. */
+static bool has_failed(struct cri_op *op, const struct tt_err *err)
+{
+    if (err != NULL && op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
+        describe_next(op);
+    } else if (err != NULL) {
+        cri_op_end(op, err);
+    }
+    return err != NULL;
+}
+
+static void usage_read(struct cri_op *op, const struct tt_err *err);
+
+static void parent_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__StatSnapshotResponse *reply = (const void *)op->cri.reply;
+    if (has_failed(op, err)) {
+        return;
+    }
+    (void)snprintf(op->id, sizeof op->id, "%s", reply->info != NULL ? reply->info->parent : "");
+    memcpy(op->layer->parent, op->id, sizeof op->id);
+    if (op->id[0] == '\0' || tt_map_get(op->call->storage->image_layers, tt_str_c(op->id))) {
+        describe_next(op);
+        return;
+    }
+    op->next = usage_read;
+    send_snapshot(op, CONTAINERD_SNAPSHOTS "Usage", &tutti__containerd__usage_response__descriptor);
+}
+
+static void read_parent(struct cri_op *op)
+{
+    op->next = parent_read;
+    send_snapshot(op, CONTAINERD_SNAPSHOTS "Stat",
+                  &tutti__containerd__stat_snapshot_response__descriptor);
+}
+
+static void usage_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__UsageResponse *reply = (const void *)op->cri.reply;
+    if (has_failed(op, err)) {
+        return;
+    }
+    op->layer = TT_NEW(struct rt_layer);
+    *op->layer = (struct rt_layer){.bytes = reply->size, .inodes = reply->inodes};
+    if (tt_map_set(op->call->storage->image_layers, tt_str_c(op->id), op->layer, NULL) == TT_OK) {
+        read_parent(op);
+    } else {
+        tt_free(op->layer);
+        describe_next(op);
+    }
+}
+
+/* Stores "snapshots/N" in layer->directory if `path` is IMAGE_FS/snapshots/N/fs. */
+static void set_directory(struct rt_layer *layer, const char *image_fs, const char *path)
+{
+    TT_AUTO_FREE char *prefix = tt_xasprintf("%s/snapshots/", image_fs);
+    struct tt_str rest = tt_str_skip(tt_str_c(path), strlen(prefix)), id = TT_STR("");
+    uint64_t number;
+    if (tt_str_starts(tt_str_c(path), tt_str_c(prefix)) && tt_str_cut(&rest, '/', &id) &&
+        tt_str_to_u64(id, &number)) {
+        (void)snprintf(layer->directory, sizeof layer->directory, "snapshots/%.*s", TT_STR_ARG(id));
+    }
+}
+
+static void mounts_read(struct cri_op *op, const struct tt_err *err)
+{
+    static const char upper[] = "upperdir=";
+    const Tutti__Containerd__MountsResponse *reply = (const void *)op->cri.reply;
+    if (has_failed(op, err)) {
+        return;
+    }
+    for (size_t i = 0; reply->n_mounts == 1 && i < reply->mounts[0]->n_options; i++) {
+        const char *option = reply->mounts[0]->options[i];
+        if (strncmp(option, upper, strlen(upper)) == 0) {
+            set_directory(op->layer, op->call->storage->image_fs, option + strlen(upper));
+        } else if (strcmp(option, "rbind") == 0 &&
+                   strstr(op->call->storage->image_fs, SNAPSHOTTER "overlayfs") != NULL) {
+            /* The image has no layers. */
+            set_directory(op->layer, op->call->storage->image_fs, reply->mounts[0]->source);
+        }
+    }
+    read_parent(op);
+}
+
+static void describe_next(struct cri_op *op)
+{
+    struct tt_str id;
+    void *layer;
+    if (!tt_map_next(op->call->storage->layers, &op->cursor, &id, &layer)) {
+        cri_op_end(op, NULL);
+        return;
+    }
+    (void)snprintf(op->id, sizeof op->id, "%.*s", TT_STR_ARG(id));
+    op->layer = layer;
+    op->next = mounts_read;
+    send_snapshot(op, CONTAINERD_SNAPSHOTS "Mounts",
+                  &tutti__containerd__mounts_response__descriptor);
+}
+
 static void layers_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Cri__ListContainerStatsResponse *reply = (const void *)op->cri.reply;
@@ -34,14 +149,21 @@ static void layers_listed(struct cri_op *op, const struct tt_err *err)
             continue;
         }
         struct rt_layer *layer = TT_NEW(struct rt_layer);
-        *layer = (struct rt_layer){value_of(usage->used_bytes), value_of(usage->inodes_used),
-                                   usage->timestamp > 0 ? (uint64_t)usage->timestamp / 1000000 : 0};
+        *layer = (struct rt_layer){
+            .bytes = value_of(usage->used_bytes),
+            .inodes = value_of(usage->inodes_used),
+            .time_ms = usage->timestamp > 0 ? (uint64_t)usage->timestamp / 1000000 : 0};
         if (tt_map_set(op->call->storage->layers, tt_str_c(stats->attributes->id), layer, NULL) !=
             TT_OK) {
             tt_free(layer);
         }
     }
-    cri_op_end(op, err);
+    const struct rt_storage *storage = op->call->storage;
+    if (err == NULL && storage->image_layers != NULL && strstr(storage->image_fs, SNAPSHOTTER)) {
+        describe_next(op);
+    } else {
+        cri_op_end(op, err);
+    }
 }
 
 static void image_fs_read(struct cri_op *op, const struct tt_err *err)
@@ -221,8 +343,37 @@ static void image_rejected(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, &rejection);
 }
 
+static struct tt_str namespace_of(const struct cri_op *op)
+{
+    return tt_str_c(op->call->namespace != NULL ? op->call->namespace : "");
+}
+
+int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err)
+{
+    struct tt_map *pauses = op->driver->pull_pauses;
+    struct tt_str ns;
+    void *until_ms;
+    for (size_t cursor = 0; tt_map_next(pauses, &cursor, &ns, &until_ms);) {
+        if (*(const uint64_t *)until_ms <= now_ms()) {
+            (void)tt_map_remove(pauses, ns); /* safe during iteration */
+        }
+    }
+    return tt_map_get(pauses, namespace_of(op)) == NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "the image pulls of namespace %.*s are paused for a minute, because it "
+                         "pulled an image whose metadata is too large",
+                         TT_STR_ARG(namespace_of(op)));
+}
+
+/* The runtime may be unable to list images until the removal, so the pause keeps that rare. */
 void cri_reject_image(struct cri_op *op)
 {
+    uint64_t *until_ms = TT_NEW(uint64_t);
+    *until_ms = now_ms() + PULL_PAUSE_MS;
+    if (tt_map_set(op->driver->pull_pauses, namespace_of(op), until_ms, NULL) != TT_OK) {
+        tt_free(until_ms); /* a node has fewer namespaces */
+    }
     op->next = image_rejected;
     remove_image(op, op->id);
 }

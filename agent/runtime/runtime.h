@@ -62,15 +62,20 @@ struct rt_auth {
     const char *password; /* secret */
 };
 
-/* A container's writable layer, as the runtime last measured it. */
+/* A container's writable layer, as the runtime last measured it, or a layer of an image. */
 struct rt_layer {
     int64_t bytes, inodes;
-    uint64_t time_ms; /* Unix time; 0 = not measured yet */
+    uint64_t time_ms;        /* Unix time; 0 = not measured yet */
+    char directory[32];      /* of a writable layer, relative to image_fs; "" = unknown */
+    char parent[RT_ID_SIZE]; /* the image layer below it; "" = none or unknown */
 };
 struct tt_map;
 struct rt_storage {
     char image_fs[512];    /* a directory on the file system of images and layers, or "" */
     struct tt_map *layers; /* receives struct rt_layer by container ID; NULL = not requested */
+    /* Receives the containers' image layers by name, and requests `directory` and `parent`. Stays
+     * empty unless the runtime is containerd. NULL = not requested. */
+    struct tt_map *image_layers;
 };
 
 enum rt_verb {

@@ -109,7 +109,7 @@ class Lan:
         for holder in self.holders:
             holder.kill()
             holder.wait()
-        sh("ip link delete hub")
+        sh(f"ip link delete hub; ip address delete {OUTSIDE}/32 dev lo")
 
     def begin(self, name, address):
         """Returns a new, unconnected machine and the PID of the process that holds its namespace.

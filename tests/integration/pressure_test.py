@@ -1,13 +1,17 @@
 """Tests that a node protects itself: pressure conditions, eviction, storage limits and garbage
-collection. The node's disk is a small tmpfs, and its memory is small because most is reserved.
+collection. The node's disk is a small tmpfs or ext4 image, and its memory is small because most is
+reserved.
 """
 import glob
+import gzip
+import io
 import json
 import os
 import re
 import socketserver
 import subprocess
 import sys
+import tarfile
 import threading
 import unittest
 
@@ -17,7 +21,7 @@ import lan  # noqa: E402
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from network_test import pod  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
-from tenant_pods_test import LOGIN, PrivateRegistry, private_blobs  # noqa: E402
+from tenant_pods_test import LOGIN, PrivateRegistry, digest_of, private_blobs  # noqa: E402
 
 PODS = "/api/v1/namespaces/default/pods"
 SLEEP = "exec sleep 1000"
@@ -30,18 +34,51 @@ OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-d
            "--volume-namespace-share", "0"]  # only a volume without a limit can cause pressure
 # Only some tests reserve memory, because files on the tmpfs count as memory too.
 RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
-# Leaves a descriptor in a socket's queue.
-PASS_DESCRIPTOR = r"""
+# hide HOLDER PATH MIB: allocates a file without a name, and leaves it only to HOLDER.
+HIDE = r"""
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <linux/io_uring.h>
+#include <linux/landlock.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
-int main(void)
+static int in_socket(int fd)
 {
     int pair[2];
     struct { struct cmsghdr header; int fd; } control = {
-        {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, STDOUT_FILENO};
+        {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, fd};
     struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof control};
-    return socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) || sendmsg(pair[0], &message, 0) ||
-           unlink("/v/pass") || pause();
+    return socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) || sendmsg(pair[0], &message, 0);
+}
+static int in_ring(int fd)
+{
+    int ring = syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){0});
+    return syscall(SYS_io_uring_register, ring, IORING_REGISTER_FILES, &fd, 1) ||
+           mmap(NULL, 64, PROT_READ, MAP_SHARED, ring, 0) == MAP_FAILED || close(ring);
+}
+static int in_rule(int fd)
+{
+    __u64 access = LANDLOCK_ACCESS_FS_READ_FILE;
+    struct landlock_path_beneath_attr rule = {access, fd};
+    int rules = syscall(SYS_landlock_create_ruleset, &access, sizeof access, 0);
+    return syscall(SYS_landlock_add_rule, rules, LANDLOCK_RULE_PATH_BENEATH, &rule, 0);
+}
+int main(int argc, char **argv)
+{
+    int is_deep = strcmp(argv[1], "deep") == 0;
+    for (int i = 0; is_deep && i < 20; i++) {
+        char name[256] = "";
+        if (mkdir(memset(name, 'd', 255), 0700) || chdir(name)) return 1;
+    }
+    int fd = open(argv[2], O_RDWR | O_CREAT, 0600);
+    return (!is_deep && (unlink(argv[2]) || (argv[1][0] == 's'   ? in_socket(fd)
+                                             : argv[1][0] == 'i' ? in_ring(fd) : in_rule(fd)))) ||
+           posix_fallocate(fd, 0, atol(argv[3]) << 20) || close(fd) || unlink("/v/hide") || pause();
 }
 """
 
@@ -67,14 +104,25 @@ class SmallNodes(Nodes):
         node.agent.options = OPTIONS
 
 
-class PressureTest(unittest.TestCase):
+class Ext4Nodes(Nodes):
+    def prepare(self, node):
+        # Small groups, so that the inodes are in several meta groups.
+        lan.sh(f"""mke2fs -qt ext4 -m0 -g1024 -Ometa_bg,^resize_inode {node.dir}/disk {DISK_MIB}M
+                   mount -o loop {node.dir}/disk {node.dir}""")
+        node.log_path = f"{self.cluster.dir}/{node.name}.log"
+        node.agent.options = ["--eviction-pressure-transition-period", "0s"]
+
+
+class PressureCase(unittest.TestCase):
     """The pod `neighbor` uses some disk and memory, and must survive every test."""
+
+    nodes = SmallNodes
 
     @classmethod
     def setUpClass(cls):
         network = cls.enterClassContext(lan.Lan())
         cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
-        cls.node = cls.enterClassContext(SmallNodes(cls.cluster, 1, network))["n1"]
+        cls.node = cls.enterClassContext(cls.nodes(cls.cluster, 1, network))["n1"]
         cls.create(with_volume("neighbor", f"{write('/v/f', 2)}; {SLEEP}", {"sizeLimit": "4Mi"}))
         cls.wait_phase("neighbor", "Running")
 
@@ -152,6 +200,112 @@ class PressureTest(unittest.TestCase):
         self.node.agent.options = [*OPTIONS, *options]
         self.node.agent.start()
 
+    def hide(self, name, arguments):
+        """Runs HIDE in a new pod, and waits until it has succeeded or the pod is evicted."""
+        script = f"touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; /v/hide {arguments}"
+        self.create(with_volume(name, script))
+        self.addCleanup(self.cluster.ctl, "delete", "pod", name, "--grace-period", "1")
+        pattern = f"{self.node.data_dir}/pods/{self.get(name)['metadata']['uid']}/**/waits"
+        marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
+        program = f"{os.path.dirname(marker)}/hide"
+        subprocess.run(["gcc", "-static", "-xc", "-o", program, "-"],
+                       input=HIDE, text=True, check=True)  # fmt: skip
+        os.remove(marker)
+        wait_for("the file is hidden", lambda: not os.path.exists(program))
+
+    def serve(self, blobs):
+        """Starts a registry that needs the Secret `login`, and returns its host."""
+        with self.node.place.inside():  # containerd accepts plain HTTP on loopback
+            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
+        self.enterContext(registry)
+        registry.daemon_threads, registry.blobs = True, blobs
+        threading.Thread(target=registry.serve_forever, daemon=True).start()
+        self.addCleanup(registry.shutdown)
+        host = f"127.0.0.1:{registry.server_address[1]}"
+        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
+        }, codes=(201,))  # fmt: skip
+        return host
+
+
+class HiddenUsageTest(PressureCase):
+    nodes = Ext4Nodes
+    MOST = f"$(({FREE_MIB} - 4))"
+
+    def free_mib(self):
+        disk = os.statvfs(self.node.dir)
+        return disk.f_bavail * disk.f_frsize // MIB
+
+    def test_pod_is_evicted_for_a_deleted_file_that_only_the_kernel_holds(self):
+        for name, arguments in (("socket", "socket /v/f"), ("ring", "io_uring /f")):
+            self.hide(name, f"{arguments} {self.MOST}")
+            self.wait_evicted(name, "The node was low on resource: ephemeral-storage", True)
+            self.wait_taints([])
+
+    def test_pod_is_evicted_for_a_file_with_a_long_path_in_its_layer(self):
+        self.hide("deep", f"deep f {self.MOST}")
+        self.wait_evicted("deep", "The node was low on resource: ephemeral-storage", True)
+
+    def test_only_deleted_files_that_nothing_can_read_are_truncated(self):
+        with open(f"{self.node.dir}/host-file", "w+b", buffering=0) as file:
+            os.remove(file.name)
+            file.write(bytes(MIB))
+            self.hide("rule", f"landlock /v/f {self.MOST}")
+            wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
+            self.assertEqual(os.fstat(file.fileno()).st_size, MIB)
+
+    def test_deleted_file_of_a_removed_pod_is_truncated(self):
+        self.create(with_volume("removed", f"touch /v/passed; {SLEEP}"))
+        pattern = f"{self.node.data_dir}/pods/*/**/passed"
+        path = wait_for("the file exists", lambda: glob.glob(pattern, recursive=True))[0]
+        with open(path, "wb") as file:  # as another pod that has received the descriptor
+            self.cluster.ctl("delete", "pod", "removed", "--grace-period", "1")
+            wait_for("the pod is removed", lambda: not os.path.exists(path))
+            os.posix_fallocate(file.fileno(), 0, (self.free_mib() - 4) * MIB)
+            wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
+
+    def test_namespace_leaves_a_quarter_of_the_space_to_the_volumes_of_others(self):
+        size_mib = (self.free_mib() - DISK_MIB * 15 // 100) * 4 // 5
+        claims = "/api/v1/namespaces/default/persistentvolumeclaims"
+        self.cluster.call("POST", claims, {"metadata": {"name": "most"}, "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": f"{size_mib}Mi"}}}}, codes=(201,))  # fmt: skip
+        manifest = with_volume("most", SLEEP)
+        manifest["spec"].update(nodeName="", volumes=[
+            {"name": "v", "persistentVolumeClaim": {"claimName": "most"}}])  # fmt: skip
+        self.create(manifest)
+        self.addCleanup(self.cluster.ctl, "delete", "pod/most", "pvc/most")
+        wait_for("the volume is rejected", lambda: "remain of the share"
+                 in self.cluster.ctl("events", "pod/most"), HANG_S, 0.2)  # fmt: skip
+
+    def test_pod_is_evicted_for_a_large_image(self):
+        blobs, layer = private_blobs(), io.BytesIO()
+        with tarfile.open(fileobj=layer, mode="w") as archive:
+            member = tarfile.TarInfo("large")
+            member.size = (self.free_mib() - 30) * MIB
+            archive.addfile(member, io.BytesIO(b"x" * member.size))
+        manifest, packed = json.loads(blobs["copy"]), gzip.compress(layer.getvalue(), 1)
+        config = json.loads(blobs[manifest["config"]["digest"]])
+        config["rootfs"]["diff_ids"].append(digest_of(layer.getvalue()))
+        config = json.dumps(config).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        manifest["layers"].append({"mediaType": "application/vnd.oci.image.layer.v1.tar+gzip",
+                                   "digest": digest_of(packed), "size": len(packed)})  # fmt: skip
+        own = json.dumps(manifest).encode()
+        blobs.update({"own": own, **{digest_of(blob): blob for blob in (own, config, packed)}})
+        manifest = pod("large", "n1", SLEEP, image=f"{self.serve(blobs)}/app:own",
+                       imagePullPolicy="Always")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.wait_phase("large", "Running")
+        self.addCleanup(os.remove, f"{self.node.dir}/filler")
+        self.fill_disk(8)
+        self.wait_evicted("large", "The node was low on resource: ephemeral-storage", True)
+        wait_for("the image is removed", lambda: self.free_mib() > DISK_MIB // 2)
+
+
+class PressureTest(PressureCase):
     def test_allocatable_excludes_reservations_and_thresholds(self):
         self.restart_agent(*RESERVED)
         wait_for("the reservation is reported", lambda: self.get_node()["status"].get(
@@ -198,16 +352,7 @@ class PressureTest(unittest.TestCase):
         self.assertGreater(int(used[1]) * 1024, DISK_MIB * MIB // 2)
 
     def test_pod_that_passes_descriptors_is_not_charged_for_files_of_the_host(self):
-        script = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; exec /v/pass"
-        self.create(with_volume("passes", script))
-        self.addCleanup(self.cluster.ctl, "delete", "pod", "passes", "--grace-period", "1")
-        pattern = f"{self.node.data_dir}/pods/{self.get('passes')['metadata']['uid']}/**/waits"
-        marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
-        program = f"{os.path.dirname(marker)}/pass"
-        subprocess.run(["gcc", "-static", "-xc", "-o", program, "-"],
-                       input=PASS_DESCRIPTOR, text=True, check=True)  # fmt: skip
-        os.remove(marker)
-        wait_for("the descriptor is queued", lambda: not os.path.exists(program))
+        self.hide("passes", "socket /v/f 1")
         # The host's file is larger than what the next pod can write.
         fs, path = os.statvfs(self.node.dir), f"{self.node.dir}/host-file"
         self.addCleanup(os.remove, path)
@@ -331,17 +476,7 @@ class PressureTest(unittest.TestCase):
         self.assertIn("terminated", self.get("forks")["status"]["containerStatuses"][0]["state"])
 
     def test_only_unused_pulled_images_are_removed(self):
-        with self.node.place.inside():  # containerd accepts plain HTTP on loopback
-            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
-        self.enterContext(registry)
-        registry.daemon_threads, registry.blobs = True, private_blobs()
-        threading.Thread(target=registry.serve_forever, daemon=True).start()
-        self.addCleanup(registry.shutdown)
-        host = f"127.0.0.1:{registry.server_address[1]}"
-        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
-            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
-            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
-        }, codes=(201,))  # fmt: skip
+        host = self.serve(private_blobs())
         preloaded = self.node.ctr("images", "ls", "-q")
         manifest = pod("pulls", "n1", SLEEP, image=f"{host}/app:own", imagePullPolicy="Always")
         manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]

@@ -212,6 +212,12 @@ class TenantPodsTest(unittest.TestCase):
         self.assertEqual(socket.inet_ntoa(raw.recv(100)[38:42]), self.attacker.address)
         self.assertEqual(lan.sh("ip neighbour show 172.30.0.1", node.enter), "")
 
+    def test_pod_cannot_hold_neighbour_entries_by_bypassing_its_routes(self):
+        client = self.udp_socket(self.attacker)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+        client.sendto(b"", socket.MSG_DONTROUTE, ("172.30.0.2", 9))
+        self.assertIn("NOARP", lan.sh("ip neighbour show 172.30.0.2 nud all", self.attacker.enter))
+
     def test_pod_cannot_send_from_the_unspecified_address(self):
         """No namespace would be charged for the connections that such packets create."""
         server = self.udp_socket(self.nodes["n1"].place)
@@ -398,6 +404,24 @@ class TenantPodsTest(unittest.TestCase):
         node.ctr("images", "import", "--no-unpack", archive)
         node.agent.start()
         self.wait_for_tags(repository, {"imported", "rescued"})
+
+    def test_oversized_image_pauses_the_pulls_of_its_namespace(self):
+        registry, repository, pull = self.start_tenant_registry(b"  ")
+        manifest = json.loads(registry.blobs["own"])
+        config = json.loads(registry.blobs[manifest["config"]["digest"]])
+        config = json.dumps({**config, "config": {"User": "u" * 1000}}).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        large = json.dumps(manifest).encode()
+        registry.blobs.update({"large": large, digest_of(large): large, digest_of(config): config})
+        self.addCleanup(self.nodes["n2"].agent.start)  # ends the pause
+        self.addCleanup(self.nodes["n2"].agent.kill)
+        pull("oversized", "large", "is too large")
+        pull("paused", "own", "are paused")
+        self.create("default", pod("unpaused", "n2", SLEEP, image=f"{repository}:own",
+                                   imagePullPolicy="Always"))  # fmt: skip
+        wait_for("another namespace reaches the registry", lambda: "401 Unauthorized" in str(
+            self.call("GET", "/api/v1/namespaces/default/pods/unpaused")), HANG_S, 0.1)
+        self.call("DELETE", "/api/v1/namespaces/default/pods/unpaused?gracePeriodSeconds=0")
 
     def test_image_keeps_a_limited_number_of_names(self):
         node = self.nodes["n2"]

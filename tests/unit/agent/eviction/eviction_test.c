@@ -85,6 +85,23 @@ static void pods_are_ranked_by_excess_then_priority(void **state)
     }
 }
 
+static void many_small_pods_do_not_shield_their_namespace(void **state)
+{
+    struct pod_usage usages[] = {
+        {.memory = 30 * MI}, usage_new(0, "{}", 15 * MI), usage_new(0, "{}", 20 * MI)};
+    const struct usage_query query = {EVICTION_MEMORY, false};
+    (void)state;
+    assert_int_equal(pod_new(TT_STR("{\"metadata\":{\"uid\":\"v\",\"namespace\":\"other\",\"name\":"
+                                    "\"p\"},\"spec\":{\"containers\":[{\"name\":\"a\"}]}}"),
+                             &usages[0].pod, NULL),
+                     TT_OK);
+    assert_ptr_equal(usage_choose(usages, 3, query), &usages[2]);
+    assert_ptr_equal(usage_choose(usages, 2, query), &usages[0]);
+    for (size_t i = 0; i < 3; i++) {
+        usage_fini(&usages[i]);
+    }
+}
+
 static void limits_apply_to_each_container_and_to_their_sum(void **state)
 {
     struct pod_usage usage = usage_new(0, "{\"limits\":{\"ephemeral-storage\":\"5Mi\"}}", 0);
@@ -276,7 +293,7 @@ static void runtime_directories_count_as_layers(void **state)
     fill_directory(root, "sandboxes/other");
     fill_directory(root, "containers/c1/volumes/v");
     fill_directory(root, "containers/c2/volumes/v");
-    usage_select_runtime(&usage, &(struct rt_pod){&sandbox, 1, containers, 2});
+    usage_select_runtime(&usage, &(struct rt_pod){&sandbox, 1, containers, 2}, NULL);
     usage_measure(&usage, 1, &(struct usage_scan){root, "", SIZE_MAX, &cancel});
     assert_int_equal(usage.layers.bytes, 0);
     usage_measure(&usage, 1, &(struct usage_scan){root, image_fs, SIZE_MAX, &cancel});
@@ -321,7 +338,7 @@ static void a_scan_reads_limited_entries_per_namespace(void **state)
     TT_AUTO_FREE char *image_fs = tt_xasprintf("%s/snapshotter", root);
     fill_directory(root, "sandboxes/s1"); /* three entries, with "." and ".." */
     for (size_t i = 0; i < 3; i++) {
-        usage_select_runtime(&usages[i], &(struct rt_pod){&sandbox, 1, NULL, 0});
+        usage_select_runtime(&usages[i], &(struct rt_pod){&sandbox, 1, NULL, 0}, NULL);
     }
     usage_measure(usages, 3, &(struct usage_scan){root, image_fs, 4, &cancel});
     for (size_t i = 0; i < 3; i++) {
@@ -381,6 +398,7 @@ int main(void)
         cmocka_unit_test(a_scan_reads_limited_entries_per_namespace),
         cmocka_unit_test(defaults_tolerate_a_large_disk_that_is_nearly_full),
         cmocka_unit_test(options_are_validated),
+        cmocka_unit_test(many_small_pods_do_not_shield_their_namespace),
         cmocka_unit_test(pods_are_ranked_by_excess_then_priority),
         cmocka_unit_test(limits_apply_to_each_container_and_to_their_sum),
         cmocka_unit_test(volumes_are_charged_for_their_growth),
