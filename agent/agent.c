@@ -550,6 +550,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
                                      .host_ip = o->address,
                                      .limits = limits,
                                      .unsafe_sysctls = o->unsafe_sysctls,
+                                     .has_seccomp_default = o->has_seccomp_default,
                                      .devices = agent->devices,
                                      .log_dir = open_log_dir(o)};
     agent->sync = sync_new(&sync);

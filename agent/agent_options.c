@@ -11,7 +11,7 @@
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 30,
+    OPTION_COUNT = 31,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
     SHUTDOWN_S_MAX = 3600,
@@ -52,13 +52,17 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Labels to set when registering the Node"},
         {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
+        {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
+         "Use the seccomp profile RuntimeDefault for containers that set none (default: true)"},
         {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
          "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
         {"eviction-hard", 0, TT_OPTION_STRING, &o->eviction_hard, "SIGNAL<AMOUNT,…",
          "Thresholds below which pods are evicted, such as nodefs.available<10%; replaces all "
          "defaults (default: 100Mi of memory, and 10% or at most 1Gi of disk space)"},
         {"eviction-pressure-transition-period", 0, TT_OPTION_STRING, &o->transition_period,
-         "DURATION", "Time for which a pressure condition outlasts its cause (default: 5m)"},
+         "DURATION",
+         "Longest time for which a pressure condition or a namespace's backoff outlasts its cause "
+         "(default: 5m)"},
         {"system-reserved", 0, TT_OPTION_STRING, &o->system_reserved, "RESOURCE=AMOUNT,…",
          "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: none)"},
         {"image-gc-high-threshold", 0, TT_OPTION_U64, &o->eviction.image_high_percent, "PERCENT",
@@ -308,6 +312,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
         .runtime_endpoint = "unix:///run/containerd/containerd.sock",
         .pod_network = "tutti",
         .ingress_listen = "0.0.0.0",
+        .has_seccomp_default = true,
         .pids_limit = PIDS_DEFAULT,
         .shutdown_s = SHUTDOWN_S,
         .shutdown_critical_s = SHUTDOWN_CRITICAL_S,

@@ -21,7 +21,6 @@ enum {
     DESCRIPTOR_SIZE_32 = 32,
     DESCRIPTOR_SIZE_64 = 64,
     CHUNK_SIZE = 64 << 10,
-    ROOT_INODE = 2,
     FILEID_INO32_GEN = 1,
     COMPAT_SPARSE_SUPER2 = 0x200,
     INCOMPAT_META_BG = 0x10,
@@ -116,7 +115,7 @@ static bool read_super(struct reader *reader)
     bool is_sparse = (le32_at(super, S_FEATURE_RO_COMPAT) & RO_COMPAT_SPARSE_SUPER) != 0 &&
                      (le32_at(super, S_FEATURE_COMPAT) & COMPAT_SPARSE_SUPER2) == 0;
     return (is_sparse || !has_meta_groups) && reader->inode_size >= INODE_SIZE_MIN &&
-           reader->inodes_per_group / 8 <= CHUNK_SIZE &&
+           reader->inodes_per_group <= 8 * CHUNK_SIZE &&
            reader->descriptor_size >= DESCRIPTOR_SIZE_32 &&
            reader->descriptor_size < reader->block_size;
 }
@@ -191,17 +190,4 @@ int ext4_open(int directory, struct ext4_inode inode)
     handle->handle_type = FILEID_INO32_GEN;
     memcpy(handle->f_handle, &inode, sizeof inode);
     return open_by_handle_at(directory, handle, O_PATH | O_CLOEXEC);
-}
-
-bool ext4_is_whole_mount(int directory)
-{
-    struct statx st;
-    int fd = ext4_open(directory, (struct ext4_inode){ROOT_INODE, 0});
-    if (fd < 0) {
-        return false;
-    }
-    bool is_root = statx(fd, "", AT_EMPTY_PATH, 0, &st) == 0 &&
-                   (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-    (void)close(fd); /* O_PATH only */
-    return is_root;
 }

@@ -8,7 +8,6 @@
 #define AGENT_EVICTION_EXT4_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ext4_inode {
@@ -23,7 +22,5 @@ typedef void ext4_visit(void *ctx, struct ext4_inode inode);
 void ext4_each_orphan(int directory, const atomic_bool *cancel, ext4_visit *visit, void *ctx);
 /* Returns an O_PATH descriptor for the inode, in the mount of `directory`, or -1. */
 int ext4_open(int directory, struct ext4_inode inode);
-/* Reports whether the mount of `directory` shows its whole file system, unlike a bind mount. */
-bool ext4_is_whole_mount(int directory);
 
 #endif

@@ -215,6 +215,7 @@ int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena, struct tt_err *err)
 {
     const struct pod_container *container = &config->pod->containers[config->index];
+    config->has_seccomp_default = guards->has_seccomp_default;
     int r = check_user(config->pod, container, image, err);
     if (r == TT_OK) {
         r = check_modules(config->pod, container, err);

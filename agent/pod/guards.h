@@ -17,6 +17,7 @@
 struct guards {
     const char *root;           /* data directory; profiles are in ROOT/seccomp */
     const char *unsafe_sysctls; /* comma-separated allowlist; "" or NULL = none */
+    bool has_seccomp_default;   /* --seccomp-default */
 };
 
 /* Returns TT_EBADREQUEST if the pod sets hostUsers: false, os.name: windows,
@@ -26,7 +27,7 @@ int guards_pod(const struct guards *guards, const struct pod *pod, struct tt_err
 /* Checks that the container, with its resolved `image`, satisfies runAsNonRoot, that the node has
  * AppArmor and SELinux enabled if an unprivileged container requests them, and that a Localhost
  * seccomp profile exists under ROOT/seccomp. Sets config->seccomp_profile to that profile's path.
- * Returns TT_EBADREQUEST if a check fails. */
+ * Also sets config->has_seccomp_default. Returns TT_EBADREQUEST if a check fails. */
 int guards_container(const struct guards *guards, const struct rt_image *image,
                      struct rt_container_config *config, struct tt_arena *arena,
                      struct tt_err *err) TT_MUST_USE;

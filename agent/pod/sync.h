@@ -47,6 +47,7 @@ struct sync_config {
     const char *host_ip;        /* this node's advertised address */
     struct sync_limits limits;  /* new pods beyond these are rejected */
     const char *unsafe_sysctls; /* borrowed allowlist (guards.h); NULL = none */
+    bool has_seccomp_default;   /* --seccomp-default */
     struct devices *devices;    /* borrowed; NULL = no extended resources (tests) */
     const char *log_dir;        /* borrowed; see log_links.h; NULL = no links */
     /* request_send, or a test double. Required with `client`. */

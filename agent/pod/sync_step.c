@@ -454,7 +454,8 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
 
 static struct guards guards_of(const struct sync *sync)
 {
-    return (struct guards){.root = sync->root, .unsafe_sysctls = sync->config.unsafe_sysctls};
+    const struct sync_config *config = &sync->config;
+    return (struct guards){sync->root, config->unsafe_sysctls, config->has_seccomp_default};
 }
 
 static void start_container(struct step *step)

@@ -12,8 +12,9 @@
 #define CRI_RUNTIME "/runtime.v1.RuntimeService/"
 #define CRI_IMAGES  "/runtime.v1.ImageService/"
 /* containerd's own service on the same socket (proto/containerd.proto). */
-#define CONTAINERD_SERVICES  "/containerd.services."
-#define CONTAINERD_IMAGES    CONTAINERD_SERVICES "images.v1.Images/"
-#define CONTAINERD_SNAPSHOTS CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
+#define CONTAINERD_SERVICES   "/containerd.services."
+#define CONTAINERD_CONTAINERS CONTAINERD_SERVICES "containers.v1.Containers/"
+#define CONTAINERD_IMAGES     CONTAINERD_SERVICES "images.v1.Images/"
+#define CONTAINERD_SNAPSHOTS  CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
 
 #endif

@@ -411,8 +411,11 @@ static Tutti__Cri__LinuxContainerSecurityContext *security(struct tt_arena *aren
         security->namespace_options->pid = NS_TARGET;
         security->namespace_options->target_id = cri_text(config->target_id);
     }
-    security->seccomp =
-        seccomp(arena, pod_security(pod, container, "seccompProfile"), config->seccomp_profile);
+    yyjson_val *profile = pod_security(pod, container, "seccompProfile");
+    bool is_unset = tt_json_get_str(profile, "type").len == 0;
+    security->seccomp = is_unset && config->has_seccomp_default && !security->privileged
+                            ? profile_new(arena, PROFILE_DEFAULT, NULL)
+                            : seccomp(arena, profile, config->seccomp_profile);
     security->apparmor = apparmor(arena, pod, container);
     security->selinux_options = selinux(arena, pod_security(pod, container, "seLinuxOptions"));
     if (!security->privileged && !tt_str_eq_c(tt_json_get_str(context, "procMount"), "Unmasked")) {

@@ -251,20 +251,35 @@ static void started(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, err);
 }
 
-static void created(struct cri_op *op, const struct tt_err *err)
+void cri_start_created(struct cri_op *op)
 {
-    if (err != NULL) {
-        fail_creation(op, err);
-        return;
-    }
-    const Tutti__Cri__ContainerId *reply = (const void *)op->cri.reply;
-    copy_id(op->call->new_id, reply->id);
     Tutti__Cri__ContainerId request;
     tutti__cri__container_id__init(&request);
     request.id = op->call->new_id;
     op->next = started;
     cri_op_send(op, CRI_RUNTIME "StartContainer", &request.base, &tutti__cri__empty__descriptor,
                 STEP_MS);
+}
+
+static void created(struct cri_op *op, const struct tt_err *err)
+{
+    const struct rt_container_config *config = op->call->container;
+    const struct pod_container *container = &config->pod->containers[config->index];
+    if (err != NULL) {
+        fail_creation(op, err);
+        return;
+    }
+    const Tutti__Cri__ContainerId *reply = (const void *)op->cri.reply;
+    copy_id(op->call->new_id, reply->id);
+    struct tt_str type =
+        tt_json_get_str(pod_security(config->pod, container, "seccompProfile"), "type");
+    if (config->has_seccomp_default && strcmp(op->driver->base.name, "containerd") == 0 &&
+        !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged")) &&
+        (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"))) {
+        cri_confine(op);
+    } else {
+        cri_start_created(op);
+    }
 }
 
 static int create_container(struct cri_op *op, struct tt_err *err)

@@ -114,6 +114,13 @@ bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err);
 void cri_reject_image(struct cri_op *op);
 /* Returns TT_EBUSY while cri_reject_image has paused the pulls of op's namespace. */
 int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Returns the directory of the writable layer in op's response from Snapshots.Mounts, or "". */
+const char *cri_writable_path(const struct cri_op *op);
+/* Adjusts the seccomp profile of containerd's container op->call->new_id, records its layer and
+ * calls cri_start_created. Ends `op` on failure. */
+void cri_confine(struct cri_op *op);
+/* Starts the container op->call->new_id, and ends `op`. */
+void cri_start_created(struct cri_op *op);
 /* Records that a container is about to use the image `id`, which defers its removal. */
 void cri_image_resolved(struct cri_driver *driver, const char *id);
 /* Prunes the pull records of removed images. `present` lists the node's images, or is NULL. */

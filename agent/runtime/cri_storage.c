@@ -104,24 +104,29 @@ static void set_directory(struct rt_layer *layer, const char *image_fs, const ch
     }
 }
 
-static void mounts_read(struct cri_op *op, const struct tt_err *err)
+const char *cri_writable_path(const struct cri_op *op)
 {
     static const char upper[] = "upperdir=";
     const Tutti__Containerd__MountsResponse *reply = (const void *)op->cri.reply;
-    if (has_failed(op, err)) {
-        return;
-    }
     for (size_t i = 0; reply->n_mounts == 1 && i < reply->mounts[0]->n_options; i++) {
         const char *option = reply->mounts[0]->options[i];
         if (strncmp(option, upper, strlen(upper)) == 0) {
-            set_directory(op->layer, op->call->storage->image_fs, option + strlen(upper));
-        } else if (strcmp(option, "rbind") == 0 &&
-                   strstr(op->call->storage->image_fs, SNAPSHOTTER "overlayfs") != NULL) {
-            /* The image has no layers. */
-            set_directory(op->layer, op->call->storage->image_fs, reply->mounts[0]->source);
+            return option + strlen(upper);
+        }
+        if (strcmp(option, "rbind") == 0 &&
+            strstr(reply->mounts[0]->source, SNAPSHOTTER "overlayfs") != NULL) {
+            return reply->mounts[0]->source; /* the image has no layers */
         }
     }
-    read_parent(op);
+    return "";
+}
+
+static void mounts_read(struct cri_op *op, const struct tt_err *err)
+{
+    if (!has_failed(op, err)) {
+        set_directory(op->layer, op->call->storage->image_fs, cri_writable_path(op));
+        read_parent(op);
+    }
 }
 
 static void describe_next(struct cri_op *op)

@@ -45,6 +45,7 @@ struct rt_container_config {
     const char *log_directory;     /* the pod's; absolute */
     const char *image_id;          /* the checked image; NULL or "" = use the name */
     const char *seccomp_profile;   /* absolute path for Localhost; otherwise NULL */
+    bool has_seccomp_default;      /* --seccomp-default */
     const char *message_path;      /* termination message file; NULL = none */
     const struct rt_mount *mounts; /* in spec order */
     size_t mount_count;

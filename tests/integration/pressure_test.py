@@ -39,7 +39,6 @@ HIDE = r"""
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/io_uring.h>
-#include <linux/landlock.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -61,23 +60,15 @@ static int in_ring(int fd)
     return syscall(SYS_io_uring_register, ring, IORING_REGISTER_FILES, &fd, 1) ||
            mmap(NULL, 64, PROT_READ, MAP_SHARED, ring, 0) == MAP_FAILED || close(ring);
 }
-static int in_rule(int fd)
-{
-    __u64 access = LANDLOCK_ACCESS_FS_READ_FILE;
-    struct landlock_path_beneath_attr rule = {access, fd};
-    int rules = syscall(SYS_landlock_create_ruleset, &access, sizeof access, 0);
-    return syscall(SYS_landlock_add_rule, rules, LANDLOCK_RULE_PATH_BENEATH, &rule, 0);
-}
 int main(int argc, char **argv)
 {
     int is_deep = strcmp(argv[1], "deep") == 0;
-    for (int i = 0; is_deep && i < 20; i++) {
+    for (int i = 0; strstr(argv[1], "deep") && i < 20; i++) {
         char name[256] = "";
         if (mkdir(memset(name, 'd', 255), 0700) || chdir(name)) return 1;
     }
     int fd = open(argv[2], O_RDWR | O_CREAT, 0600);
-    return (!is_deep && (unlink(argv[2]) || (argv[1][0] == 's'   ? in_socket(fd)
-                                             : argv[1][0] == 'i' ? in_ring(fd) : in_rule(fd)))) ||
+    return (!is_deep && (unlink(argv[2]) || (argv[1][0] == 's' ? in_socket(fd) : in_ring(fd)))) ||
            posix_fallocate(fd, 0, atol(argv[3]) << 20) || close(fd) || unlink("/v/hide") || pause();
 }
 """
@@ -238,7 +229,8 @@ class HiddenUsageTest(PressureCase):
         return disk.f_bavail * disk.f_frsize // MIB
 
     def test_pod_is_evicted_for_a_deleted_file_that_only_the_kernel_holds(self):
-        for name, arguments in (("socket", "socket /v/f"), ("ring", "io_uring /f")):
+        for name, arguments in (("socket", "socket /v/f"), ("ring", "io_uring /f"),
+                                ("long", "socket-deep f")):  # fmt: skip
             self.hide(name, f"{arguments} {self.MOST}")
             self.wait_evicted(name, "The node was low on resource: ephemeral-storage", True)
             self.wait_taints([])
@@ -247,23 +239,35 @@ class HiddenUsageTest(PressureCase):
         self.hide("deep", f"deep f {self.MOST}")
         self.wait_evicted("deep", "The node was low on resource: ephemeral-storage", True)
 
-    def test_only_deleted_files_that_nothing_can_read_are_truncated(self):
-        with open(f"{self.node.dir}/host-file", "w+b", buffering=0) as file:
-            os.remove(file.name)
-            file.write(bytes(MIB))
-            self.hide("rule", f"landlock /v/f {self.MOST}")
-            wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
-            self.assertEqual(os.fstat(file.fileno()).st_size, MIB)
+    def test_deleted_files_of_other_programs_are_not_truncated(self):
+        snapshots = f"{self.node.runtime_dir}/root/io.containerd.snapshotter.v1.overlayfs/snapshots"
+        files = []
+        for top, depth in ((f"{self.node.dir}/host", 20), (f"{snapshots}/99999", 1)):
+            os.mkdir(top)
+            directory = os.open(top, os.O_PATH)
+            for _ in range(depth):
+                self.addCleanup(os.close, directory)
+                os.mkdir("d" * 255, dir_fd=directory)
+                directory = os.open("d" * 255, os.O_PATH, dir_fd=directory)
+            files.append(os.open("f", os.O_RDWR | os.O_CREAT, dir_fd=directory))
+            self.addCleanup(os.close, files[-1])
+            os.close(directory)
+            os.write(files[-1], bytes(MIB))
+            lan.sh(f"rm -r {top}")
+        self.hide("fills", f"socket /v/f {self.MOST}")
+        self.wait_evicted("fills", "The node was low on resource: ephemeral-storage", True)
+        self.assertEqual([os.fstat(file).st_size for file in files], [MIB, MIB])
 
     def test_deleted_file_of_a_removed_pod_is_truncated(self):
-        self.create(with_volume("removed", f"touch /v/passed; {SLEEP}"))
-        pattern = f"{self.node.data_dir}/pods/*/**/passed"
-        path = wait_for("the file exists", lambda: glob.glob(pattern, recursive=True))[0]
-        with open(path, "wb") as file:  # as another pod that has received the descriptor
-            self.cluster.ctl("delete", "pod", "removed", "--grace-period", "1")
-            wait_for("the pod is removed", lambda: not os.path.exists(path))
-            os.posix_fallocate(file.fileno(), 0, (self.free_mib() - 4) * MIB)
-            wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
+        for place, pattern in (("/v", f"{self.node.data_dir}/pods/*/**/passed"),
+                               ("", f"{self.node.runtime_dir}/root/*/snapshots/*/fs/passed")):
+            self.create(with_volume("removed", f"touch {place}/passed; {SLEEP}"))
+            path = wait_for("the file exists", lambda p=pattern: glob.glob(p, recursive=True))[0]
+            with open(path, "wb") as file:  # as another pod that has received the descriptor
+                self.cluster.ctl("delete", "pod", "removed", "--grace-period", "1")
+                wait_for("the pod is removed", lambda p=path: not os.path.exists(p))
+                os.posix_fallocate(file.fileno(), 0, (self.free_mib() - 4) * MIB)
+                wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
 
     def test_namespace_leaves_a_quarter_of_the_space_to_the_volumes_of_others(self):
         size_mib = (self.free_mib() - DISK_MIB * 15 // 100) * 4 // 5

@@ -1,15 +1,18 @@
 """Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
 import base64
+import errno
 import hashlib
 import io
 import itertools
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import socketserver
 import struct
+import subprocess
 import sys
 import tarfile
 import threading
@@ -162,6 +165,38 @@ class TenantPodsTest(unittest.TestCase):
         container = found["status"]["containerStatuses"][0]["containerID"].split("//")[1]
         pid = cls.nodes[found["spec"]["nodeName"]].tasks()[container]
         return lan.Place(name, found["status"]["podIP"], ["nsenter", f"--net=/proc/{pid}/ns/net"])
+
+    def test_pod_cannot_create_user_namespaces_or_landlock_rules(self):
+        source = """
+            #define _GNU_SOURCE
+            #include <errno.h>
+            #include <sched.h>
+            #include <signal.h>
+            #include <stdio.h>
+            #include <sys/syscall.h>
+            #include <unistd.h>
+            #define SHOW(...) printf("%d ", syscall(__VA_ARGS__) < 0 ? errno : 0)
+            int main(void) {
+                SHOW(SYS_landlock_create_ruleset, 0, 0, 1);
+                SHOW(SYS_clone3, 0, 0);
+                SHOW(SYS_clone, CLONE_NEWUSER | CLONE_FS | SIGCHLD, 0); /* otherwise EINVAL */
+                SHOW(SYS_unshare, CLONE_NEWUSER | CLONE_NEWNET);
+            }"""
+        explicit = {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}
+        for name, more in (("unset", {}), ("explicit", explicit)):
+            self.create("tenant", pod(name, "n1", SLEEP, **more))
+            self.wait_running("tenant", name)
+            status = self.call("GET", f"/api/v1/namespaces/tenant/pods/{name}")["status"]
+            container = status["containerStatuses"][0]["containerID"].split("//")[1]
+            program = f"/proc/{self.nodes['n1'].tasks()[container]}/root/tmp/calls"
+            subprocess.run(["gcc", "-static", "-xc", "-o", f"{self.cluster.dir}/calls", "-"],
+                           input=source, text=True, check=True)  # fmt: skip
+            shutil.copy(f"{self.cluster.dir}/calls", program)
+            self.assertEqual(self.nodes["n1"].execute(container, "/tmp/calls"),
+                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} ")
+        with self.assertRaisesRegex(AssertionError, "Unconfined"):
+            self.create("tenant", pod("unconfined", "n1", SLEEP, securityContext={
+                "seccompProfile": {"type": "Unconfined"}}))  # fmt: skip
 
     def test_pod_cannot_inject_packets_into_the_overlay(self):
         with self.victim.inside():

@@ -1,0 +1,145 @@
+/* Adjusts a created container with containerd's default seccomp profile before it starts:
+ *   Containers.Get -> Containers.Update -> Snapshots.Mounts
+ * CRI can select that profile, but cannot change it. The last call identifies the container's
+ * writable layer, because other programs can use the same snapshotter. See ADR 0551. */
+#include "agent/runtime/cri_driver_internal.h"
+
+#include <errno.h>
+
+#include "agent/runtime/own_layers.h"
+#include "proto/containerd.pb-c.h"
+
+enum { CALL_MS = 120000, ARENA_CHUNK = 64 << 10, ARENA_MAX = 256 << 20, SPEC_SIZE_MAX = 4 << 20 };
+
+#if defined(__x86_64__)
+#define NATIVE_ARCHITECTURE "SCMP_ARCH_X86_64"
+#elif defined(__aarch64__)
+#define NATIVE_ARCHITECTURE "SCMP_ARCH_AARCH64"
+#else
+#define NATIVE_ARCHITECTURE ""
+#endif
+#define LANDLOCK_CALL "landlock_create_ruleset"
+
+/* Makes the kernel appear to lack Landlock. A rule keeps a deleted file without its path, so no pod
+ * could be charged for the file. Returns false if memory runs out. */
+static bool hide_landlock(yyjson_mut_doc *doc, yyjson_mut_val *rules)
+{
+    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(rules);
+    for (yyjson_mut_val *rule; (rule = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        yyjson_mut_arr_iter names = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(rule, "names"));
+        for (yyjson_mut_val *name; (name = yyjson_mut_arr_iter_next(&names)) != NULL;) {
+            if (yyjson_mut_equals_str(name, LANDLOCK_CALL)) {
+                tt_json_remove_item(&names);
+            }
+        }
+    }
+    yyjson_mut_val *rule = yyjson_mut_arr_add_obj(doc, rules);
+    return yyjson_mut_arr_add_str(doc, yyjson_mut_obj_add_arr(doc, rule, "names"), LANDLOCK_CALL) &&
+           yyjson_mut_obj_add_str(doc, rule, "action", "SCMP_ACT_ERRNO") &&
+           yyjson_mut_obj_add_int(doc, rule, "errnoRet", ENOSYS);
+}
+
+/* Writes the adjusted OCI specification `text` of op's container to `out`. */
+static int adjust(const struct cri_op *op, struct tt_str text, struct tt_buf *out,
+                  struct tt_err *err)
+{
+    const struct rt_container_config *config = op->call->container;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *spec = NULL;
+    yyjson_mut_doc *doc = NULL;
+    int r = tt_json_read_large(arena, text, SPEC_SIZE_MAX, &spec, err);
+    if (r == TT_OK) {
+        r = tt_json_mutable(arena, yyjson_doc_get_root(spec), &doc, err);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "read the container's OCI specification");
+    }
+    yyjson_mut_val *profile = tt_json_mut_get(yyjson_mut_doc_get_root(doc), "linux.seccomp");
+    bool fits = hide_landlock(doc, yyjson_mut_obj_get(profile, "syscalls"));
+    /* The runtime compiles the profile for each architecture, which takes 10 ms each. */
+    if (NATIVE_ARCHITECTURE[0] != '\0' &&
+        pod_security(config->pod, &config->pod->containers[config->index], "seccompProfile") ==
+            NULL) {
+        yyjson_mut_val *architectures = yyjson_mut_obj_get(profile, "architectures");
+        fits = fits && yyjson_mut_arr_clear(architectures) &&
+               yyjson_mut_arr_add_str(doc, architectures, NATIVE_ARCHITECTURE);
+    }
+    tt_json_mut_write(out, yyjson_mut_doc_get_root(doc));
+    return fits && tt_buf_ok(out)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBADREQUEST, "failed to adjust the container's seccomp profile");
+}
+
+/* Continues even after a failure: without a record, the agent only leaves the layer alone. */
+static void mounts_read(struct cri_op *op, const struct tt_err *err)
+{
+    if (err != NULL && op->driver->closing) {
+        cri_op_end(op, err);
+        return;
+    }
+    if (err == NULL) {
+        own_layers_add(cri_writable_path(op));
+    }
+    cri_start_created(op);
+}
+
+static void updated(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
+    if (err != NULL) {
+        cri_op_end(op, err);
+        return;
+    }
+    TT_AUTO_FREE char *snapshotter =
+        tt_xstrdup(reply->container != NULL ? reply->container->snapshotter : "");
+    Tutti__Containerd__SnapshotKey request = TUTTI__CONTAINERD__SNAPSHOT_KEY__INIT;
+    request.snapshotter = snapshotter;
+    request.key = op->call->new_id;
+    op->next = mounts_read;
+    cri_op_send(op, CONTAINERD_SNAPSHOTS "Mounts", &request.base,
+                &tutti__containerd__mounts_response__descriptor, CALL_MS);
+}
+
+static void container_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
+    Tutti__Containerd__Any spec = TUTTI__CONTAINERD__ANY__INIT;
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_err cause;
+    tt_buf_init(&text, SPEC_SIZE_MAX);
+    tt_err_init(&cause);
+    if (err == NULL && reply->container != NULL && reply->container->spec != NULL) {
+        spec = *reply->container->spec;
+    }
+    if (err != NULL ||
+        adjust(op, tt_str((const char *)spec.value.data, spec.value.len), &text, &cause) != TT_OK) {
+        cri_op_end(op, err != NULL ? err : &cause);
+        return;
+    }
+    TT_AUTO_FREE char *type = tt_xstrdup(spec.type_url); /* the next call frees the reply */
+    char *path = cri_text("spec");
+    Tutti__Containerd__Container container = TUTTI__CONTAINERD__CONTAINER__INIT;
+    Tutti__Containerd__FieldMask mask = TUTTI__CONTAINERD__FIELD_MASK__INIT;
+    Tutti__Containerd__UpdateContainerRequest request =
+        TUTTI__CONTAINERD__UPDATE_CONTAINER_REQUEST__INIT;
+    spec.type_url = type;
+    spec.value = (ProtobufCBinaryData){text.len, (uint8_t *)text.ptr};
+    container.id = op->call->new_id;
+    container.spec = &spec;
+    mask.paths = &path;
+    mask.n_paths = 1;
+    request.container = &container;
+    request.update_mask = &mask;
+    op->next = updated;
+    cri_op_send(op, CONTAINERD_CONTAINERS "Update", &request.base,
+                &tutti__containerd__container_response__descriptor, CALL_MS);
+}
+
+void cri_confine(struct cri_op *op)
+{
+    Tutti__Cri__ContainerId request = TUTTI__CRI__CONTAINER_ID__INIT; /* has the same layout */
+    request.id = op->call->new_id;
+    op->next = container_read;
+    cri_op_send(op, CONTAINERD_CONTAINERS "Get", &request.base,
+                &tutti__containerd__container_response__descriptor, CALL_MS);
+}
