@@ -430,7 +430,7 @@ static int open_network(struct agent *agent, struct tt_err *err)
     }
     agent->driver->name_server = TT_SERVICE_DNS_TEXT;
     int r = network_new(&config, &agent->network, err);
-    return r == TT_OK ? ingress_new(o, agent->client_tls, network_services(agent->network),
+    return r == TT_OK ? ingress_new(o, agent->client_tls, network_tables(agent->network),
                                     &agent->ingress, err)
                       : r;
 }

@@ -13,8 +13,12 @@
 enum {
     DESCRIPTORS_MAX = 65536, /* fd-hard-limit */
     NAMESPACE_MAX = 63,
-    /* What each /24, such as the pods of a node, may hold once seven eighths are in use. */
+    /* What each /24 outside the cluster may hold once seven eighths are in use. */
     SUBNET_CONNECTIONS = 64,
+    /* What each pod or node may hold once they have three eighths. They get at most half. */
+    MEMBER_CONNECTIONS = 16,
+    SUBNET_BITS = 24,
+    SUBNETS_MAX = 256,    /* of one pod CIDR */
     EXCLUSIONS_MAX = 1000 /* HAProxy rejects a line of the certificate list with 2,048 words */
 };
 
@@ -50,6 +54,8 @@ static const char settings[] =
     "    timeout server 60s\n"
     "    timeout tunnel 1h\n"
     "backend clients\n"
+    "    stick-table type ip size 100k expire 1s store conn_cur\n"
+    "backend members\n"
     "    stick-table type ip size 100k expire 1s store conn_cur\n"
     "backend services\n"
     "    option http-server-close\n"
@@ -126,13 +132,36 @@ void ingress_config_init(struct ingress_config *config, const struct services *s
         "%sfrontend ingress\n"
         "    bind %s:80\n"
         "    bind %s:443 ssl crt-list certificates.list alpn h2,http/1.1\n"
+        "    acl is_member src,concat(/32),map_str(routes.map) -m found\n"
+        "    acl is_member src,ipmask(24),concat(/24),map_str(routes.map) -m found\n"
+        "    tcp-request connection track-sc1 src table members if is_member\n"
         "    tcp-request connection track-sc1 src,ipmask(24) table clients\n"
+        "    tcp-request connection track-sc2 ipv4(0.0.0.0) table members if is_member\n"
+        "    tcp-request connection reject if { sc2_conn_cur gt %u }\n"
+        "    tcp-request connection reject if { sc1_conn_cur gt %d } { sc2_conn_cur gt %u }\n"
         "    tcp-request connection reject if { sc1_conn_cur gt %d } { fe_conn gt %u }\n%s",
-        settings, listen, listen, SUBNET_CONNECTIONS, capacity() / 8 * 7, rules);
+        settings, listen, listen, capacity() / 2, MEMBER_CONNECTIONS, capacity() / 8 * 3,
+        SUBNET_CONNECTIONS, capacity() / 8 * 7, rules);
     /* With a filter, HAProxy ignores the names in a certificate, which its owner can choose. */
     tt_buf_c(&config->files[INGRESS_CERTIFICATES], INGRESS_FALLBACK_CERTIFICATE " !*\n");
     if (is_shared) {
         tt_buf_printf(&config->files[INGRESS_ROUTES], "=capacity %u\n", capacity());
+    }
+}
+
+void ingress_config_add_peers(struct ingress_config *config, struct peers *peers)
+{
+    size_t count = 0;
+    TT_AUTO_FREE struct tt_cidr *ranges = peers_list(peers, &count);
+    for (size_t i = 0; i < count; i++) {
+        unsigned bits = ranges[i].bits == 32 ? 32 : SUBNET_BITS;
+        uint64_t step = UINT64_C(1) << (32 - bits);
+        for (uint64_t k = 0; k < SUBNETS_MAX && k * step < tt_cidr_count(ranges[i]); k++) {
+            char text[TT_CIDR_TEXT_SIZE];
+            tt_cidr_format((struct tt_cidr){(uint32_t)((ranges[i].first / step + k) * step), bits},
+                           text);
+            tt_buf_printf(&config->files[INGRESS_ROUTES], "%s member\n", text);
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 #ifndef AGENT_INGRESS_CONFIG_H
 #define AGENT_INGRESS_CONFIG_H
 
+#include "agent/network/peers.h"
 #include "agent/network/services.h"
 #include "base/map.h"
 #include "lib/json/json.h"
@@ -23,7 +24,8 @@ enum ingress_file {
     INGRESS_CERTIFICATES, /* files and the server names that select them */
     /* One map, so that an update is atomic. It maps "HOST^" to every host of the cluster, and
      * "=HOST|PATH" (exact), "HOST|PATH/" (prefix) and "HOST|" (default) to
-     * "ADDRESS:PORT:NAMESPACE:REDIRECT". */
+     * "ADDRESS:PORT:NAMESPACE:REDIRECT". The keys "ADDRESS/32" and "ADDRESS/24" identify nodes and
+     * their pods. */
     INGRESS_ROUTES,
     INGRESS_MAIN,
     INGRESS_FILE_COUNT
@@ -39,6 +41,8 @@ extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
  * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free. */
 void ingress_config_init(struct ingress_config *config, const struct services *services,
                          const char *listen, bool is_shared);
+/* Lets HAProxy recognize the connections of the cluster's pods and nodes. */
+void ingress_config_add_peers(struct ingress_config *config, struct peers *peers);
 /* Declares the VirtualHost with this `spec`, which must outlive `config`. Declare all hosts before
  * adding any, so that a wildcard's certificate is not presented for another namespace's host. */
 void ingress_config_declare(struct ingress_config *config, yyjson_val *spec);

@@ -13,6 +13,7 @@
 
 #include "agent/ingress/config.h"
 #include "agent/ingress/haproxy.h"
+#include "agent/network/peers.h"
 #include "agent/network/proxy/owners.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
@@ -53,7 +54,8 @@ struct ingress {
     const struct agent_options *options;
     struct tt_tls_context *tls;
     const struct services *services;
-    uint64_t services_version; /* owners_version at the last sync */
+    struct peers *peers;
+    uint64_t tables_version; /* of `services` and `peers` at the last sync */
     char dir[HAPROXY_PATH_SIZE - FILE_NAME_SIZE - 1];
     struct tt_loop *loop; /* owned */
     struct tt_api_client *client;
@@ -278,6 +280,7 @@ static const char *generate(const struct ingress *ingress, struct ingress_config
     }
     qsort(hosts, count, sizeof *hosts, compare_hosts);
     ingress_config_init(ret_config, ingress->services, ingress->options->ingress_listen, is_shared);
+    ingress_config_add_peers(ret_config, ingress->peers);
     for (size_t i = 0; i < count; i++) {
         ingress_config_declare(ret_config, ((const struct host *)hosts[i])->spec);
     }
@@ -405,8 +408,9 @@ static void sync_fired(struct tt_timer *timer)
     uint64_t version = owners_version(ingress->services);
     bool is_synced =
         ingress->node != NULL && tt_informer_is_synced(ingress->informers[0]) && version > 0;
-    ingress->is_dirty |= version != ingress->services_version;
-    ingress->services_version = version;
+    version += peers_version(ingress->peers);
+    ingress->is_dirty |= version != ingress->tables_version;
+    ingress->tables_version = version;
     ingress->sync_at_ms = UINT64_MAX;
     if (is_synced && ingress->is_dirty) {
         select_hosts(ingress);
@@ -582,7 +586,7 @@ static void loop_stopping(void *ctx)
 }
 
 int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
-                const struct services *services, struct ingress **ret_ingress, struct tt_err *err)
+                struct network_tables tables, struct ingress **ret_ingress, struct tt_err *err)
 {
     struct ingress *ingress = TT_NEW(struct ingress);
     const struct tt_loop_config loop = {.name = "ingress",
@@ -593,7 +597,8 @@ int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
                                         .ctx = ingress};
     ingress->options = options;
     ingress->tls = tls;
-    ingress->services = services;
+    ingress->services = tables.services;
+    ingress->peers = tables.peers;
     ingress->sync_at_ms = UINT64_MAX;
     ingress->hosts = tt_map_new(HOSTS_MAX, free_host);
     ingress->node_arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);

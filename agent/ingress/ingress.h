@@ -10,12 +10,12 @@
 #define AGENT_INGRESS_INGRESS_H
 
 #include "agent/agent_options.h"
+#include "agent/network/network.h"
 #include "api/client/api_client.h"
 
 struct ingress;
-struct services;
 int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
-                const struct services *services, struct ingress **ret_ingress,
+                struct network_tables tables, struct ingress **ret_ingress,
                 struct tt_err *err) TT_MUST_USE;
 /* Stops the thread and frees `ingress`. HAProxy keeps running. Accepts NULL. */
 void ingress_free(struct ingress *ingress);

@@ -2,6 +2,7 @@
 #include "agent/network/conntrack.h"
 
 #include <arpa/inet.h>
+#include <stdlib.h>
 
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter/nf_conntrack_tcp.h>
@@ -10,9 +11,11 @@
 
 #include "agent/network/netlink.h"
 #include "base/file.h"
+#include "base/mem.h"
 
 enum {
     SYSCTL_SIZE_MAX = 64,
+    SOURCES_MAX = 1 << 18,
     FILTER_IP_SRC = 1 /* CTA_FILTER_F_CTA_IP_SRC, which the kernel's headers do not export */
 };
 
@@ -199,6 +202,76 @@ int conntrack_count_sources(const struct tt_map *sources, uint64_t *ret_total, s
     r = visit_entries(0, count_entry, &counter, err);
     netlink_close(&counter.netlink);
     *ret_total = counter.total;
+    return r;
+}
+
+struct remote_counter {
+    const struct tt_cidr *ranges;
+    size_t range_count;
+    struct tt_map *sources; /* owned; address -> struct conntrack_source */
+    uint64_t total;
+};
+
+static int compare_with_range(const void *key, const void *item)
+{
+    const struct tt_cidr *range = item;
+    uint32_t address = *(const uint32_t *)key;
+    return tt_cidr_has(*range, address) ? 0 : address < range->first ? -1 : 1;
+}
+
+static int count_remote(void *ctx, struct tt_str body)
+{
+    struct remote_counter *counter = ctx;
+    struct tt_str original =
+        netlink_find(tt_str_skip(body, sizeof(struct nfgenmsg)), CTA_TUPLE_ORIG);
+    uint32_t address = number_of(netlink_find(netlink_find(original, CTA_TUPLE_IP), CTA_IP_V4_SRC));
+    const struct tt_str key = tt_str((const char *)&address, sizeof address);
+    if (bsearch(&address, counter->ranges, counter->range_count, sizeof *counter->ranges,
+                compare_with_range) == NULL) {
+        return TT_OK;
+    }
+    struct conntrack_source *source = tt_map_get(counter->sources, key);
+    if (source == NULL) {
+        source = TT_NEW(struct conntrack_source);
+        if (tt_map_set(counter->sources, key, source, NULL) != TT_OK) {
+            tt_free(source); /* the cluster has fewer pods */
+            return TT_OK;
+        }
+    }
+    source->count++;
+    counter->total++;
+    return TT_OK;
+}
+
+static int compare_counts(const void *left, const void *right)
+{
+    const struct conntrack_source *const *a = left, *const *b = right;
+    return ((*a)->count < (*b)->count) - ((*a)->count > (*b)->count);
+}
+
+int conntrack_evict(const struct tt_cidr *ranges, size_t range_count, uint64_t count_min,
+                    uint64_t *ret_deleted, struct tt_err *err)
+{
+    struct remote_counter counter = {ranges, range_count, tt_map_new(SOURCES_MAX, tt_free), 0};
+    *ret_deleted = 0;
+    int r = visit_entries(0, count_remote, &counter, err);
+    if (r == TT_OK && counter.total > count_min) {
+        TT_AUTO_FREE struct conntrack_source **all =
+            tt_xcalloc(tt_map_count(counter.sources), sizeof *all);
+        size_t count = 0;
+        struct tt_str key;
+        void *source;
+        for (size_t cursor = 0; tt_map_next(counter.sources, &cursor, &key, &source);) {
+            all[count++] = source;
+        }
+        qsort(all, count, sizeof *all, compare_counts);
+        for (size_t i = 0; i < count && *ret_deleted <= counter.total / 2; i++) {
+            all[i]->is_released = true;
+            *ret_deleted += all[i]->count;
+        }
+        r = conntrack_count_sources(counter.sources, &counter.total, err);
+    }
+    tt_map_free(counter.sources);
     return r;
 }
 

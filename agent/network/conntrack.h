@@ -6,6 +6,7 @@
 #ifndef AGENT_NETWORK_CONNTRACK_H
 #define AGENT_NETWORK_CONNTRACK_H
 
+#include "base/cidr.h"
 #include "base/map.h"
 
 /* Adds to `addresses` the translated destination (DNAT) of each TCP connection that is opening,
@@ -37,6 +38,10 @@ struct conntrack_source {
  * sources. */
 int conntrack_count_sources(const struct tt_map *sources, uint64_t *ret_total,
                             struct tt_err *err) TT_MUST_USE;
+/* If the source addresses in the sorted `ranges` have more than `count_min` entries, deletes those
+ * of the largest sources, which together have half. Sets *ret_deleted to their number. */
+int conntrack_evict(const struct tt_cidr *ranges, size_t range_count, uint64_t count_min,
+                    uint64_t *ret_deleted, struct tt_err *err) TT_MUST_USE;
 /* Returns the maximum number of entries, or 0 if it is unknown or unlimited. */
 uint64_t conntrack_table_size(void);
 /* Returns the current number of entries, or 0 if it is unknown. */

@@ -637,9 +637,9 @@ static void limits_changed(void *ctx)
     sync_network(network);
 }
 
-const struct services *network_services(const struct network *network)
+struct network_tables network_tables(const struct network *network)
 {
-    return network->services;
+    return (struct network_tables){network->services, network->peers};
 }
 
 void network_write_metrics(struct network *network, struct tt_buf *out)
@@ -757,7 +757,7 @@ int network_new(const struct network_config *config, struct network **ret_networ
     network->services = services_new(network->pacer);
     services_set_node(network->services, config->node_name, network->own.address, 0);
     network->isolation = isolation_new();
-    network->throttle = throttle_new();
+    network->throttle = throttle_new(network->peers);
     api_service_set(network->services, config->servers, config->server_count);
     path_in(network, "/pods", path);
     int r = attachments_new(path, &network->attachments, err);

@@ -16,6 +16,7 @@
 #include "base/queue.h"
 
 struct network;
+struct peers;
 struct services;
 struct network_config {
     const char *root;                  /* the agent's directory; absolute */
@@ -56,8 +57,12 @@ enum { NETWORK_DRAIN_S = 4 };
  * most NETWORK_DRAIN_S seconds. Does not block. Does not wait if the network thread's mailbox is
  * full. Set request->loop, done, namespace and address first. */
 void network_wait_drained(struct network *network, struct network_request *request);
-/* Returns the node's Service table, which is borrowed until network_free. */
-const struct services *network_services(const struct network *network);
+struct network_tables {
+    const struct services *services;
+    struct peers *peers;
+};
+/* Returns the node's tables of Services and nodes, which are borrowed until network_free. */
+struct network_tables network_tables(const struct network *network);
 /* Appends the counters of the namespaces' network limits in the Prometheus text format. */
 void network_write_metrics(struct network *network, struct tt_buf *out);
 /* Removes tutti's CNI configuration file from `config_dir`, if it exists, so that the container

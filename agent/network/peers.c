@@ -3,7 +3,10 @@
  * conflicts stays marked and is rechecked on every apply. */
 #include "agent/network/peers.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/log.h"
 #include "base/map.h"
@@ -20,7 +23,11 @@ struct peer {
     bool is_rejected;            /* the conflict has been logged */
 };
 struct peers {
-    struct tt_map *all; /* owned; node name -> struct peer */
+    struct tt_map *all;   /* owned; node name -> struct peer */
+    pthread_mutex_t lock; /* protects `list` and `count` */
+    struct tt_cidr *list; /* owned; see peers_list */
+    size_t count;
+    _Atomic uint64_t version;
 };
 
 static bool is_same(const struct overlay_node *a, const struct overlay_node *b)
@@ -131,6 +138,53 @@ static void reject_peer(struct tt_str name, struct peer *peer, struct tt_str own
     peer->is_rejected = true;
 }
 
+static int compare_ranges(const void *left, const void *right)
+{
+    const struct tt_cidr *a = left, *b = right;
+    return (a->first > b->first) - (a->first < b->first);
+}
+
+static void publish(struct peers *peers, const struct overlay_node *own)
+{
+    struct tt_cidr *list = tt_xcalloc(2 * tt_map_count(peers->all) + PEERS_OWN_COUNT, sizeof *list);
+    size_t count = PEERS_OWN_COUNT;
+    struct tt_str name;
+    void *value;
+    list[0] = own->range;
+    list[1] = (struct tt_cidr){own->address, 32};
+    for (size_t cursor = 0; tt_map_next(peers->all, &cursor, &name, &value);) {
+        const struct peer *peer = value;
+        if (peer->is_applied) {
+            list[count++] = peer->applied.range;
+            list[count++] = (struct tt_cidr){peer->applied.address, 32};
+        }
+    }
+    qsort(list + PEERS_OWN_COUNT, count - PEERS_OWN_COUNT, sizeof *list, compare_ranges);
+    (void)pthread_mutex_lock(&peers->lock); /* a default mutex cannot fail */
+    peers->version += count != peers->count || memcmp(list, peers->list, count * sizeof *list) != 0;
+    tt_free(peers->list);
+    peers->list = list;
+    peers->count = count;
+    (void)pthread_mutex_unlock(&peers->lock);
+}
+
+uint64_t peers_version(const struct peers *peers)
+{
+    return peers->version;
+}
+
+struct tt_cidr *peers_list(struct peers *peers, size_t *ret_count)
+{
+    (void)pthread_mutex_lock(&peers->lock); /* a default mutex cannot fail */
+    struct tt_cidr *list = tt_xcalloc(peers->count + 1, sizeof *list);
+    for (size_t i = 0; i < peers->count; i++) {
+        list[i] = peers->list[i];
+    }
+    *ret_count = peers->count;
+    (void)pthread_mutex_unlock(&peers->lock);
+    return list;
+}
+
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new)
 {
     size_t cursor = 0;
@@ -159,6 +213,7 @@ void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new
             }
         }
     }
+    publish(peers, &own->node);
 }
 
 /* ---- lifecycle ---- */
@@ -167,6 +222,7 @@ struct peers *peers_new(void)
 {
     struct peers *peers = TT_NEW(struct peers);
     peers->all = tt_map_new(PEERS_MAX, tt_free);
+    (void)pthread_mutex_init(&peers->lock, NULL); /* cannot fail with default attributes */
     return peers;
 }
 
@@ -174,6 +230,8 @@ void peers_free(struct peers *peers)
 {
     if (peers != NULL) {
         tt_map_free(peers->all);
+        tt_free(peers->list);
+        (void)pthread_mutex_destroy(&peers->lock); /* unlocked */
         tt_free(peers);
     }
 }

@@ -33,6 +33,13 @@ struct peers_local {
  * adds those of all nodes again. Skips a node whose CIDR overlaps this or another node's, or whose
  * address a third node has. A node that shares this node's address gets rules but no route. */
 void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new);
+/* Returns a number that changes whenever peers_list does. Any thread may call it. */
+uint64_t peers_version(const struct peers *peers);
+enum { PEERS_OWN_COUNT = 2 };
+/* Returns the pod CIDRs and the addresses (as /32) of all nodes as of the last peers_apply, if any.
+ * The first PEERS_OWN_COUNT are this node's, and the others are sorted. The caller frees the array.
+ * Any thread may call this function. */
+struct tt_cidr *peers_list(struct peers *peers, size_t *ret_count);
 /* Stores the first InternalIP of the Node object `node` in *ret_address. Returns false if there is
  * none or it is not an IPv4 address. */
 bool peers_read_address(yyjson_val *node, uint32_t *ret_address);

@@ -1,5 +1,6 @@
 /* Chains, in the order in which a packet traverses them:
  *   spoofed     drops pod packets with a forged source or a loopback destination
+ *   untracked   exempts outgoing VXLAN packets from conntrack, as `spoofed` does incoming ones
  *   wrapped     drops VXLAN packets that do not come from a cluster node
  *   wrapping    drops VXLAN packets that pods send: after SNAT they would come from a node
  *   knowing     limits the DNS server to pods and the node itself, and limits each namespace's
@@ -87,6 +88,12 @@ static void add_overlay(const char *table, struct tt_buf *out)
                   "add rule ip %s wrapping iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK
                   "\" } udp dport %d ip daddr != @pod_ranges drop\n",
                   table, OVERLAY_PORT);
+    /* Each inner flow has its own source port, and would take another entry on both nodes. */
+    tt_buf_printf(
+        out, "add rule ip %s spoofed udp dport %d ip saddr @nodes fib daddr type local notrack\n",
+        table, OVERLAY_PORT);
+    tt_buf_printf(out, "add rule ip %s untracked udp dport %d ip daddr @nodes notrack\n", table,
+                  OVERLAY_PORT);
     tt_buf_printf(out, "add rule ip %s wrapped udp dport %d ip saddr != @nodes drop\n", table,
                   OVERLAY_PORT);
 }
@@ -106,6 +113,7 @@ static const char *const base_lines[] = {
     "chain spoofed { type filter hook prerouting priority -300; }",
     SPOOFED,
     UNSPECIFIED,
+    "chain untracked { type filter hook output priority -300; }",
     "chain wrapped { type filter hook input priority 0; }",
     "chain wrapping { type filter hook forward priority 0; }",
     "chain knowing { type filter hook input priority 0; }",

@@ -5,6 +5,9 @@
  * it. A namespace beyond its share then gets a rule that drops its new connections. The limit on
  * the connection rate bounds what a namespace can add between two scans.
  *
+ * The namespaces of other nodes' pods are unknown here. If the table is nearly full, the scan
+ * therefore deletes the entries of the remote pods and nodes that have the most (ADR 0553).
+ *
  * A failed scan leaves the namespaces' rules unchanged. */
 #include "agent/network/throttle.h"
 
@@ -19,6 +22,7 @@
 
 #include "agent/network/conntrack.h"
 #include "agent/network/netlink.h"
+#include "agent/network/peers.h"
 #include "base/cell.h"
 #include "base/cidr.h"
 #include "base/clock.h"
@@ -41,6 +45,7 @@ enum {
     /* Fractions of the connection tracking table: */
     RATE_DIVISOR = 8,    /* new connections of a namespace per second, and their burst */
     FLOOR_DIVISOR = 16,  /* entries that a namespace may always hold */
+    FREE_DIVISOR = 8,    /* free entries below which those of other nodes are evicted */
     GROWTH_DIVISOR = 64, /* growth that causes a scan before RESCAN_TICKS have passed */
     RESCAN_TICKS = 5,
 };
@@ -73,6 +78,8 @@ struct account {
 struct scan {
     uv_work_t work;
     struct tt_map *sources; /* owned; address -> struct conntrack_source; NULL = no scan runs */
+    struct peers *peers;    /* borrowed */
+    uint64_t deleted;       /* result: the evicted entries of other nodes */
     uint64_t total;         /* result: the remaining entries */
     struct tt_err err;      /* result */
 };
@@ -443,7 +450,20 @@ static void update_blocked(struct throttle *throttle, uint64_t total)
 static void run_scan(uv_work_t *work)
 {
     struct scan *scan = TT_CONTAINER_OF(work, struct scan, work);
-    TT_IGNORE(conntrack_count_sources(scan->sources, &scan->total, &scan->err)); /* kept in err */
+    uint64_t size = conntrack_table_size();
+    scan->deleted = 0;
+    int r = conntrack_count_sources(scan->sources, &scan->total, &scan->err);
+    if (r != TT_OK || size == 0 || scan->total <= size - size / FREE_DIVISOR) {
+        return;
+    }
+    size_t count = 0;
+    TT_AUTO_FREE struct tt_cidr *ranges = peers_list(scan->peers, &count);
+    if (count > PEERS_OWN_COUNT) {
+        TT_IGNORE(conntrack_evict(ranges + PEERS_OWN_COUNT, count - PEERS_OWN_COUNT,
+                                  size / FREE_DIVISOR, &scan->deleted,
+                                  &scan->err)); /* kept in err */
+    }
+    scan->total -= tt_u64_min(scan->deleted, scan->total);
 }
 
 static void count_entries(struct throttle *throttle)
@@ -472,6 +492,13 @@ static void scan_done(uv_work_t *work, int status)
     } else if (status == 0 && throttle->loop != NULL) {
         count_entries(throttle);
         update_blocked(throttle, scan->total);
+        throttle->scan_count -= tt_u64_min(scan->deleted, throttle->scan_count);
+    }
+    if (scan->deleted > 0) {
+        TT_LOG(TT_LOG_WARN, "network",
+               "the connection tracking table is nearly full; deleted the entries of the remote "
+               "pods and nodes that had the most",
+               TT_F_U64("count", scan->deleted));
     }
     tt_map_free(TT_TAKE(scan->sources));
 }
@@ -538,9 +565,10 @@ static void tick_fired(struct tt_timer *timer)
 
 /* ---- lifecycle ---- */
 
-struct throttle *throttle_new(void)
+struct throttle *throttle_new(struct peers *peers)
 {
     struct throttle *throttle = TT_NEW(struct throttle);
+    throttle->scan.peers = peers;
     throttle->accounts = tt_map_new(PODS_MAX, tt_free);
     throttle->pods = tt_map_new(PODS_MAX, NULL);
     throttle->released = tt_map_new(PODS_MAX, NULL);

@@ -28,7 +28,9 @@ enum throttle_limit {
 };
 
 struct throttle;
-struct throttle *throttle_new(void);
+struct peers;
+/* Creates a throttle that borrows `peers`, the nodes of the cluster. */
+struct throttle *throttle_new(struct peers *peers);
 /* Starts a check, once a second, of the drop counters in the nftables table `table` (borrowed) and
  * of the connection tracking table. A check calls `changed` if throttle_apply has new rules to
  * record; throttle_add_pod and throttle_remove_pod do not call it. */

@@ -306,22 +306,40 @@ class IngressTest(unittest.TestCase):
             pass
         self.admin("set map routes.map =capacity 1000")
 
-    def test_5bb_one_subnet_cannot_take_the_last_connections(self):
-        def connect(source):
+    def connect_idle(self, source):
+        """Leaves a connection from `source` open, and returns whether HAProxy has accepted it."""
+        try:
             client = socket.create_connection((self.node.address, 80), HANG_S, (source, 0))
             self.addCleanup(client.close)
-            try:
-                client.sendall(b"GET / HTTP/1.1\r\nHost: none.test\r\n\r\n")
-                return client.recv(100)
-            except ConnectionError:
-                return b""
+            client.sendall(b"GET / HTTP/1.1\r\nHost: none.test\r\n\r\n")
+            return bool(client.recv(100))
+        except ConnectionError:
+            return False
 
-        acl = re.search(r"^(\d+) .*'fe_conn'", self.admin("show acl"), re.M)[1]
-        self.assertTrue(all([connect(lan.OUTSIDE) for _ in range(70)]))
-        self.admin(f"add acl #{acl} 0:")  # HAProxy now counts as nearly full
+    def exceed(self, counter):
+        """Makes HAProxy's first limit on the `counter` count as exceeded."""
+        acl = re.search(rf"^(\d+) .*'{counter}'", self.admin("show acl"), re.M)[1]
+        self.admin(f"add acl #{acl} 0:")
         self.addCleanup(self.admin, f"del acl #{acl} 0:")
-        self.assertFalse(connect(lan.OUTSIDE))
-        self.assertTrue(connect(lan.HUB))
+
+    def test_5bb_one_subnet_cannot_take_the_last_connections(self):
+        self.assertTrue(all([self.connect_idle(lan.OUTSIDE) for _ in range(70)]))
+        self.exceed("fe_conn")
+        self.assertFalse(self.connect_idle(lan.OUTSIDE))
+        self.assertTrue(self.connect_idle(lan.HUB))
+
+    def test_5bc_pods_and_nodes_cannot_lock_out_a_proxy_in_their_subnet(self):
+        cidr = self.cluster.call("GET", "/api/v1/nodes/n1")["spec"]["podCIDR"]
+        members = (self.node.address, cidr.replace(".0/24", ".1"))
+        with self.node.place.inside():
+            self.assertTrue(all([self.connect_idle(source) for source in members * 70]))
+        self.exceed("fe_conn")
+        self.assertTrue(self.connect_idle(lan.HUB))
+        self.doCleanups()
+        self.exceed("sc2_conn_cur")
+        with self.node.place.inside():
+            self.assertFalse(any(self.connect_idle(source) for source in members))
+        self.assertTrue(self.connect_idle(lan.HUB))
 
     def test_5c_wildcard_certificate_is_not_presented_for_hosts_of_other_namespaces(self):
         hosts = ["rsa.zone.test", "released.zone.test"]

@@ -325,6 +325,41 @@ class TenantPodsTest(unittest.TestCase):
                                        lan.sh("nft list table ip tutti-n2", node.enter)),
                  HANG_S, 0.1)  # fmt: skip
 
+    def test_pods_of_other_nodes_cannot_keep_the_connection_tracking_table_full(self):
+        node = self.nodes["n2"]
+        setting = "/proc/sys/net/netfilter/nf_conntrack_"
+        if not 0 < (size := int(lan.sh(f"cat {setting}max"))) <= 262144:
+            self.skipTest("the table is too large to fill")
+        # Without its limit, the one other node can open as many connections as several.
+        rule = lan.sh(f"nft -ae insert rule ip tutti-n1 arriving ip saddr {self.attacker.address} "
+                      "accept", self.nodes["n1"].enter)  # fmt: skip
+        self.addCleanup(lan.sh, "nft delete rule ip tutti-n1 arriving "
+                        + re.search(r"handle \d+", rule)[0], self.nodes["n1"].enter)  # fmt: skip
+        self.addCleanup(lan.sh, f"echo 30 > {setting}udp_timeout", node.enter)
+        lan.sh(f"echo 3600 > {setting}udp_timeout", node.enter)
+        lan.sh(f"echo 1 > {setting}udp_timeout", self.nodes["n1"].enter)
+        self.addCleanup(lan.sh, f"echo 30 > {setting}udp_timeout", self.nodes["n1"].enter)
+        self.create("tenant", pod("sink", "n2", SLEEP))
+        sink = self.wait_running("tenant", "sink")
+        self.addCleanup(self.call, "DELETE", "/api/v1/namespaces/tenant/pods/sink")
+        self.create("default", pod("modest", "n1", SLEEP))
+        modest = self.wait_running("default", "modest")
+        self.udp_socket(modest).sendto(b"", (self.victim.address, 9))
+
+        def count():
+            return int(lan.sh(f"cat {setting}count", node.enter))
+
+        def fill():
+            client, before = self.udp_socket(self.attacker), count()
+            for port in range(10000, 10000 + size // 32):
+                client.sendto(b"", (sink.address, port))
+            self.assertLess(count() - before, size // 32 + 500, "VXLAN packets are tracked")
+            return count() > size // 16 * 15 or "nearly full" in node.log()
+
+        wait_for("the table is nearly full", fill, 3 * HANG_S, 0.01)
+        wait_for("the entries are deleted", lambda: count() < size // 2, HANG_S, 0.2)
+        self.assertIn(f"src={modest.address} ", lan.sh("cat /proc/net/nf_conntrack", node.enter))
+
     def start_registry(self, node, handler):
         with self.nodes[node].place.inside():  # containerd accepts plain HTTP on loopback
             registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), handler)

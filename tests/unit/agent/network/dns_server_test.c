@@ -56,7 +56,7 @@ static void responds_while_the_owner_updates_and_blocks(void **state)
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
     yyjson_val *headless = parse(arena, service), *endpoints = parse(arena, slice);
     struct services *services = services_new(NULL);
-    struct throttle *throttle = throttle_new();
+    struct throttle *throttle = throttle_new(NULL);
     struct dns_server *server = NULL;
     (void)state;
     services_set(services, TT_STR("ns"), TT_STR("web"), headless);
@@ -86,7 +86,7 @@ static void fails_to_start_until_the_port_is_free(void **state)
 {
     int fd = open_client();
     struct services *services = services_new(NULL);
-    struct throttle *throttle = throttle_new();
+    struct throttle *throttle = throttle_new(NULL);
     struct dns_server *first = NULL, *second = NULL;
     (void)state;
     assert_int_equal(dns_server_new(services, throttle, &first, NULL), TT_OK);

@@ -47,7 +47,7 @@ static int set_up(void **state)
     assert_int_equal(
         getsockname(harness->listener, (struct sockaddr *)&harness->upstream_address, &size), 0);
     harness->stream = (struct dns_stream){.services = harness->services,
-                                          .throttle = throttle_new(),
+                                          .throttle = throttle_new(NULL),
                                           .upstream = upstream,
                                           .ctx = harness};
     assert_int_equal(dns_stream_start(&harness->stream, harness->loop, &any, NULL), TT_OK);

@@ -10,7 +10,7 @@
 
 static void pods_of_a_namespace_share_its_cpu_time(void **state)
 {
-    struct throttle *throttle = throttle_new();
+    struct throttle *throttle = throttle_new(NULL);
     unsigned served = 0;
     (void)state;
     throttle_add_pod(throttle, 1, TT_STR("noisy/a"));
