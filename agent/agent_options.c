@@ -12,6 +12,7 @@
 
 enum {
     OPTION_COUNT = 31,
+    FIRST_COUNT = 15,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
     SHUTDOWN_S_MAX = 3600,
@@ -24,38 +25,10 @@ enum {
 #define SYSTEM_ROOT "/var/lib/tutti-agent"
 #define PLUGIN_DIR  "/var/lib/kubelet/device-plugins"
 
-static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
+/* Fills in the options that follow those of the node's identity and containers. */
+static void fill_rest(struct agent_options *o, struct tt_option *table)
 {
-    const struct tt_option options[OPTION_COUNT] = {
-        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this node (required)"},
-        {"server", 's', TT_OPTION_STRING, &o->server, "URL,…",
-         "Comma-separated server URLs, tried in order"},
-        {"kubeconfig", 0, TT_OPTION_STRING, &o->kubeconfig, "FILE",
-         "Read the server URLs from this kubeconfig instead of --server"},
-        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE",
-         "Certificate of this node (default: agent.crt in --data-dir)"},
-        {"key", 0, TT_OPTION_STRING, &o->key, "FILE",
-         "Private key of this node (default: agent.key in --data-dir)"},
-        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE",
-         "Trusted CA certificates (default: ca.crt in --data-dir)"},
-        {"token-file", 0, TT_OPTION_STRING, &o->token_file, "FILE",
-         "File with a join token, used to obtain a certificate and key if no valid pair exists"},
-        {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR",
-         "Directory for volumes, logs and certificates (required)"},
-        {"runtime-endpoint", 0, TT_OPTION_STRING, &o->runtime_endpoint, "URL",
-         "CRI socket of the container runtime (default: unix:///run/containerd/containerd.sock)"},
-        {"listen", 0, TT_OPTION_STRING, &o->listen, "HOST:PORT",
-         "Listen address of the log server (default: 127.0.0.1:10250)"},
-        {"advertise", 0, TT_OPTION_STRING, &o->advertise, "HOST",
-         "Address advertised to the servers (default: the host of --listen)"},
-        {"node-labels", 0, TT_OPTION_STRING, &o->node_labels, "KEY=VALUE,…",
-         "Labels to set when registering the Node"},
-        {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
-         "Unsafe sysctls that pods may set, such as kernel.msg*"},
-        {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
-         "Use the seccomp profile RuntimeDefault for containers that set none (default: true)"},
-        {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
-         "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
+    const struct tt_option options[OPTION_COUNT - FIRST_COUNT] = {
         {"eviction-hard", 0, TT_OPTION_STRING, &o->eviction_hard, "SIGNAL<AMOUNT,…",
          "Thresholds below which pods are evicted, such as nodefs.available<10%; replaces all "
          "defaults (default: 100Mi of memory, and 10% or at most 1Gi of disk space)"},
@@ -97,6 +70,43 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
         {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     memcpy(table, options, sizeof options);
+}
+
+static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
+{
+    const struct tt_option options[FIRST_COUNT] = {
+        {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this node (required)"},
+        {"server", 's', TT_OPTION_STRING, &o->server, "URL,…",
+         "Comma-separated server URLs, tried in order"},
+        {"kubeconfig", 0, TT_OPTION_STRING, &o->kubeconfig, "FILE",
+         "Read the server URLs from this kubeconfig instead of --server"},
+        {"cert", 0, TT_OPTION_STRING, &o->cert, "FILE",
+         "Certificate of this node (default: agent.crt in --data-dir)"},
+        {"key", 0, TT_OPTION_STRING, &o->key, "FILE",
+         "Private key of this node (default: agent.key in --data-dir)"},
+        {"ca", 0, TT_OPTION_STRING, &o->ca, "FILE",
+         "Trusted CA certificates (default: ca.crt in --data-dir)"},
+        {"token-file", 0, TT_OPTION_STRING, &o->token_file, "FILE",
+         "File with a join token, used to obtain a certificate and key if no valid pair exists"},
+        {"data-dir", 'd', TT_OPTION_STRING, &o->data_dir, "DIR",
+         "Directory for volumes, logs and certificates (required)"},
+        {"runtime-endpoint", 0, TT_OPTION_STRING, &o->runtime_endpoint, "URL",
+         "CRI socket of the container runtime (default: unix:///run/containerd/containerd.sock)"},
+        {"listen", 0, TT_OPTION_STRING, &o->listen, "HOST:PORT",
+         "Listen address of the log server (default: 127.0.0.1:10250)"},
+        {"advertise", 0, TT_OPTION_STRING, &o->advertise, "HOST",
+         "Address advertised to the servers (default: the host of --listen)"},
+        {"node-labels", 0, TT_OPTION_STRING, &o->node_labels, "KEY=VALUE,…",
+         "Labels to set when registering the Node"},
+        {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
+         "Unsafe sysctls that pods may set, such as kernel.msg*"},
+        {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
+         "Use the seccomp profile RuntimeDefault for containers that set none (default: true)"},
+        {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
+         "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
+    };
+    memcpy(table, options, sizeof options);
+    fill_rest(o, table + FIRST_COUNT);
 }
 
 void agent_options_help(struct tt_buf *buf)

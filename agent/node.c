@@ -78,6 +78,8 @@ struct node {
     uint64_t volumes_due_ms;   /* monotonic time of the next check for volumes */
     char *orphans;             /* owned; see node_set_orphans; NULL = none */
     uint64_t orphans_since_ms; /* wall time at which `orphans` was set */
+    char *backoff;             /* owned; see node_set_backoff; NULL = none */
+    uint64_t backoff_since_ms; /* wall time at which `backoff` was set */
     uint64_t ready_since_ms;   /* wall time of the last Ready transition */
     uint64_t written_ms;       /* monotonic time of the last status write */
     uint64_t renewed_ms;       /* monotonic time of the last renewal attempt */
@@ -229,6 +231,11 @@ static void write_conditions(const struct node *node, struct tt_json_writer *jso
                                              tt_str_c(node->orphans)};
         write_condition(node, json, &orphans, node->orphans_since_ms);
     }
+    if (node->backoff != NULL) {
+        const struct tt_condition backoff = {TT_NODE_NAMESPACE_BACKOFF, "True",
+                                             "NamespacesCausedPressure", tt_str_c(node->backoff)};
+        write_condition(node, json, &backoff, node->backoff_since_ms);
+    }
     const struct tt_condition ready = {"Ready", "True", "AgentReady",
                                        TT_STR("The agent and its container runtime are ready.")};
     const struct tt_condition not_ready = {"Ready", "False", "ContainerRuntimeNotReady",
@@ -322,6 +329,7 @@ static void free_when_done(struct node *node)
         void (*closed)(void *) = node->closed;
         void *closed_ctx = node->closed_ctx;
         tt_free(node->orphans);
+        tt_free(node->backoff);
         tt_free(node);
         closed(closed_ctx);
     }
@@ -454,6 +462,7 @@ static bool is_status_current(const struct node *node, yyjson_val *object)
     return ready_condition_is(object, node->runtime_ready && !node->is_shutting_down) &&
            tt_condition_is_true(object, TT_NODE_VOLUMES_PRESENT) == node->has_volumes &&
            tt_condition_is_true(object, TT_NODE_ORPHANS_PRESENT) == (node->orphans != NULL) &&
+           tt_condition_is_true(object, TT_NODE_NAMESPACE_BACKOFF) == (node->backoff != NULL) &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
 }
@@ -587,6 +596,16 @@ void node_set_orphans(struct node *node, struct tt_str names)
     tt_free(node->orphans);
     node->orphans = names.len > 0 ? tt_str_xdup(names) : NULL;
     node->is_stale = true;
+}
+
+void node_set_backoff(struct node *node, struct tt_str namespaces)
+{
+    if (!tt_str_eq(namespaces, tt_str_c(node->backoff))) {
+        node->backoff_since_ms = node->backoff == NULL ? wall_ms(node) : node->backoff_since_ms;
+        tt_free(node->backoff);
+        node->backoff = namespaces.len > 0 ? tt_str_xdup(namespaces) : NULL;
+        node->is_stale = true;
+    }
 }
 
 struct node *node_new(const struct node_config *config)

@@ -44,6 +44,8 @@ void node_set_pressure(struct node *node, enum tt_pressure pressure, const char 
 /* Sets the condition OrphanedPodsPresent with the message `names` (copied), or removes the
  * condition if `names` is empty. A change is written to the servers asynchronously. */
 void node_set_orphans(struct node *node, struct tt_str names);
+/* Sets or removes the condition NamespaceBackOff in the same way. */
+void node_set_backoff(struct node *node, struct tt_str namespaces);
 /* Reports the node as not ready from now on, because it is shutting down. */
 void node_shut_down(struct node *node);
 /* Stops maintaining the Node object and its heartbeat; the Node is not deleted. Frees `node` and

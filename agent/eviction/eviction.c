@@ -4,21 +4,22 @@
  *   1. stop the containers of force-deleted pods
  *   2. disk: remove unused images, one at a time
  *   3. disk: remove the containers, volumes and logs of finished pods
- *   4. evict one pod, and wait until it is gone
+ *   4. disk: cancel the image pulls of one namespace
+ *   5. evict one pod, and wait until it is gone
  *
  * Disk usage comes from a scan: the runtime reports the writable layers, and the pool measures the
  * files. Without disk pressure, a scan covers only the pods that have storage limits. With it, the
  * scan also covers deleted files, images and provisioned PersistentVolumes, and the pool measures
- * containerd's layers too. If those volumes are the cause, step 4 stops the pods that write to them
- * and spares all others. */
+ * containerd's layers too. If those volumes are the cause, step 5 stops the pods that write to them
+ * and spares all others. Steps 4 and 5 start a backoff of the namespace. */
 #include "agent/eviction/eviction.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/eviction/deleted_files.h"
-#include "agent/eviction/local_volumes.h"
+#include "agent/eviction/consistent_scan.h"
+#include "agent/eviction/eviction_internal.h"
 #include "agent/eviction/orphan_inodes.h"
 #include "agent/eviction/usage.h"
 #include "agent/metrics/meter.h"
@@ -35,9 +36,9 @@ enum {
     SETTLE_MS = 3000,       /* the runtime frees layers asynchronously */
     LAYERS_MS = 25000,      /* longest wait for the runtime to measure the layers again */
     IMAGES_MS = 30000,      /* between searches that find no unused image */
-    BASELINE_MS = 300000,   /* between measurements of the volumes' baseline */
-    BASELINE_PAUSE_FACTOR = 100,
-    RESERVED_MS = 10000, /* between measurements of the images while space is not ample */
+    FROZEN_MS = 120000,     /* then a scan is stuck, such as on the FUSE server of a frozen pod */
+    PULL_CANCELS_MAX = 4,   /* per period of pressure */
+    REPEATS_MAX = 3,        /* see evict_namespace */
     LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
     IMAGE_LAYERS_MAX = 65536,
     IMAGES_DIVISOR = 4, /* the images and volumes of a namespace are free up to this fraction */
@@ -48,62 +49,6 @@ static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
     TT_PRESSURE_DISK,   TT_PRESSURE_DISK, TT_PRESSURE_DISK};
 static const char *const resource_of[EVICTION_SIGNALS] = {
     "memory", "pids", "ephemeral-storage", "inodes", "ephemeral-storage", "inodes"};
-
-struct usages {
-    struct eviction *eviction;
-    struct pod_usage *items; /* owned */
-    size_t count;
-};
-struct pressure {
-    enum eviction_signal signal; /* the first that is met; EVICTION_SIGNALS = none */
-    uint64_t onset_ms;           /* wall time since which one has been met */
-    uint64_t until_ms;           /* monotonic; the condition is true until then */
-    uint64_t resume_ms;          /* monotonic; nothing is reclaimed until then */
-    char awaited[64];            /* UID of the last evicted pod, until it is gone */
-    bool has_purged;             /* the last step removed finished pods */
-};
-struct eviction {
-    struct eviction_config config;
-    struct counters_host host;
-    struct tt_timer tick;
-    atomic_bool is_stopped;
-    struct observation observed[EVICTION_SIGNALS];
-    struct pressure pressures[TT_PRESSURES];
-    bool is_busy; /* `call` or `work` is running */
-    struct rt_call call;
-    struct rt_storage storage;
-    /* Image garbage collection: */
-    bool is_collecting;     /* usage has passed the high threshold, and not yet the low one */
-    uint64_t images_due_ms; /* monotonic */
-    /* The scan: */
-    uv_work_t work;
-    struct usages scanned;        /* the pool thread's while `work` runs */
-    struct local_volumes volumes; /* the pool thread's while `work` runs */
-    struct tt_map *images;        /* see images_of; exists while the pods are listed */
-    bool scans_all;               /* it began under disk pressure */
-    uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
-    uint64_t scan_began_ms, scan_due_ms; /* monotonic */
-    /* The usage of the volumes when the disk last had ample space: */
-    uv_work_t baseline_work;
-    struct tt_map *baseline;         /* owned; NULL = not measured yet */
-    struct tt_map *next_baseline;    /* owned; the pool thread's while `baseline_work` runs */
-    bool measures_baseline;          /* otherwise `baseline_work` measures only the images */
-    int64_t reserved, next_reserved; /* bytes in images; the latter like next_baseline */
-    int64_t reference;               /* see struct volume_space */
-    uint64_t reserved_due_ms;        /* monotonic */
-    uint64_t baseline_began_ms, baseline_due_ms; /* monotonic; never due while it is measured */
-};
-
-static uint64_t now_ms(const struct eviction *eviction)
-{
-    return tt_clock_ms(eviction->config.clock);
-}
-
-static int64_t threshold_of(const struct eviction *eviction, enum eviction_signal signal)
-{
-    return thresholds_value(&eviction->config.options->hard[signal],
-                            eviction->observed[signal].capacity);
-}
 
 static int64_t without(int64_t amount, int64_t part)
 {
@@ -218,29 +163,49 @@ static void update_pressure(struct eviction *eviction, enum tt_pressure kind)
     }
     if (signal < EVICTION_SIGNALS && pressure->signal == EVICTION_SIGNALS) {
         pressure->onset_ms = tt_clock_wall_ms(eviction->config.clock);
-        pressure->has_purged = false;
+        pressure->began_ms = now_ms(eviction);
+        pressure->cancel_count = 0;
+        pressure->has_purged = pressure->is_attributed = false;
         eviction->images_due_ms = 0;
     }
     pressure->signal = signal;
     if (signal < EVICTION_SIGNALS) {
-        pressure->until_ms = now_ms(eviction) + options->transition_ms;
+        /* Brief pressure, which no scan can attribute, must not keep pods away for long. */
+        uint64_t now = now_ms(eviction), hold_ms = now - pressure->began_ms + SETTLE_MS;
+        pressure->until_ms = now + tt_u64_min(hold_ms, options->transition_ms);
         /* The cause omits the current amount, which would cause a write every second. */
         (void)snprintf(cause, sizeof cause, "%s fell below %s", thresholds_signal_name(signal),
                        format_amount(signal, threshold_of(eviction, signal), amount));
-    } else if (now_ms(eviction) < pressure->until_ms) {
+    } else if (!pressure->is_attributed && now_ms(eviction) < pressure->until_ms) {
         return;
     }
     node_set_pressure(eviction->config.node, kind, cause);
     sync_set_pressure(eviction->config.sync, kind, cause[0] != '\0');
 }
 
-static void observe(struct eviction *eviction)
+static void publish_backoffs(struct eviction *eviction)
+{
+    TT_AUTO_BUF struct tt_buf list;
+    tt_buf_init(&list, (size_t)BACKOFFS_MAX * BACKOFF_NAME_SIZE + 1);
+    backoff_write(&eviction->backoffs, now_ms(eviction), &list);
+    node_set_backoff(eviction->config.node, tt_buf_view(&list));
+    sync_set_backoff(eviction->config.sync, tt_buf_view(&list));
+}
+
+void eviction_observe(struct eviction *eviction)
 {
     thresholds_observe(eviction->config.root, eviction->storage.image_fs, eviction->observed);
     apply_reservation(eviction);
     for (enum tt_pressure kind = 0; kind < TT_PRESSURES; kind++) {
         update_pressure(eviction, kind);
     }
+    bool is_pulling = eviction->config.driver->ops->oldest_pull(eviction->config.driver) != NULL;
+    for (enum eviction_signal signal = 0; signal < EVICTION_SIGNALS; signal++) {
+        int64_t available = eviction->observed[signal].available;
+        int64_t *before = &eviction->before_pulls[signal];
+        *before = is_pulling && *before > available ? *before : available;
+    }
+    publish_backoffs(eviction);
 }
 
 /* ---- eviction ---- */
@@ -264,7 +229,19 @@ static bool must_reclaim(struct eviction *eviction, struct pressure *pressure)
     return now >= pressure->resume_ms;
 }
 
-static void evict(struct eviction *eviction, const struct pod_usage *usage,
+static const struct backoff *back_off(struct eviction *eviction, enum eviction_signal signal,
+                                      const char *ns, bool escalates)
+{
+    const struct backoff *backoff =
+        backoff_start(&eviction->backoffs, ns, escalates, now_ms(eviction),
+                      eviction->config.options->transition_ms);
+    eviction->pressures[pressure_of[signal]].is_attributed = true;
+    publish_backoffs(eviction);
+    return backoff;
+}
+
+/* Evicts the pod. Returns true if its namespace keeps causing pressure despite its backoff. */
+static bool evict(struct eviction *eviction, const struct pod_usage *usage,
                   struct usage_query query)
 {
     enum eviction_signal signal = query.signal;
@@ -283,6 +260,9 @@ static void evict(struct eviction *eviction, const struct pod_usage *usage,
     (void)snprintf(pressure->awaited, sizeof pressure->awaited, "%s", usage->pod->uid);
     pressure->resume_ms = now_ms(eviction) + CLEANUP_MS;
     pressure->has_purged = false;
+    bool suffices = usage_of(usage, query) >=
+                    threshold_of(eviction, signal) - eviction->observed[signal].available;
+    return back_off(eviction, signal, usage->pod->namespace, suffices)->repeats >= REPEATS_MAX;
 }
 
 static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kind)
@@ -295,12 +275,12 @@ static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kin
     sync_each_present(eviction->config.sync, list_running, &usages);
     const struct pod_usage *chosen = usage_choose(usages.items, usages.count, query);
     if (chosen != NULL) {
-        evict(eviction, chosen, query);
+        (void)evict(eviction, chosen, query);
     }
     usages_clear(&usages);
 }
 
-static bool is_one_fs(const struct eviction *eviction)
+bool eviction_is_one_fs(const struct eviction *eviction)
 {
     struct stat node, images;
     return stat(eviction->config.root, &node) == 0 &&
@@ -310,7 +290,8 @@ static bool is_one_fs(const struct eviction *eviction)
 /* Reports whether the pressure concerns the file system of images and layers. */
 static bool concerns_images(const struct eviction *eviction, enum eviction_signal signal)
 {
-    return signal < EVICTION_SIGNALS && (signal >= EVICTION_IMAGEFS || is_one_fs(eviction));
+    return signal < EVICTION_SIGNALS &&
+           (signal >= EVICTION_IMAGEFS || eviction_is_one_fs(eviction));
 }
 
 /* Removes what finished pods occupy. Returns true if there was anything. */
@@ -360,10 +341,85 @@ static void stop_writers(struct eviction *eviction, struct volume_charge charge,
     eviction->pressures[TT_PRESSURE_DISK].resume_ms = eviction->scan_due_ms;
 }
 
+/* Evicts all pods of `ns`, which could take turns to fill the disk, if the node has others. */
+static void evict_namespace(struct eviction *eviction, const char *ns)
+{
+    const struct usages *all = &eviction->scanned;
+    bool is_shared = false;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct pod *pod = all->items[i].pod;
+        is_shared |=
+            !pod->is_finished && !usage_is_critical(pod) && strcmp(pod->namespace, ns) != 0;
+    }
+    for (size_t i = 0; is_shared && i < all->count; i++) {
+        const struct pod *pod = all->items[i].pod;
+        if (!usage_is_critical(pod) && strcmp(pod->namespace, ns) == 0) {
+            sync_evict(eviction->config.sync, pod->uid,
+                       "The pod's namespace has repeatedly caused disk pressure on the node. ",
+                       true);
+        }
+    }
+}
+
+/* Cancels the oldest image pulls if they may be the cause. Returns true if it did. */
+static bool cancel_pulls(struct eviction *eviction, enum eviction_signal signal, int64_t pod_usage)
+{
+    struct rt_driver *driver = eviction->config.driver;
+    const char *ns = driver->ops->oldest_pull(driver);
+    int64_t growth = eviction->before_pulls[signal] - eviction->observed[signal].available;
+    uint64_t now = now_ms(eviction);
+    if (ns == NULL || (growth <= pod_usage && growth < threshold_of(eviction, signal))) {
+        return false;
+    }
+    driver->ops->cancel_pulls(
+        driver, ns, ns[0] != '\0' ? back_off(eviction, signal, ns, true)->until_ms - now : 0);
+    eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + SETTLE_MS;
+    eviction->pressures[TT_PRESSURE_DISK].cancel_count++;
+    return true;
+}
+
+/* Reports whether the scan justifies an eviction. Otherwise may take a milder step. */
+static bool is_conclusive(struct eviction *eviction, const struct pod_usage *chosen,
+                          struct usage_query query)
+{
+    const struct observation fs = eviction->observed[query.signal];
+    int64_t used = chosen != NULL ? usage_of(chosen, query) : 0;
+    if (used > (fs.capacity - fs.available) / 2) {
+        return true; /* nothing can hide more */
+    }
+    /* A stream of new pulls must not shield a pod. */
+    if (eviction->pressures[TT_PRESSURE_DISK].cancel_count < PULL_CANCELS_MAX &&
+        cancel_pulls(eviction, query.signal, used)) {
+        return false;
+    }
+    if (!eviction->freezes) {
+        eviction->pressures[TT_PRESSURE_DISK].resume_ms = 0;
+    }
+    return eviction->is_consistent;
+}
+
+/* Withdraws the allowance of the pods whose images can relieve the pressure, if the other usage of
+ * each namespace is too small to matter. */
+static void charge_all_images(struct eviction *eviction, struct usage_query query)
+{
+    struct usages *all = &eviction->scanned;
+    int64_t threshold = threshold_of(eviction, query.signal);
+    int64_t deficit = threshold - eviction->observed[query.signal].available;
+    if (usage_largest_excess(all->items, all->count, query, false) >= threshold) {
+        return;
+    }
+    for (size_t i = 0; i < all->count; i++) {
+        const struct disk_usage images = all->items[i].all_images;
+        if ((usage_is_space(query.signal) ? images.bytes : images.inodes) >= deficit) {
+            all->items[i].images = images;
+        }
+    }
+}
+
 static void reclaim_disk(struct eviction *eviction)
 {
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
-    const struct usage_query query = {pressure->signal, is_one_fs(eviction)};
+    const struct usage_query query = {pressure->signal, eviction_is_one_fs(eviction)};
     /* Purges do not take turn after turn, or a stream of finished pods would shield a pod. */
     if (purge_finished(eviction, query) && !pressure->has_purged) {
         pressure->has_purged = true;
@@ -371,8 +427,12 @@ static void reclaim_disk(struct eviction *eviction)
         eviction->images_due_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
+    charge_all_images(eviction, query);
     const struct pod_usage *chosen =
         usage_choose(eviction->scanned.items, eviction->scanned.count, query);
+    if (!is_conclusive(eviction, chosen, query)) {
+        return;
+    }
     const struct observation fs = eviction->observed[query.signal];
     const struct volume_charge charge = local_volumes_find_cause(
         &eviction->volumes, eviction->scanned.items, eviction->scanned.count, query,
@@ -387,7 +447,9 @@ static void reclaim_disk(struct eviction *eviction)
         }
     } else if (chosen != NULL && (!awaits_layers || usage_of(chosen, query) >=
                                                         threshold_of(eviction, query.signal))) {
-        evict(eviction, chosen, query);
+        if (evict(eviction, chosen, query)) {
+            evict_namespace(eviction, chosen->pod->namespace);
+        }
     }
 }
 
@@ -400,13 +462,20 @@ static void measure(uv_work_t *work)
                                     .image_fs = eviction->storage.image_fs,
                                     .entries_max = USAGE_ENTRIES_MAX,
                                     .cancel = &eviction->is_stopped};
-    usage_measure(eviction->scanned.items, eviction->scanned.count, &scan);
     const struct deleted_files_query query = {.host = &eviction->host,
                                               .root = eviction->config.root,
                                               .image_fs = eviction->storage.image_fs,
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
-    deleted_files_measure(eviction->scanned.items, eviction->scanned.count, &query);
+    struct usages *all = &eviction->scanned;
+    eviction->is_consistent = false;
+    if (eviction->scans_all && eviction->freezes) {
+        eviction->is_consistent = consistent_scan_measure(all->items, all->count, &scan, &query,
+                                                          eviction->config.options);
+    } else {
+        usage_measure(all->items, all->count, &scan);
+        deleted_files_measure(all->items, all->count, &query);
+    }
     if (eviction->scans_all) {
         orphan_inodes_measure(eviction->scanned.items, eviction->scanned.count, &scan);
     }
@@ -435,12 +504,15 @@ static void measured(uv_work_t *work, int status)
         now + tt_u64_max(SCAN_MS, SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms));
     if (!eviction->is_stopped) {
         enforce_limits(eviction);
-        observe(eviction);
+        eviction_observe(eviction);
         if (eviction->scans_all && must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK])) {
             /* A scan reads the inode tables, so it must not repeat at once if nothing helps. */
             uint64_t pause_ms = SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms);
             eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + tt_u64_min(pause_ms, SCAN_MS);
             reclaim_disk(eviction);
+        }
+        if (eviction->scans_all) { /* the first scan fills the caches, which shortens a freeze */
+            eviction->freezes = eviction->pressures[TT_PRESSURE_DISK].awaited[0] == '\0';
         }
     }
     usages_clear(&eviction->scanned);
@@ -513,7 +585,8 @@ static void charge_images(struct eviction *eviction)
         struct disk_usage allowance = {
             eviction->observed[EVICTION_IMAGEFS].capacity / IMAGES_DIVISOR,
             eviction->observed[EVICTION_IMAGEFS_INODES].capacity / IMAGES_DIVISOR};
-        size_t count = is_one_fs(eviction) && eviction->reserved > 0 ? eviction->volumes.count : 0;
+        size_t count =
+            eviction_is_one_fs(eviction) && eviction->reserved > 0 ? eviction->volumes.count : 0;
         for (size_t i = 0; i < count; i++) {
             const struct local_volume *volume = &eviction->volumes.items[i];
             if (strcmp(volume->namespace, ns) == 0) {
@@ -579,87 +652,6 @@ static void start_scan(struct eviction *eviction, bool scans_all)
     }
 }
 
-/* ---- the baseline of volumes ---- */
-
-static void refresh_baseline(struct eviction *eviction);
-
-/* Reports whether the file system of the volumes is far from all of its thresholds, if `reserved`
- * bytes count as available. */
-static bool has_ample_space(const struct eviction *eviction, int64_t reserved)
-{
-    enum eviction_signal end = is_one_fs(eviction) ? EVICTION_SIGNALS : EVICTION_IMAGEFS;
-    for (enum eviction_signal signal = EVICTION_NODEFS; signal < end; signal++) {
-        const struct volume_space space = {eviction->observed[signal].available,
-                                           usage_is_space(signal) ? reserved : 0,
-                                           eviction->reference};
-        if (!local_volumes_has_ample_space(space, threshold_of(eviction, signal))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void measure_baseline(uv_work_t *work)
-{
-    struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, baseline_work);
-    if (eviction->measures_baseline) {
-        eviction->next_baseline =
-            local_volumes_measure_baseline(eviction->config.root, &eviction->is_stopped);
-    }
-    eviction->next_reserved = local_volumes_measure_reserved(eviction->config.root);
-}
-
-static void accept_baseline(struct eviction *eviction)
-{
-    int64_t sum = eviction->observed[EVICTION_NODEFS].available + eviction->reserved;
-    if (sum > eviction->reference || has_ample_space(eviction, 0)) {
-        eviction->reference = sum;
-    }
-    tt_map_free(eviction->baseline);
-    eviction->baseline = TT_TAKE(eviction->next_baseline);
-}
-
-static void baseline_measured(uv_work_t *work, int status)
-{
-    struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, baseline_work);
-    uint64_t now = now_ms(eviction);
-    uint64_t pause_ms = BASELINE_PAUSE_FACTOR * (now - eviction->baseline_began_ms);
-    TT_ASSERT(status == 0); /* the work is never canceled */
-    eviction->baseline_due_ms =
-        eviction->measures_baseline ? now + tt_u64_max(BASELINE_MS, pause_ms) : now;
-    eviction->reserved_due_ms = now + RESERVED_MS;
-    eviction->reserved = eviction->next_reserved;
-    if (!eviction->is_stopped) {
-        observe(eviction); /* the disk may have filled up meanwhile */
-        if (!eviction->measures_baseline) {
-            refresh_baseline(eviction);
-            return;
-        }
-        if (has_ample_space(eviction, eviction->reserved)) {
-            accept_baseline(eviction);
-        }
-    }
-    tt_map_free(TT_TAKE(eviction->next_baseline));
-}
-
-/* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
- * ample space, measures only the images, which may be the reason. */
-static void refresh_baseline(struct eviction *eviction)
-{
-    if (now_ms(eviction) < eviction->baseline_due_ms) {
-        return;
-    }
-    eviction->measures_baseline = has_ample_space(eviction, eviction->reserved);
-    if (!eviction->measures_baseline && now_ms(eviction) < eviction->reserved_due_ms) {
-        return;
-    }
-    eviction->baseline_began_ms = now_ms(eviction);
-    eviction->baseline_due_ms = UINT64_MAX;
-    int r = uv_queue_work(tt_loop_uv(eviction->config.loop), &eviction->baseline_work,
-                          measure_baseline, baseline_measured);
-    TT_ASSERT(r == 0); /* fails only without a callback */
-}
-
 /* ---- images ---- */
 
 static void image_removed(struct rt_call *call, const struct tt_err *err)
@@ -708,12 +700,15 @@ static bool collect_image(struct eviction *eviction)
 static void tick_fired(struct tt_timer *timer)
 {
     struct eviction *eviction = TT_CONTAINER_OF(timer, struct eviction, tick);
-    observe(eviction);
+    eviction_observe(eviction);
     reclaim_from_running(eviction, TT_PRESSURE_MEMORY);
     reclaim_from_running(eviction, TT_PRESSURE_PID);
     if (eviction->pressures[TT_PRESSURE_DISK].signal == EVICTION_SIGNALS) {
         claims_unblock(eviction->config.claims);
-        refresh_baseline(eviction);
+        eviction_refresh_baseline(eviction);
+    }
+    if (eviction->scanned.count > 0 && now_ms(eviction) - eviction->scan_began_ms > FROZEN_MS) {
+        pod_cgroup_thaw_all(POD_CGROUP_MOUNT);
     }
     if (eviction->is_busy || collect_image(eviction)) {
         return;
@@ -732,8 +727,9 @@ struct eviction *eviction_new(const struct eviction_config *config)
     for (size_t i = 0; i < TT_PRESSURES; i++) {
         eviction->pressures[i].signal = EVICTION_SIGNALS;
     }
-    observe(eviction);
-    refresh_baseline(eviction);
+    pod_cgroup_thaw_all(POD_CGROUP_MOUNT); /* the previous agent may have died during a scan */
+    eviction_observe(eviction);
+    eviction_refresh_baseline(eviction);
     tt_timer_init(&eviction->tick, config->loop, tick_fired);
     tt_timer_start(&eviction->tick, TICK_MS, TICK_MS);
     return eviction;

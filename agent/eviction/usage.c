@@ -12,6 +12,7 @@
 #include "agent/volumes/collect.h"
 #include "agent/volumes/volumes.h"
 #include "base/map.h"
+#include "model/kinds/workloads/node_pressure.h"
 #include "model/schema/quantity.h"
 
 #define STORAGE "ephemeral-storage"
@@ -21,7 +22,6 @@
 enum {
     DEPTH_MAX = 256,
     BLOCK_BYTES = 512,
-    CRITICAL_PRIORITY = 2000000000,
     BYTES_MIN = 1 << 20,
     INODES_MIN = 100,
     PIDS_MIN = 10,
@@ -271,6 +271,7 @@ void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(usages[i].pod->namespace, ns) == 0) {
+            usages[i].all_images = usages[i].images;
             deduct(&usages[i].images.bytes, &allowance.bytes);
             deduct(&usages[i].images.inodes, &allowance.inodes);
         }
@@ -389,7 +390,7 @@ int64_t usage_request(const struct pod *pod, enum eviction_signal signal)
 
 bool usage_is_critical(const struct pod *pod)
 {
-    return tt_json_get_i64(pod->spec, "priority", 0) >= CRITICAL_PRIORITY;
+    return tt_json_get_i64(pod->spec, "priority", 0) >= TT_CRITICAL_PRIORITY;
 }
 
 /* Returns, for each pod, the sum of what the evictable pods of its namespace use beyond their

@@ -33,6 +33,7 @@ struct pod_usage {
     struct disk_usage files;                     /* own volumes on disk, logs, messages */
     struct disk_usage layers;                    /* writable layers and runtime directories */
     struct disk_usage images;                    /* see usage_charge_images */
+    struct disk_usage all_images;                /* before that */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */

@@ -152,6 +152,9 @@ bool sync_evict_orphans(struct sync *sync);
 /* Sets a pressure condition, which rejects new pods unless they are critical or tolerate its taint.
  * Memory pressure rejects only BestEffort pods. */
 void sync_set_pressure(struct sync *sync, enum tt_pressure pressure, bool is_true);
+enum { SYNC_BACKOFF_SIZE = 2048 };
+/* Makes the new pods of the comma-separated `namespaces` (copied) wait, except critical ones. */
+void sync_set_backoff(struct sync *sync, struct tt_str namespaces);
 
 /* A stage of a node shutdown. */
 struct sync_shutdown {

@@ -12,6 +12,7 @@
 
 #define EVICTED "Evicted"
 #define WAITING "WaitingForOrphanedPod"
+#define BACKOFF TT_NODE_NAMESPACE_BACKOFF
 
 enum {
     KILL_DELAY_MS = 5000,
@@ -122,6 +123,14 @@ bool sync_check_overdue(struct sync_pod *sp)
 void sync_set_pressure(struct sync *sync, enum tt_pressure pressure, bool is_true)
 {
     sync->has_pressure[pressure] = is_true;
+}
+
+void sync_set_backoff(struct sync *sync, struct tt_str namespaces)
+{
+    if (!tt_str_eq_c(namespaces, sync->backoff)) {
+        (void)snprintf(sync->backoff, sizeof sync->backoff, "%.*s", TT_STR_ARG(namespaces));
+        sync_requeue_all(sync);
+    }
 }
 
 static bool tolerates(const struct pod *pod, const char *taint)
@@ -278,8 +287,8 @@ static bool may_wait(const struct sync_pod *sp)
     void *value;
     for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
         const struct sync_pod *other = value;
-        slots -= other != sp && other->pod != NULL && strcmp(other->sandbox.reason, WAITING) == 0 &&
-                 strcmp(other->namespace, sp->namespace) == 0;
+        slots -= other != sp && other->pod != NULL && !other->is_admitted &&
+                 other->sandbox.reason[0] != '\0' && strcmp(other->namespace, sp->namespace) == 0;
     }
     return slots > 0;
 }
@@ -298,23 +307,32 @@ static void reject_for(struct sync_pod *sp, struct shortage shortage)
     sync_reject(sp, shortage.reason);
 }
 
-void sync_admit(struct sync_pod *sp)
+/* Shows in the pod's status why it waits for admission, if it does. */
+static void set_waiting(struct sync_pod *sp, bool backs_off)
 {
     struct sync_slot *slot = &sp->sandbox;
+    const char *message =
+        backs_off ? "the pod's namespace has recently caused pressure on the node"
+                  : "a pod that the cluster does not list holds this pod's name, claim or "
+                    "resources on the node; after a restore, see \"tuttictl cluster plan\"";
+    const char *reason = backs_off ? BACKOFF : WAITING;
+    (void)snprintf(slot->reason, sizeof slot->reason, "%s", sp->is_admitted ? "" : reason);
+    (void)snprintf(slot->message, sizeof slot->message, "%s", sp->is_admitted ? "" : message);
+}
+
+void sync_admit(struct sync_pod *sp)
+{
     bool is_new = sync_observed(sp->sync, sp).sandbox_count == 0 && !sp->pod->is_finished &&
                   !sp->pod->is_deleting;
+    bool backs_off = !usage_is_critical(sp->pod) &&
+                     tt_node_backs_off(tt_str_c(sp->sync->backoff), tt_str_c(sp->namespace));
     struct shortage shortage = is_new ? find_shortage(sp) : (struct shortage){0};
-    sp->is_admitted = !is_new || !must_wait(sp, shortage.reason == NULL);
+    sp->is_admitted = !is_new || !(backs_off || must_wait(sp, shortage.reason == NULL));
     if (!sp->is_admitted && !may_wait(sp)) {
         sp->is_admitted = true;
         shortage = no_namespace_slot;
     }
-    (void)snprintf(slot->reason, sizeof slot->reason, "%s", sp->is_admitted ? "" : WAITING);
-    (void)snprintf(slot->message, sizeof slot->message, "%s",
-                   sp->is_admitted ? ""
-                                   : "a pod that the cluster does not list holds this pod's name, "
-                                     "claim or resources on the node; after a restore, see "
-                                     "\"tuttictl cluster plan\"");
+    set_waiting(sp, backs_off);
     if (!is_new || !sp->is_admitted || reject_under_pressure(sp) ||
         sync_reject_out_of_extended(sp) || sync_reject_out_of_containers(sp)) {
         return;

@@ -127,6 +127,7 @@ struct sync {
     bool has_unparsed_pod; /* a pod has no readable UID; remove no orphans */
     bool refs_stale;       /* pods changed, so their references may have */
     bool has_pressure[TT_PRESSURES];
+    char backoff[SYNC_BACKOFF_SIZE]; /* see sync_set_backoff */
     struct sync_shutdown shutdown;
     uint64_t links_hash;       /* of the containers that have log links */
     struct tt_timer pass;      /* runs the next pass */

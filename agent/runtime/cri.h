@@ -15,6 +15,7 @@
 #define CONTAINERD_SERVICES   "/containerd.services."
 #define CONTAINERD_CONTAINERS CONTAINERD_SERVICES "containers.v1.Containers/"
 #define CONTAINERD_IMAGES     CONTAINERD_SERVICES "images.v1.Images/"
+#define CONTAINERD_LEASES     CONTAINERD_SERVICES "leases.v1.Leases/"
 #define CONTAINERD_SNAPSHOTS  CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
 
 #endif

@@ -43,7 +43,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
     if (op->pull != NULL) {
-        cri_pull_end(op);
+        cri_pull_end(op, err);
     }
     if (op->cgroup[0] != '\0') {
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
@@ -67,7 +67,7 @@ static void op_done(struct tt_unary *cri, const struct tt_err *err)
 int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
                       struct tt_err *err)
 {
-    const char *ns = op->call->namespace != NULL ? op->call->namespace : "";
+    const char *ns = cri_op_namespace(op);
     op->share = tt_share_take(pool, tt_str_c(ns));
     return op->share != NULL
                ? TT_OK
@@ -85,6 +85,9 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
     tt_unary_fini(&op->cri);
     op->cri.metadata =
         tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_SERVICES)) ? &cri_namespace : NULL;
+    if (op->pull != NULL && strcmp(path, CRI_IMAGES "PullImage") == 0) {
+        op->cri.metadata = cri_pull_lease(op->pull);
+    }
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
@@ -592,6 +595,8 @@ static const struct rt_driver_ops ops = {.start = driver_start,
                                          .watch = cri_watch,
                                          .version = driver_version,
                                          .network_dirs = driver_network_dirs,
+                                         .oldest_pull = cri_oldest_pull,
+                                         .cancel_pulls = cri_cancel_pulls,
                                          .close = driver_close};
 
 static void ignore_closed(void *ctx)

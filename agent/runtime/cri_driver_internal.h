@@ -73,6 +73,11 @@ struct cri_op {
     char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
 
+static inline const char *cri_op_namespace(const struct cri_op *op)
+{
+    return op->call->namespace != NULL ? op->call->namespace : "";
+}
+
 /* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. Returns TT_EBUSY,
  * with `what` in the message, if the namespace has used its share. */
 int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
@@ -112,7 +117,8 @@ bool cri_image_is_oversized(const struct cri_op *op, const struct tt_err *err);
 /* Removes the oversized image op->id that `op` has pulled, pauses the pulls of its namespace, and
  * ends `op` with an error. */
 void cri_reject_image(struct cri_op *op);
-/* Returns TT_EBUSY while cri_reject_image has paused the pulls of op's namespace. */
+void cri_pause_pulls(struct cri_driver *driver, const char *ns, uint64_t pause_ms);
+/* Returns TT_EBUSY while cri_pause_pulls has paused the pulls of op's namespace. */
 int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Returns the directory of the writable layer in op's response from Snapshots.Mounts, or "". */
 const char *cri_writable_path(const struct cri_op *op);

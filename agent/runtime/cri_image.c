@@ -1,5 +1,5 @@
 /* Ensures that an image is present and that the pod may use it:
- *   ImageStatus -> ListImages -> PullImage -> ImageStatus
+ *   ImageStatus -> ListImages -> Leases.Create (containerd) -> PullImage -> ImageStatus
  * cri_prune.c cleans up after each pull. */
 #include <stdio.h>
 
@@ -89,6 +89,36 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
 
 static int send_pull(struct cri_op *op, struct tt_err *err)
 {
+    Tutti__Cri__ImageSpec image;
+    tutti__cri__image_spec__init(&image);
+    image.image = cri_text(op->call->image);
+    Tutti__Cri__PullImageRequest request;
+    tutti__cri__pull_image_request__init(&request);
+    request.image = &image;
+    Tutti__Cri__AuthConfig auth;
+    tutti__cri__auth_config__init(&auth);
+    if (op->call->auth.user != NULL) {
+        auth.username = cri_text(op->call->auth.user);
+        auth.password = cri_text(op->call->auth.password);
+        request.auth = &auth;
+    }
+    op->next = pulled;
+    return cri_op_first(op, CRI_IMAGES "PullImage", &request.base,
+                        &tutti__cri__pull_image_response__descriptor, PULL_MS, err);
+}
+
+static void lease_created(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err local_err;
+    tt_err_init(&local_err);
+    if (err != NULL || send_pull(op, &local_err) != TT_OK) {
+        op->is_settled = true;
+        cri_op_end(op, err != NULL ? err : &local_err);
+    }
+}
+
+static int begin_pull(struct cri_op *op, struct tt_err *err)
+{
     int r = cri_check_pull_pause(op, err);
     if (r == TT_OK) {
         r = cri_op_take_share(op, op->driver->pulls, "image pulls", err);
@@ -108,22 +138,9 @@ static int send_pull(struct cri_op *op, struct tt_err *err)
     if (op->call->pulling != NULL) {
         op->call->pulling(op->call);
     }
-    Tutti__Cri__ImageSpec image;
-    tutti__cri__image_spec__init(&image);
-    image.image = cri_text(op->call->image);
-    Tutti__Cri__PullImageRequest request;
-    tutti__cri__pull_image_request__init(&request);
-    request.image = &image;
-    Tutti__Cri__AuthConfig auth;
-    tutti__cri__auth_config__init(&auth);
-    if (op->call->auth.user != NULL) {
-        auth.username = cri_text(op->call->auth.user);
-        auth.password = cri_text(op->call->auth.password);
-        request.auth = &auth;
-    }
-    op->next = pulled;
-    return cri_op_first(op, CRI_IMAGES "PullImage", &request.base,
-                        &tutti__cri__pull_image_response__descriptor, PULL_MS, err);
+    op->next = lease_created;
+    return strcmp(op->driver->base.name, "containerd") == 0 ? cri_pull_create_lease(op, err)
+                                                            : send_pull(op, err);
 }
 
 static void images_listed(struct cri_op *op, const struct tt_err *err)
@@ -134,7 +151,7 @@ static void images_listed(struct cri_op *op, const struct tt_err *err)
     /* An oversized image that is about to be removed must not prevent other pulls. */
     if (err != NULL && !cri_image_is_oversized(op, err)) {
         cri_op_end(op, err);
-    } else if (send_pull(op, &local_err) != TT_OK) {
+    } else if (begin_pull(op, &local_err) != TT_OK) {
         op->is_settled = true;
         cri_op_end(op, &local_err);
     }

@@ -3,6 +3,8 @@
  *   failed pull     Get -> List -> Delete    the name, if this pull wrote it and none completed it
  *   too many names  Get -> Delete            each name that this pull added
  *   too many images as in cri_collect_image_start
+ * Each pull has its own lease, which the cleanup deletes last. containerd would keep the data of a
+ * canceled pull for a day. The lease of a timed-out pull is kept longer, so that a retry resumes.
  * A file for each pull holds its name until the cleanup has ended. A restarted agent treats the
  * pulls of the remaining files as failed. */
 #include "agent/runtime/cri_prune.h"
@@ -31,10 +33,16 @@ enum {
     NODE_IMAGES_MAX = 2048,
     IMAGE_AGE_MS = 120000, /* lets a pod create its container after the pull */
     PUBLISH_MS = 10000,
+    RESUME_MS = 3600000, /* since the start of a timed-out pull */
+    LEASE_MS = 86400000,
 };
 
 struct cri_pull {
-    struct tt_list link;          /* in pruner->queue once the pull has ended */
+    struct tt_list link;         /* in a list of the pruner */
+    struct cri_op *op;           /* borrowed; NULL once the pull has ended */
+    struct tt_http_header lease; /* its value is `lease_id` */
+    char lease_id[64];
+    bool is_released;             /* the cleanup has deleted the lease */
     struct tt_share *share;       /* owned while queued; may be NULL */
     char *path;                   /* owned; its file */
     uint64_t began_ms;            /* Unix time */
@@ -47,10 +55,11 @@ struct cri_pull {
     size_t offset;       /* of the current one */
 };
 struct cri_pruner {
-    struct cri_driver *driver; /* borrowed */
-    char *dir;                 /* owned */
-    struct tt_list queue;      /* of struct cri_pull; the first is being cleaned up */
-    struct rt_call call;       /* the running cleanup */
+    struct cri_driver *driver;         /* borrowed */
+    char *dir;                         /* owned */
+    struct tt_list queue;              /* of struct cri_pull; the first is being cleaned up */
+    struct tt_list pulling, resumable; /* of struct cri_pull, oldest first */
+    struct rt_call call;               /* the running cleanup */
     bool is_running;
     uint64_t pull_count;     /* makes file names unique */
     uint64_t publish_due_ms; /* monotonic; see pull_records_publish */
@@ -66,6 +75,8 @@ static struct cri_pull *pull_new(char *path, uint64_t began_ms)
     struct cri_pull *pull = TT_NEW(struct cri_pull);
     pull->path = path;
     pull->began_ms = began_ms;
+    (void)snprintf(pull->lease_id, sizeof pull->lease_id, "tutti-pull-%s", strrchr(path, '/') + 1);
+    pull->lease = (struct tt_http_header){TT_STR("containerd-lease"), tt_str_c(pull->lease_id)};
     tt_list_init(&pull->link);
     tt_buf_init(&pull->names, NAMES_SIZE_MAX);
     return pull;
@@ -195,14 +206,32 @@ static void candidate_read(struct cri_op *op, const struct tt_err *err)
     }
 }
 
+static void lease_deleted(struct cri_op *op, const struct tt_err *err)
+{
+    if (err != NULL && op->cri.grpc.status != TT_GRPC_NOT_FOUND) {
+        cri_op_end(op, err);
+        return;
+    }
+    first_pull(op->driver->pruner)->is_released = true;
+    continue_cleanup(op);
+}
+
 static void continue_cleanup(struct cri_op *op)
 {
-    const struct cri_pull *pull = first_pull(op->driver->pruner);
+    struct cri_pull *pull = first_pull(op->driver->pruner);
     struct tt_err err;
     tt_err_init(&err);
     if (pull->offset < pull->names.len) {
         op->next = candidate_read;
         send_name(op, CONTAINERD_IMAGES "Get", &tutti__containerd__get_image_response__descriptor);
+    } else if (!pull->is_released) {
+        Tutti__Containerd__DeleteLeaseRequest request =
+            TUTTI__CONTAINERD__DELETE_LEASE_REQUEST__INIT;
+        request.id = pull->lease_id;
+        request.sync = !pull->has_image; /* collects the garbage */
+        op->next = lease_deleted;
+        cri_op_send(op, CONTAINERD_LEASES "Delete", &request.base, &tutti__cri__empty__descriptor,
+                    CALL_MS);
     } else if (!pull->has_image || !pull->limits.collects) {
         cri_op_end(op, NULL);
     } else if (cri_collect_image_start(op, &err) != TT_OK) {
@@ -327,7 +356,29 @@ int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *pres
         return r;
     }
     op->pull = pull;
+    pull->op = op;
+    tt_list_push_back(&pruner->pulling, &pull->link);
     return TT_OK;
+}
+
+int cri_pull_create_lease(struct cri_op *op, struct tt_err *err)
+{
+    char time[TT_TIME_TEXT_SIZE];
+    Tutti__Containerd__Label expiry = TUTTI__CONTAINERD__LABEL__INIT, *labels = &expiry;
+    Tutti__Containerd__CreateLeaseRequest request = TUTTI__CONTAINERD__CREATE_LEASE_REQUEST__INIT;
+    (void)tt_time_format(op->pull->began_ms + LEASE_MS, time);
+    expiry.key = cri_text("containerd.io/gc.expire");
+    expiry.value = time;
+    request.id = op->pull->lease_id;
+    request.labels = &labels;
+    request.n_labels = 1;
+    return cri_op_first(op, CONTAINERD_LEASES "Create", &request.base,
+                        &tutti__cri__empty__descriptor, CALL_MS, err);
+}
+
+const struct tt_http_header *cri_pull_lease(const struct cri_pull *pull)
+{
+    return &pull->lease;
 }
 
 bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
@@ -353,19 +404,57 @@ bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
     return has_name || !is_containerd(op->driver);
 }
 
-void cri_pull_end(struct cri_op *op)
+/* Queues the cleanup of the timed-out pulls that began before the Unix time `before_ms`. */
+static void release_resumable(struct cri_pruner *pruner, uint64_t before_ms)
 {
+    while (!tt_list_empty(&pruner->resumable) &&
+           TT_CONTAINER_OF(pruner->resumable.next, struct cri_pull, link)->began_ms < before_ms) {
+        tt_list_push_back(&pruner->queue, tt_list_pop_front(&pruner->resumable));
+    }
+    cri_pruner_run(pruner);
+}
+
+void cri_pull_end(struct cri_op *op, const struct tt_err *err)
+{
+    struct cri_pruner *pruner = op->driver->pruner;
     struct cri_pull *pull = TT_TAKE(op->pull);
+    bool is_resumable =
+        !pull->has_image && err != NULL &&
+        (err->code == TT_ETIMEOUT || op->cri.grpc.status == TT_GRPC_DEADLINE_EXCEEDED);
     if (!pull->has_image) {
         add_candidate(pull, pull->name);
     }
-    if (pull->names.len == 0 && !pull->limits.collects) {
-        pull_remove(pull);
-        return;
+    pull->op = NULL;
+    pull->share = is_resumable ? NULL : TT_TAKE(op->share);
+    tt_list_remove(&pull->link);
+    tt_list_push_back(is_resumable ? &pruner->resumable : &pruner->queue, &pull->link);
+    release_resumable(pruner, tt_clock_wall_ms(tt_clock_real()) - RESUME_MS);
+}
+
+const char *cri_oldest_pull(const struct rt_driver *base)
+{
+    const struct cri_pruner *pruner = TT_CONTAINER_OF(base, const struct cri_driver, base)->pruner;
+    if (!tt_list_empty(&pruner->resumable)) {
+        return "";
     }
-    pull->share = TT_TAKE(op->share);
-    tt_list_push_back(&op->driver->pruner->queue, &pull->link);
-    cri_pruner_run(op->driver->pruner);
+    if (!tt_list_empty(&pruner->pulling)) {
+        return cri_op_namespace(TT_CONTAINER_OF(pruner->pulling.next, struct cri_pull, link)->op);
+    }
+    return pruner->is_running ? "" : NULL;
+}
+
+void cri_cancel_pulls(struct rt_driver *base, const char *ns, uint64_t pause_ms)
+{
+    struct cri_driver *driver = TT_CONTAINER_OF(base, struct cri_driver, base);
+    const struct tt_list *head = &driver->pruner->pulling;
+    cri_pause_pulls(driver, ns, pause_ms);
+    for (const struct tt_list *at = head->next; at != head; at = at->next) {
+        struct cri_op *op = TT_CONTAINER_OF(at, struct cri_pull, link)->op;
+        if (strcmp(cri_op_namespace(op), ns) == 0) {
+            tt_grpc_cancel(&op->cri.grpc);
+        }
+    }
+    release_resumable(driver->pruner, UINT64_MAX);
 }
 
 /* ---- lifecycle ---- */
@@ -404,6 +493,8 @@ int cri_pruner_new(struct cri_driver *driver, const char *root, struct cri_prune
     pruner->driver = driver;
     pruner->dir = TT_TAKE(path);
     tt_list_init(&pruner->queue);
+    tt_list_init(&pruner->pulling);
+    tt_list_init(&pruner->resumable);
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
         load_pull(pruner, entry->d_name);
     }
@@ -419,6 +510,9 @@ void cri_pruner_free(struct cri_pruner *pruner)
     }
     while (!tt_list_empty(&pruner->queue)) {
         pull_free(first_pull(pruner));
+    }
+    while (!tt_list_empty(&pruner->resumable)) {
+        pull_free(TT_CONTAINER_OF(pruner->resumable.next, struct cri_pull, link));
     }
     tt_free(pruner->dir);
     tt_free(pruner);

@@ -14,6 +14,8 @@ struct cri_driver;
 struct cri_op;
 struct cri_pruner;
 struct cri_pull;
+struct rt_driver;
+struct tt_http_header;
 
 struct cri_pull_limits {
     size_t names_max; /* of the pulled image; beyond it, the cleanup removes its new names */
@@ -34,11 +36,19 @@ void cri_pruner_run(struct cri_pruner *pruner);
  * or is NULL. On success, the caller must call cri_pull_end. */
 int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *present,
                    struct tt_err *err) TT_MUST_USE;
+/* Creates the containerd lease that holds what `op` pulls, and continues with op->next. */
+int cri_pull_create_lease(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Returns the request header that selects that lease. Other runtimes ignore it. */
+const struct tt_http_header *cri_pull_lease(const struct cri_pull *pull);
 /* Notes that the pull of `op` yielded `image`. Returns false if the pruner has meanwhile removed
  * the names that it pulled. */
 bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image);
 /* Queues the cleanup of op->pull. Takes op->share until then, so that a namespace cannot pull
  * faster than the pruner removes. */
-void cri_pull_end(struct cri_op *op);
+void cri_pull_end(struct cri_op *op, const struct tt_err *err);
+
+/* Implement rt_driver_ops. */
+const char *cri_oldest_pull(const struct rt_driver *base);
+void cri_cancel_pulls(struct rt_driver *base, const char *ns, uint64_t pause_ms);
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "agent/runtime/cri_driver_internal.h"
 #include "base/clock.h"
+#include "base/intmath.h"
 #include "proto/containerd.pb-c.h"
 
 #define SNAPSHOTTER "/io.containerd.snapshotter.v1."
@@ -348,11 +349,6 @@ static void image_rejected(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, &rejection);
 }
 
-static struct tt_str namespace_of(const struct cri_op *op)
-{
-    return tt_str_c(op->call->namespace != NULL ? op->call->namespace : "");
-}
-
 int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err)
 {
     struct tt_map *pauses = op->driver->pull_pauses;
@@ -363,22 +359,28 @@ int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err)
             (void)tt_map_remove(pauses, ns); /* safe during iteration */
         }
     }
-    return tt_map_get(pauses, namespace_of(op)) == NULL
+    return tt_map_get(pauses, tt_str_c(cri_op_namespace(op))) == NULL
                ? TT_OK
                : TT_FAIL(err, TT_EBUSY,
-                         "the image pulls of namespace %.*s are paused for a minute, because it "
-                         "pulled an image whose metadata is too large",
-                         TT_STR_ARG(namespace_of(op)));
+                         "the image pulls of namespace %s are paused, because it pulled an image "
+                         "that caused disk pressure or whose metadata is too large",
+                         cri_op_namespace(op));
+}
+
+void cri_pause_pulls(struct cri_driver *driver, const char *ns, uint64_t pause_ms)
+{
+    const uint64_t *previous_ms = tt_map_get(driver->pull_pauses, tt_str_c(ns));
+    uint64_t *until_ms = TT_NEW(uint64_t);
+    *until_ms = tt_u64_max(now_ms() + pause_ms, previous_ms != NULL ? *previous_ms : 0);
+    if (tt_map_set(driver->pull_pauses, tt_str_c(ns), until_ms, NULL) != TT_OK) {
+        tt_free(until_ms); /* a node has fewer namespaces */
+    }
 }
 
 /* The runtime may be unable to list images until the removal, so the pause keeps that rare. */
 void cri_reject_image(struct cri_op *op)
 {
-    uint64_t *until_ms = TT_NEW(uint64_t);
-    *until_ms = now_ms() + PULL_PAUSE_MS;
-    if (tt_map_set(op->driver->pull_pauses, namespace_of(op), until_ms, NULL) != TT_OK) {
-        tt_free(until_ms); /* a node has fewer namespaces */
-    }
+    cri_pause_pulls(op->driver, cri_op_namespace(op), PULL_PAUSE_MS);
     op->next = image_rejected;
     remove_image(op, op->id);
 }

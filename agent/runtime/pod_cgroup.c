@@ -11,10 +11,13 @@
 #include <unistd.h>
 
 #include "agent/runtime/pids_limit.h"
+#include "base/file.h"
 
 enum {
     PATH_SIZE = 512,
     TEXT_SIZE = 48,
+    FREEZE_POLLS = 200,
+    FREEZE_POLL_US = 5000,
     SHARES_MIN = 2,
     SHARES_MAX = 262144,
     WEIGHT_MAX = 10000,
@@ -97,6 +100,49 @@ int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod, 
     int r = write_limit(is_unified, dir, is_unified ? "memory.max" : "memory.limit_in_bytes",
                         pod_limit(pod, TT_MEMORY), cpu == TT_OK ? err : NULL);
     return cpu != TT_OK ? cpu : r;
+}
+
+static void thaw(const char *dir)
+{
+    (void)write_file(dir, "cgroup.freeze", "0", NULL); /* a cgroup has one of the two files */
+    (void)write_file(dir, "freezer.state", "THAWED", NULL);
+}
+
+void pod_cgroup_freeze(const char *mount, const struct pod *pod, bool is_frozen)
+{
+    char cgroup[POD_CGROUP_SIZE];
+    pod_cgroup_path(pod, cgroup);
+    TT_AUTO_FREE char *v1 = tt_xasprintf("%s/freezer%s", mount, cgroup);
+    TT_AUTO_FREE char *v2 = tt_xasprintf("%s%s", mount, cgroup);
+    bool is_unified = !tt_path_exists(v1);
+    const char *dir = is_unified ? v2 : v1;
+    TT_AUTO_FREE char *state =
+        tt_xasprintf("%s/%s", dir, is_unified ? "cgroup.events" : "freezer.state");
+    if (!is_frozen) {
+        thaw(dir);
+        return;
+    }
+    int r = write_file(dir, is_unified ? "cgroup.freeze" : "freezer.state",
+                       is_unified ? "1" : "FROZEN", NULL);
+    for (int i = 0; r == TT_OK && i < FREEZE_POLLS; i++) {
+        TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
+        r = tt_file_read(state, PATH_SIZE, &text, NULL);
+        if (r != TT_OK || text.len == 0 || strstr(text.ptr, is_unified ? "frozen 1" : "FROZEN")) {
+            return;
+        }
+        (void)usleep(FREEZE_POLL_US);
+    }
+}
+
+void pod_cgroup_thaw_all(const char *mount)
+{
+    glob_t found = {0};
+    TT_AUTO_FREE char *pattern = tt_xasprintf("%s{,/freezer}/k8s.io/ns-*/pod-*", mount);
+    (void)glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found); /* no match is fine */
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        thaw(found.gl_pathv[i]);
+    }
+    globfree(&found);
 }
 
 /* Removes `cgroup` from every v1 hierarchy in which it is empty. */

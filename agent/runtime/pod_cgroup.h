@@ -19,6 +19,11 @@ void pod_cgroup_path(const struct pod *pod, char out[POD_CGROUP_SIZE]);
  * memory limits from the containers' allocated sizes. Ignores a failure to set the CPU limit. */
 int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod,
                      struct tt_err *err) TT_MUST_USE;
+/* Freezes or thaws the pod's cgroup below `mount`. Waits up to about a second for a freeze. Ignores
+ * failures. Any thread may call this function. */
+void pod_cgroup_freeze(const char *mount, const struct pod *pod, bool is_frozen);
+/* Thaws the cgroups of all pods below `mount`. */
+void pod_cgroup_thaw_all(const char *mount);
 /* Removes the cgroup of the pod `uid` below `mount` if it is empty, and then that of its namespace
  * if that is empty too. Ignores failures. */
 void pod_cgroup_remove(const char *mount, const char *uid);

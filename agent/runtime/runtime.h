@@ -168,6 +168,12 @@ struct rt_driver_ops {
     const char *(*version)(const struct rt_driver *driver);
     /* Returns the borrowed CNI directories, valid once the runtime is ready; "" if not reported. */
     const struct rt_network_dirs *(*network_dirs)(const struct rt_driver *driver);
+    /* Returns the namespace of the oldest image pull that may hold disk space, or NULL. The string
+     * is valid until the loop continues, and is "" if the pull has ended. */
+    const char *(*oldest_pull)(const struct rt_driver *driver);
+    /* Cancels the image pulls of `ns`, fails its new ones for `pause_ms`, and removes what canceled
+     * and timed-out pulls have stored. */
+    void (*cancel_pulls)(struct rt_driver *driver, const char *ns, uint64_t pause_ms);
     /* Starts closing: running calls fail with TT_ECANCELED. Later frees the driver and calls
      * `closed`. */
     void (*close)(struct rt_driver *driver, void (*closed)(void *ctx), void *ctx);

@@ -39,8 +39,10 @@ HIDE = r"""
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/io_uring.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/inotify.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -60,8 +62,28 @@ static int in_ring(int fd)
     return syscall(SYS_io_uring_register, ring, IORING_REGISTER_FILES, &fd, 1) ||
            mmap(NULL, 64, PROT_READ, MAP_SHARED, ring, 0) == MAP_FAILED || close(ring);
 }
+/* Moves the file into whichever of two directories the agent is not about to read. */
+static int keep_moving(long mib)
+{
+    char event[4096];
+    int watch = inotify_init(), is_in_a = 1;
+    if (mkdir("/v/a", 0700) || mkdir("/v/b", 0700) || unlink("/v/hide")) return 1;
+    int a = inotify_add_watch(watch, "/v/a", IN_OPEN | IN_ONLYDIR);
+    inotify_add_watch(watch, "/v/b", IN_OPEN | IN_ONLYDIR);
+    for (int i = 0; i < 6000; i++) { /* the agent needs time to reach the file */
+        sprintf(event, "/v/%c/%d", "ab"[i % 2], i);
+        link("/v/ballast", event) == 0 || close(creat("/v/ballast", 0600));
+    }
+    posix_fallocate(creat("/v/a/f", 0600), 0, mib << 20);
+    while (read(watch, event, sizeof event) > 0) {
+        is_in_a = ((struct inotify_event *)event)->wd != a;
+        rename(is_in_a ? "/v/b/f" : "/v/a/f", is_in_a ? "/v/a/f" : "/v/b/f");
+    }
+    return 1;
+}
 int main(int argc, char **argv)
 {
+    if (strcmp(argv[1], "move") == 0) return keep_moving(atol(argv[3]));
     int is_deep = strcmp(argv[1], "deep") == 0;
     for (int i = 0; strstr(argv[1], "deep") && i < 20; i++) {
         char name[256] = "";
@@ -72,6 +94,13 @@ int main(int argc, char **argv)
            posix_fallocate(fd, 0, atol(argv[3]) << 20) || close(fd) || unlink("/v/hide") || pause();
 }
 """
+
+
+class Endless(bytes):
+    """A blob of which PrivateRegistry announces more than it sends."""
+
+    def __len__(self):
+        return 1 << 30
 
 
 def write(path, mib):
@@ -217,6 +246,7 @@ class PressureCase(unittest.TestCase):
             "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
             "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
         }, codes=(201,))  # fmt: skip
+        self.addCleanup(self.cluster.ctl, "delete", "secret", "login")
         return host
 
 
@@ -238,6 +268,30 @@ class HiddenUsageTest(PressureCase):
     def test_pod_is_evicted_for_a_file_with_a_long_path_in_its_layer(self):
         self.hide("deep", f"deep f {self.MOST}")
         self.wait_evicted("deep", "The node was low on resource: ephemeral-storage", True)
+
+    def test_pod_is_evicted_although_it_moves_its_file_ahead_of_the_scan(self):
+        self.hide("moves", f"move f {self.MOST}")
+        self.wait_evicted("moves", "The node was low on resource: ephemeral-storage", True)
+
+    def test_pull_that_fills_the_disk_and_never_completes_is_canceled(self):
+        blobs, layer = private_blobs(), Endless((self.free_mib() - 8) * MIB)
+        manifest = json.loads(blobs["own"])
+        config = json.loads(blobs[manifest["config"]["digest"]])
+        config["rootfs"]["diff_ids"] = [digest_of(b"")]
+        config = json.dumps(config).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        manifest["layers"] = [{**manifest["layers"][0], "digest": digest_of(b"x"),
+                               "size": len(layer)}]  # fmt: skip
+        own = json.dumps(manifest).encode()
+        blobs = {"own": own, digest_of(b"x"): layer, **{digest_of(b): b for b in (own, config)}}
+        manifest = pod("pulls", "n1", SLEEP, image=f"{self.serve(blobs)}/app:own",
+                       imagePullPolicy="Always")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "pulls")
+        wait_for("the disk is full", lambda: self.free_mib() < 15, HANG_S, 0.01)
+        blobs.clear()
+        wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
 
     def test_deleted_files_of_other_programs_are_not_truncated(self):
         snapshots = f"{self.node.runtime_dir}/root/io.containerd.snapshotter.v1.overlayfs/snapshots"
@@ -284,10 +338,16 @@ class HiddenUsageTest(PressureCase):
                  in self.cluster.ctl("events", "pod/most"), HANG_S, 0.2)  # fmt: skip
 
     def test_pod_is_evicted_for_a_large_image(self):
+        self.check_image_is_charged(self.free_mib() - 30)
+
+    def test_pod_is_evicted_for_an_image_within_the_allowance_if_no_pod_uses_much(self):
+        self.check_image_is_charged(15)
+
+    def check_image_is_charged(self, size_mib):
         blobs, layer = private_blobs(), io.BytesIO()
         with tarfile.open(fileobj=layer, mode="w") as archive:
             member = tarfile.TarInfo("large")
-            member.size = (self.free_mib() - 30) * MIB
+            member.size = size_mib * MIB
             archive.addfile(member, io.BytesIO(b"x" * member.size))
         manifest, packed = json.loads(blobs["copy"]), gzip.compress(layer.getvalue(), 1)
         config = json.loads(blobs[manifest["config"]["digest"]])
@@ -303,10 +363,73 @@ class HiddenUsageTest(PressureCase):
         manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
         self.create(manifest)
         self.wait_phase("large", "Running")
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "large")
         self.addCleanup(os.remove, f"{self.node.dir}/filler")
-        self.fill_disk(8)
+        self.fill_disk(12)
         self.wait_evicted("large", "The node was low on resource: ephemeral-storage", True)
-        wait_for("the image is removed", lambda: self.free_mib() > DISK_MIB // 2)
+        wait_for("the image is removed", lambda: self.free_mib() > 10 + size_mib)
+
+
+class BackoffTest(PressureCase):
+    TENANT = "/api/v1/namespaces/tenant/pods"
+
+    def test_only_the_namespace_that_caused_pressure_waits(self):
+        def status(name):
+            return self.cluster.call("GET", f"{self.TENANT}/{name}")["status"]
+
+        def create(name, node, script):
+            manifest = with_volume(name, script)
+            manifest["spec"].update(nodeName=node, tolerations=[{"operator": "Exists"}])
+            self.cluster.call("POST", self.TENANT, manifest, codes=(201,))
+
+        def fill(name):
+            uid = self.cluster.call("GET", f"{self.TENANT}/{name}")["metadata"]["uid"]
+            (marker,) = wait_for("the pod waits", lambda: glob.glob(
+                f"{self.node.data_dir}/pods/{uid}/**/waits", recursive=True))  # fmt: skip
+            os.remove(marker)
+            wait_for(f"{name} is evicted", lambda: status(name).get("reason") == "Evicted")
+            wait_for("the pressure has ended", lambda: not os.path.exists(os.path.dirname(marker))
+                     and condition(self.get_node(), "DiskPressure")["status"] == "False")
+
+        self.restart_agent("--eviction-pressure-transition-period", "5m")
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "tenant"}},
+                          codes=(201,))  # fmt: skip
+        waits = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done"
+        for i in range(5):
+            create(f"fills-{i}", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
+        wait_for("they run", lambda: all(status(f"fills-{i}")["phase"] == "Running"
+                                         for i in range(5)))  # fmt: skip
+        fill("fills-0")
+        wait_for("the backoff is reported", lambda: condition(
+            self.get_node(), "NamespaceBackOff").get("message") == "tenant")  # fmt: skip
+        create("scheduled", "", SLEEP)
+        create("bound", "n1", SLEEP)
+        self.create(pod("other", "", SLEEP))
+        self.wait_phase("other", "Running")
+        self.assertIn("that this namespace caused", json.dumps(status("scheduled")))
+        self.assertIn("NamespaceBackOff", json.dumps(status("bound")))
+        for i in (1, 2, 3):
+            self.assertEqual(status("fills-4")["phase"], "Running")
+            fill(f"fills-{i}")
+        wait_for("the last pod is evicted", lambda: "repeatedly caused disk pressure"
+                 in status("fills-4").get("message", ""))  # fmt: skip
+
+        self.restart_agent("--eviction-pressure-transition-period", "40s")  # forgets the backoff
+        create("fills-5", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
+        fill("fills-5")
+        create("after", "n1", SLEEP)
+        wait_for("the backoff has ended", lambda: all(
+            status(name)["phase"] == "Running" for name in ("scheduled", "bound", "after")))
+
+    def test_brief_pressure_ends_soon(self):
+        os.mkdir(directory := f"{self.node.dir}/many")
+        lan.sh(f"cd {directory}; seq 16000 | xargs touch")
+        self.restart_agent("--eviction-pressure-transition-period", "5m",
+                           "--eviction-hard", "nodefs.inodesFree<10000")  # fmt: skip
+        self.wait_taints(["disk"])
+        lan.sh(f"rm -r {directory}")
+        wait_for("the taint is removed long before the transition period ends",
+                 lambda: not self.get_node()["spec"].get("taints"), 120, 0.2, strict=True)
 
 
 class PressureTest(PressureCase):

@@ -7,9 +7,28 @@
 #ifndef MODEL_KINDS_WORKLOADS_NODE_PRESSURE_H
 #define MODEL_KINDS_WORKLOADS_NODE_PRESSURE_H
 
+#include "base/str.h"
+
 /* The condition of a Node that keeps pods that a restored, paused cluster lacks. Its message lists
  * the pods. It causes no taint. */
 #define TT_NODE_ORPHANS_PRESENT "OrphanedPodsPresent"
+
+/* The condition of a Node that starts no new pods of some namespaces, because they have recently
+ * caused pressure. Its message is their comma-separated list. It causes no taint. */
+#define TT_NODE_NAMESPACE_BACKOFF "NamespaceBackOff"
+
+enum { TT_CRITICAL_PRIORITY = 2000000000 }; /* and above: exempt from eviction and backoff */
+
+/* Reports whether `list`, the message of that condition, contains the namespace `ns`. */
+static inline bool tt_node_backs_off(struct tt_str list, struct tt_str ns)
+{
+    for (struct tt_str item; list.len > 0 && tt_str_cut(&list, ',', &item);) {
+        if (tt_str_eq(item, ns)) {
+            return true;
+        }
+    }
+    return false;
+}
 
 enum tt_pressure { TT_PRESSURE_MEMORY, TT_PRESSURE_DISK, TT_PRESSURE_PID, TT_PRESSURES };
 

@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "model/kinds/core/pod_slots.h"
+#include "model/kinds/workloads/node_pressure.h"
+#include "model/object/condition.h"
 #include "model/object/keys.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
@@ -235,6 +237,8 @@ static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
     node->is_cordoned = yyjson_is_true(tt_json_get(node->view.root, "spec.unschedulable"));
     node->taints = tt_json_get(node->view.root, "spec.taints");
     node->dedicated = tt_node_dedicated_to(node->view.root);
+    node->backoff = tt_json_get_str(
+        tt_condition_with_status(node->view.root, TT_NODE_NAMESPACE_BACKOFF, "True"), "message");
     resources_of_node(&node->view, &node->allocatable);
     return true;
 }
@@ -243,7 +247,8 @@ static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
 static bool node_differs(const struct node_info *a, const struct node_info *b)
 {
     static const char *const parts[] = {"metadata.labels", "spec.taints", "status.allocatable"};
-    bool differs = a->is_ready != b->is_ready || a->is_cordoned != b->is_cordoned;
+    bool differs = a->is_ready != b->is_ready || a->is_cordoned != b->is_cordoned ||
+                   !tt_str_eq(a->backoff, b->backoff);
     for (size_t i = 0; !differs && i < sizeof parts / sizeof parts[0]; i++) {
         differs = !tt_view_has_same(&a->view, &b->view, parts[i]);
     }

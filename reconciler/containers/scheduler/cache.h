@@ -39,6 +39,7 @@ struct node_info {
     bool is_cordoned;        /* spec.unschedulable */
     yyjson_val *taints;      /* NULL: none */
     struct tt_str dedicated; /* the only namespace that it accepts; "": all */
+    struct tt_str backoff;   /* see TT_NODE_NAMESPACE_BACKOFF */
     double price_score;      /* higher for a cheaper node (price_score.h) */
     struct resources allocatable;
     struct resources requested; /* by its unfinished bound and assumed pods */

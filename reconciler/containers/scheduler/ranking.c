@@ -3,6 +3,7 @@
  * A pod with host ports, extended resources or a node-bound volume gets an unshared ranking. */
 #include "reconciler/containers/scheduler/ranking.h"
 
+#include "model/kinds/workloads/node_pressure.h"
 #include "reconciler/containers/scheduler/affinity.h"
 
 enum {
@@ -89,6 +90,10 @@ static enum filter_result filter_node(const struct node_info *node, const struct
     }
     if (!tt_node_accepts(node->dedicated, pod->ref.ns)) {
         return DEDICATED;
+    }
+    if (node->backoff.len > 0 && tt_node_backs_off(node->backoff, pod->ref.ns) &&
+        tt_json_get_i64(pod->root, "spec.priority", 0) < TT_CRITICAL_PRIORITY) {
+        return BACKS_OFF;
     }
     if (!affinity_tolerates(pod, node->taints)) {
         return TAINTED;

@@ -20,6 +20,7 @@ enum filter_result {
     NOT_READY,
     UNSCHEDULABLE,
     DEDICATED,
+    BACKS_OFF,
     TAINTED,
     NOT_SELECTED,
     WITHOUT_VOLUME,

@@ -48,6 +48,7 @@ static const char *const filter_messages[FILTER_RESULTS] = {
     "not ready",
     "unschedulable",
     "dedicated to another namespace",
+    "had recent pressure that this namespace caused",
     "had taints that the pod does not tolerate",
     "did not match the pod's node selector",
     "did not have the pod's volume",

@@ -38,7 +38,8 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
                                            "\"memory\":\"100Mi\"", ""};
     static const char *const specs[] = {"", "\"nodeSelector\":{\"disk\":\"ssd\"},",
                                         "\"tolerations\":[{\"operator\":\"Exists\"}],"};
-    *scene = (struct scene){.arena = tt_arena_new(4 << 10, 16 << 20)};
+    memset(scene, 0, sizeof *scene);
+    scene->arena = tt_arena_new(4 << 10, 16 << 20);
     for (size_t i = 0; i < NODES; i++) {
         struct node_info *node = &scene->nodes[i];
         bool has_taint = tt_rng_below(rng, 4) == 0;

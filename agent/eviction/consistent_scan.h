@@ -1,0 +1,20 @@
+/* Measures the disk usage of pods so that they cannot evade it by moving or truncating files. See
+ * ADR 0552.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any; blocks.
+ * Errors: a pod that cannot be frozen is measured while it runs. */
+#ifndef AGENT_EVICTION_CONSISTENT_SCAN_H
+#define AGENT_EVICTION_CONSISTENT_SCAN_H
+
+#include "agent/eviction/deleted_files.h"
+
+/* Sorts `usages` by namespace, and applies usage_measure and deleted_files_measure to one namespace
+ * at a time, while its pods are frozen. Critical pods keep running. Returns true if a disk
+ * threshold in `options` was met during each measurement; otherwise a namespace may have released
+ * its space just before. */
+bool consistent_scan_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan,
+                             const struct deleted_files_query *query,
+                             const struct eviction_options *options);
+
+#endif

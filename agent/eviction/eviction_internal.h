@@ -1,0 +1,85 @@
+/* The state of the eviction manager, which eviction.c and baseline.c share.
+ *
+ * Ownership: as in eviction.h.
+ * Thread: the loop thread.
+ * Errors: none. */
+#ifndef AGENT_EVICTION_EVICTION_INTERNAL_H
+#define AGENT_EVICTION_EVICTION_INTERNAL_H
+
+#include "agent/eviction/backoff.h"
+#include "agent/eviction/eviction.h"
+#include "agent/eviction/local_volumes.h"
+#include "agent/metrics/meter.h"
+
+struct usages {
+    struct eviction *eviction;
+    struct pod_usage *items; /* owned */
+    size_t count;
+};
+struct pressure {
+    enum eviction_signal signal; /* the first that is met; EVICTION_SIGNALS = none */
+    uint64_t onset_ms;           /* wall time since which one has been met */
+    uint64_t began_ms;           /* the same, monotonic */
+    uint64_t until_ms;           /* monotonic; the condition is true until then */
+    uint64_t resume_ms;          /* monotonic; nothing is reclaimed until then */
+    char awaited[64];            /* UID of the last evicted pod, until it is gone */
+    bool has_purged;             /* the last step removed finished pods */
+    unsigned cancel_count;       /* of image pulls */
+    bool is_attributed;          /* to a namespace, whose backoff replaces the transition period */
+};
+struct eviction {
+    struct eviction_config config;
+    struct counters_host host;
+    struct tt_timer tick;
+    atomic_bool is_stopped;
+    struct observation observed[EVICTION_SIGNALS];
+    struct pressure pressures[TT_PRESSURES];
+    struct backoffs backoffs;
+    int64_t before_pulls[EVICTION_SIGNALS]; /* the most available since no pull ran */
+    bool is_busy;                           /* `call` or `work` is running */
+    struct rt_call call;
+    struct rt_storage storage;
+    /* Image garbage collection: */
+    bool is_collecting;     /* usage has passed the high threshold, and not yet the low one */
+    uint64_t images_due_ms; /* monotonic */
+    /* The scan: */
+    uv_work_t work;
+    struct usages scanned;        /* the pool thread's while `work` runs */
+    struct local_volumes volumes; /* the pool thread's while `work` runs */
+    struct tt_map *images;        /* see images_of; exists while the pods are listed */
+    bool scans_all;               /* it began under disk pressure */
+    bool freezes;                 /* under disk pressure, it is a consistent scan */
+    bool is_consistent;           /* its result; the pool thread's while `work` runs */
+    uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
+    uint64_t scan_began_ms, scan_due_ms; /* monotonic */
+    /* The usage of the volumes when the disk last had ample space: */
+    uv_work_t baseline_work;
+    struct tt_map *baseline;         /* owned; NULL = not measured yet */
+    struct tt_map *next_baseline;    /* owned; the pool thread's while `baseline_work` runs */
+    bool measures_baseline;          /* otherwise `baseline_work` measures only the images */
+    int64_t reserved, next_reserved; /* bytes in images; the latter like next_baseline */
+    int64_t reference;               /* see struct volume_space */
+    uint64_t reserved_due_ms;        /* monotonic */
+    uint64_t baseline_began_ms, baseline_due_ms; /* monotonic; never due while it is measured */
+};
+
+static inline uint64_t now_ms(const struct eviction *eviction)
+{
+    return tt_clock_ms(eviction->config.clock);
+}
+
+static inline int64_t threshold_of(const struct eviction *eviction, enum eviction_signal signal)
+{
+    return thresholds_value(&eviction->config.options->hard[signal],
+                            eviction->observed[signal].capacity);
+}
+
+/* Reads the signals, and updates the node's conditions. */
+void eviction_observe(struct eviction *eviction);
+/* Reports whether nodefs and imagefs are the same file system. */
+bool eviction_is_one_fs(const struct eviction *eviction);
+/* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
+ * ample space, measures only the images, which may be the reason. */
+void eviction_refresh_baseline(struct eviction *eviction);
+
+#endif
