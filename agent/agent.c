@@ -430,7 +430,7 @@ static int open_network(struct agent *agent, struct tt_err *err)
     }
     agent->driver->name_server = TT_SERVICE_DNS_TEXT;
     int r = network_new(&config, &agent->network, err);
-    return r == TT_OK ? ingress_new(o, agent->client_tls, network_services(agent->network),
+    return r == TT_OK ? ingress_new(o, agent->client_tls, network_tables(agent->network),
                                     &agent->ingress, err)
                       : r;
 }
@@ -550,6 +550,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
                                      .host_ip = o->address,
                                      .limits = limits,
                                      .unsafe_sysctls = o->unsafe_sysctls,
+                                     .has_seccomp_default = o->has_seccomp_default,
                                      .devices = agent->devices,
                                      .log_dir = open_log_dir(o)};
     agent->sync = sync_new(&sync);

@@ -11,7 +11,8 @@
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 30,
+    OPTION_COUNT = 31,
+    FIRST_COUNT = 15,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
     SHUTDOWN_S_MAX = 3600,
@@ -24,9 +25,56 @@ enum {
 #define SYSTEM_ROOT "/var/lib/tutti-agent"
 #define PLUGIN_DIR  "/var/lib/kubelet/device-plugins"
 
+/* Fills in the options that follow those of the node's identity and containers. */
+static void fill_rest(struct agent_options *o, struct tt_option *table)
+{
+    const struct tt_option options[OPTION_COUNT - FIRST_COUNT] = {
+        {"eviction-hard", 0, TT_OPTION_STRING, &o->eviction_hard, "SIGNAL<AMOUNT,…",
+         "Thresholds below which pods are evicted, such as nodefs.available<10%; replaces all "
+         "defaults (default: 100Mi of memory, and 10% or at most 1Gi of disk space)"},
+        {"eviction-pressure-transition-period", 0, TT_OPTION_STRING, &o->transition_period,
+         "DURATION",
+         "Longest time for which a pressure condition or a namespace's backoff outlasts its cause "
+         "(default: 5m)"},
+        {"system-reserved", 0, TT_OPTION_STRING, &o->system_reserved, "RESOURCE=AMOUNT,…",
+         "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: none)"},
+        {"image-gc-high-threshold", 0, TT_OPTION_U64, &o->eviction.image_high_percent, "PERCENT",
+         "Disk usage above which unused images are removed (default: 85)"},
+        {"image-gc-low-threshold", 0, TT_OPTION_U64, &o->eviction.image_low_percent, "PERCENT",
+         "Disk usage at which the removal of images stops (default: 80)"},
+        {"minimum-image-ttl-duration", 0, TT_OPTION_STRING, &o->image_age, "DURATION",
+         "Time for which an image is kept after a container was created from it (default: 2m)"},
+        {"volume-namespace-share", 0, TT_OPTION_U64, &o->eviction.volume_percent, "PERCENT",
+         "Share of the available disk space that the persistent volumes of one namespace can "
+         "reserve; 0 creates volumes as directories without any limit (default: 75)"},
+        {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
+         "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
+         "(default: tutti)"},
+        {"ingress-listen", 0, TT_OPTION_STRING, &o->ingress_listen, "ADDRESS",
+         "IPv4 address on which to serve Ingresses at ports 80 and 443, or none (default: "
+         "0.0.0.0)"},
+        {"log-dir", 0, TT_OPTION_STRING, &o->log_dir, "DIR",
+         "Publish container logs in DIR/pods and DIR/containers, or \"none\" (default: /var/log if "
+         "--data-dir is " SYSTEM_ROOT ")"},
+        {"device-plugin-dir", 0, TT_OPTION_STRING, &o->device_plugin_dir, "DIR",
+         "Directory of device plugin sockets, or \"none\" (default: " PLUGIN_DIR
+         " if --data-dir is " SYSTEM_ROOT ")"},
+        {"shutdown-grace-period", 0, TT_OPTION_U64, &o->shutdown_s, "SECONDS",
+         "Time for all pods to terminate when the node shuts down; 0 disables it (default: 30)"},
+        {"shutdown-grace-period-critical-pods", 0, TT_OPTION_U64, &o->shutdown_critical_s,
+         "SECONDS", "Part of that time reserved for critical pods (default: 10)"},
+        {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
+         "Log level: debug, info, warn or error (default: info)"},
+        {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
+         "Configuration file with \"name = value\" lines; command-line options take precedence"},
+        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
+    };
+    memcpy(table, options, sizeof options);
+}
+
 static void fill_table(struct agent_options *o, struct tt_option table[OPTION_COUNT])
 {
-    const struct tt_option options[OPTION_COUNT] = {
+    const struct tt_option options[FIRST_COUNT] = {
         {"name", 'n', TT_OPTION_STRING, &o->name, "NAME", "Name of this node (required)"},
         {"server", 's', TT_OPTION_STRING, &o->server, "URL,…",
          "Comma-separated server URLs, tried in order"},
@@ -52,47 +100,13 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Labels to set when registering the Node"},
         {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
+        {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
+         "Use the seccomp profile RuntimeDefault for containers that set none (default: true)"},
         {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
          "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
-        {"eviction-hard", 0, TT_OPTION_STRING, &o->eviction_hard, "SIGNAL<AMOUNT,…",
-         "Thresholds below which pods are evicted, such as nodefs.available<10%; replaces all "
-         "defaults (default: 100Mi of memory, and 10% or at most 1Gi of disk space)"},
-        {"eviction-pressure-transition-period", 0, TT_OPTION_STRING, &o->transition_period,
-         "DURATION", "Time for which a pressure condition outlasts its cause (default: 5m)"},
-        {"system-reserved", 0, TT_OPTION_STRING, &o->system_reserved, "RESOURCE=AMOUNT,…",
-         "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: none)"},
-        {"image-gc-high-threshold", 0, TT_OPTION_U64, &o->eviction.image_high_percent, "PERCENT",
-         "Disk usage above which unused images are removed (default: 85)"},
-        {"image-gc-low-threshold", 0, TT_OPTION_U64, &o->eviction.image_low_percent, "PERCENT",
-         "Disk usage at which the removal of images stops (default: 80)"},
-        {"minimum-image-ttl-duration", 0, TT_OPTION_STRING, &o->image_age, "DURATION",
-         "Time for which an image is kept after a container was created from it (default: 2m)"},
-        {"volume-namespace-share", 0, TT_OPTION_U64, &o->eviction.volume_percent, "PERCENT",
-         "Share of the available disk space that the persistent volumes of one namespace can "
-         "reserve; 0 creates volumes as directories without any limit (default: 90)"},
-        {"pod-network", 0, TT_OPTION_STRING, &o->pod_network, "MODE",
-         "Pod network: tutti (built in) or runtime (as configured in the container runtime) "
-         "(default: tutti)"},
-        {"ingress-listen", 0, TT_OPTION_STRING, &o->ingress_listen, "ADDRESS",
-         "IPv4 address on which to serve Ingresses at ports 80 and 443, or none (default: "
-         "0.0.0.0)"},
-        {"log-dir", 0, TT_OPTION_STRING, &o->log_dir, "DIR",
-         "Publish container logs in DIR/pods and DIR/containers, or \"none\" (default: /var/log if "
-         "--data-dir is " SYSTEM_ROOT ")"},
-        {"device-plugin-dir", 0, TT_OPTION_STRING, &o->device_plugin_dir, "DIR",
-         "Directory of device plugin sockets, or \"none\" (default: " PLUGIN_DIR
-         " if --data-dir is " SYSTEM_ROOT ")"},
-        {"shutdown-grace-period", 0, TT_OPTION_U64, &o->shutdown_s, "SECONDS",
-         "Time for all pods to terminate when the node shuts down; 0 disables it (default: 30)"},
-        {"shutdown-grace-period-critical-pods", 0, TT_OPTION_U64, &o->shutdown_critical_s,
-         "SECONDS", "Part of that time reserved for critical pods (default: 10)"},
-        {"log-level", 0, TT_OPTION_STRING, &o->log_level, "LEVEL",
-         "Log level: debug, info, warn or error (default: info)"},
-        {"config", 0, TT_OPTION_STRING, &o->config.path, "FILE",
-         "Configuration file with \"name = value\" lines; command-line options take precedence"},
-        {"help", 'h', TT_OPTION_FLAG, &o->help, NULL, "Show this help"},
     };
     memcpy(table, options, sizeof options);
+    fill_rest(o, table + FIRST_COUNT);
 }
 
 void agent_options_help(struct tt_buf *buf)
@@ -308,6 +322,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
         .runtime_endpoint = "unix:///run/containerd/containerd.sock",
         .pod_network = "tutti",
         .ingress_listen = "0.0.0.0",
+        .has_seccomp_default = true,
         .pids_limit = PIDS_DEFAULT,
         .shutdown_s = SHUTDOWN_S,
         .shutdown_critical_s = SHUTDOWN_CRITICAL_S,
@@ -315,7 +330,7 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
         .system_reserved = "",
         .transition_period = "5m",
         .image_age = "2m",
-        .eviction = {.image_high_percent = 85, .image_low_percent = 80, .volume_percent = 90},
+        .eviction = {.image_high_percent = 85, .image_low_percent = 80, .volume_percent = 75},
         .log_level = "info"};
     struct tt_option table[OPTION_COUNT];
     fill_table(o, table);

@@ -43,7 +43,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
     if (op->pull != NULL) {
-        cri_pull_end(op);
+        cri_pull_end(op, err);
     }
     if (op->cgroup[0] != '\0') {
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
@@ -67,7 +67,7 @@ static void op_done(struct tt_unary *cri, const struct tt_err *err)
 int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
                       struct tt_err *err)
 {
-    const char *ns = op->call->namespace != NULL ? op->call->namespace : "";
+    const char *ns = cri_op_namespace(op);
     op->share = tt_share_take(pool, tt_str_c(ns));
     return op->share != NULL
                ? TT_OK
@@ -84,7 +84,10 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
                                                         {value, sizeof value - 1}};
     tt_unary_fini(&op->cri);
     op->cri.metadata =
-        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_IMAGES)) ? &cri_namespace : NULL;
+        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_SERVICES)) ? &cri_namespace : NULL;
+    if (op->pull != NULL && strcmp(path, CRI_IMAGES "PullImage") == 0) {
+        op->cri.metadata = cri_pull_lease(op->pull);
+    }
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
@@ -251,20 +254,35 @@ static void started(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, err);
 }
 
-static void created(struct cri_op *op, const struct tt_err *err)
+void cri_start_created(struct cri_op *op)
 {
-    if (err != NULL) {
-        fail_creation(op, err);
-        return;
-    }
-    const Tutti__Cri__ContainerId *reply = (const void *)op->cri.reply;
-    copy_id(op->call->new_id, reply->id);
     Tutti__Cri__ContainerId request;
     tutti__cri__container_id__init(&request);
     request.id = op->call->new_id;
     op->next = started;
     cri_op_send(op, CRI_RUNTIME "StartContainer", &request.base, &tutti__cri__empty__descriptor,
                 STEP_MS);
+}
+
+static void created(struct cri_op *op, const struct tt_err *err)
+{
+    const struct rt_container_config *config = op->call->container;
+    const struct pod_container *container = &config->pod->containers[config->index];
+    if (err != NULL) {
+        fail_creation(op, err);
+        return;
+    }
+    const Tutti__Cri__ContainerId *reply = (const void *)op->cri.reply;
+    copy_id(op->call->new_id, reply->id);
+    struct tt_str type =
+        tt_json_get_str(pod_security(config->pod, container, "seccompProfile"), "type");
+    if (config->has_seccomp_default && strcmp(op->driver->base.name, "containerd") == 0 &&
+        !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged")) &&
+        (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"))) {
+        cri_confine(op);
+    } else {
+        cri_start_created(op);
+    }
 }
 
 static int create_container(struct cri_op *op, struct tt_err *err)
@@ -538,6 +556,7 @@ static void driver_free(struct cri_driver *driver)
     pull_records_free(driver->records);
     tt_map_free(driver->details);
     tt_map_free(driver->image_uses);
+    tt_map_free(driver->pull_pauses);
     tt_share_pool_free(driver->execs);
     tt_share_pool_free(driver->stops);
     tt_share_pool_free(driver->pulls);
@@ -576,6 +595,8 @@ static const struct rt_driver_ops ops = {.start = driver_start,
                                          .watch = cri_watch,
                                          .version = driver_version,
                                          .network_dirs = driver_network_dirs,
+                                         .oldest_pull = cri_oldest_pull,
+                                         .cancel_pulls = cri_cancel_pulls,
                                          .close = driver_close};
 
 static void ignore_closed(void *ctx)
@@ -644,6 +665,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->pulls = tt_share_pool_new(PULLS_MAX);
     driver->details = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_details_free);
     driver->image_uses = tt_map_new((size_t)4 * RT_SNAPSHOT_COUNT_MAX, tt_free);
+    driver->pull_pauses = tt_map_new(RT_SNAPSHOT_COUNT_MAX, tt_free);
     *ret_driver = &driver->base;
     return TT_OK;
 }

@@ -45,6 +45,7 @@ struct rt_container_config {
     const char *log_directory;     /* the pod's; absolute */
     const char *image_id;          /* the checked image; NULL or "" = use the name */
     const char *seccomp_profile;   /* absolute path for Localhost; otherwise NULL */
+    bool has_seccomp_default;      /* --seccomp-default */
     const char *message_path;      /* termination message file; NULL = none */
     const struct rt_mount *mounts; /* in spec order */
     size_t mount_count;
@@ -62,15 +63,20 @@ struct rt_auth {
     const char *password; /* secret */
 };
 
-/* A container's writable layer, as the runtime last measured it. */
+/* A container's writable layer, as the runtime last measured it, or a layer of an image. */
 struct rt_layer {
     int64_t bytes, inodes;
-    uint64_t time_ms; /* Unix time; 0 = not measured yet */
+    uint64_t time_ms;        /* Unix time; 0 = not measured yet */
+    char directory[32];      /* of a writable layer, relative to image_fs; "" = unknown */
+    char parent[RT_ID_SIZE]; /* the image layer below it; "" = none or unknown */
 };
 struct tt_map;
 struct rt_storage {
     char image_fs[512];    /* a directory on the file system of images and layers, or "" */
     struct tt_map *layers; /* receives struct rt_layer by container ID; NULL = not requested */
+    /* Receives the containers' image layers by name, and requests `directory` and `parent`. Stays
+     * empty unless the runtime is containerd. NULL = not requested. */
+    struct tt_map *image_layers;
 };
 
 enum rt_verb {
@@ -162,6 +168,12 @@ struct rt_driver_ops {
     const char *(*version)(const struct rt_driver *driver);
     /* Returns the borrowed CNI directories, valid once the runtime is ready; "" if not reported. */
     const struct rt_network_dirs *(*network_dirs)(const struct rt_driver *driver);
+    /* Returns the namespace of the oldest image pull that may hold disk space, or NULL. The string
+     * is valid until the loop continues, and is "" if the pull has ended. */
+    const char *(*oldest_pull)(const struct rt_driver *driver);
+    /* Cancels the image pulls of `ns`, fails its new ones for `pause_ms`, and removes what canceled
+     * and timed-out pulls have stored. */
+    void (*cancel_pulls)(struct rt_driver *driver, const char *ns, uint64_t pause_ms);
     /* Starts closing: running calls fail with TT_ECANCELED. Later frees the driver and calls
      * `closed`. */
     void (*close)(struct rt_driver *driver, void (*closed)(void *ctx), void *ctx);

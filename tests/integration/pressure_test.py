@@ -1,13 +1,17 @@
 """Tests that a node protects itself: pressure conditions, eviction, storage limits and garbage
-collection. The node's disk is a small tmpfs, and its memory is small because most is reserved.
+collection. The node's disk is a small tmpfs or ext4 image, and its memory is small because most is
+reserved.
 """
 import glob
+import gzip
+import io
 import json
 import os
 import re
 import socketserver
 import subprocess
 import sys
+import tarfile
 import threading
 import unittest
 
@@ -17,7 +21,7 @@ import lan  # noqa: E402
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from network_test import pod  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
-from tenant_pods_test import LOGIN, PrivateRegistry, private_blobs  # noqa: E402
+from tenant_pods_test import LOGIN, PrivateRegistry, digest_of, private_blobs  # noqa: E402
 
 PODS = "/api/v1/namespaces/default/pods"
 SLEEP = "exec sleep 1000"
@@ -30,20 +34,73 @@ OPTIONS = ["--eviction-pressure-transition-period", "0s", "--minimum-image-ttl-d
            "--volume-namespace-share", "0"]  # only a volume without a limit can cause pressure
 # Only some tests reserve memory, because files on the tmpfs count as memory too.
 RESERVED = ["--system-reserved", f"cpu=100m,memory={MEMORY - POD_MEMORY_MIB * MIB}"]
-# Leaves a descriptor in a socket's queue.
-PASS_DESCRIPTOR = r"""
+# hide HOLDER PATH MIB: allocates a file without a name, and leaves it only to HOLDER.
+HIDE = r"""
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <linux/io_uring.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
-int main(void)
+static int in_socket(int fd)
 {
     int pair[2];
     struct { struct cmsghdr header; int fd; } control = {
-        {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, STDOUT_FILENO};
+        {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, fd};
     struct msghdr message = {.msg_control = &control, .msg_controllen = sizeof control};
-    return socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) || sendmsg(pair[0], &message, 0) ||
-           unlink("/v/pass") || pause();
+    return socketpair(AF_UNIX, SOCK_DGRAM, 0, pair) || sendmsg(pair[0], &message, 0);
+}
+static int in_ring(int fd)
+{
+    int ring = syscall(SYS_io_uring_setup, 1, &(struct io_uring_params){0});
+    return syscall(SYS_io_uring_register, ring, IORING_REGISTER_FILES, &fd, 1) ||
+           mmap(NULL, 64, PROT_READ, MAP_SHARED, ring, 0) == MAP_FAILED || close(ring);
+}
+/* Moves the file into whichever of two directories the agent is not about to read. */
+static int keep_moving(long mib)
+{
+    char event[4096];
+    int watch = inotify_init(), is_in_a = 1;
+    if (mkdir("/v/a", 0700) || mkdir("/v/b", 0700) || unlink("/v/hide")) return 1;
+    int a = inotify_add_watch(watch, "/v/a", IN_OPEN | IN_ONLYDIR);
+    inotify_add_watch(watch, "/v/b", IN_OPEN | IN_ONLYDIR);
+    for (int i = 0; i < 6000; i++) { /* the agent needs time to reach the file */
+        sprintf(event, "/v/%c/%d", "ab"[i % 2], i);
+        link("/v/ballast", event) == 0 || close(creat("/v/ballast", 0600));
+    }
+    posix_fallocate(creat("/v/a/f", 0600), 0, mib << 20);
+    while (read(watch, event, sizeof event) > 0) {
+        is_in_a = ((struct inotify_event *)event)->wd != a;
+        rename(is_in_a ? "/v/b/f" : "/v/a/f", is_in_a ? "/v/a/f" : "/v/b/f");
+    }
+    return 1;
+}
+int main(int argc, char **argv)
+{
+    if (strcmp(argv[1], "move") == 0) return keep_moving(atol(argv[3]));
+    int is_deep = strcmp(argv[1], "deep") == 0;
+    for (int i = 0; strstr(argv[1], "deep") && i < 20; i++) {
+        char name[256] = "";
+        if (mkdir(memset(name, 'd', 255), 0700) || chdir(name)) return 1;
+    }
+    int fd = open(argv[2], O_RDWR | O_CREAT, 0600);
+    return (!is_deep && (unlink(argv[2]) || (argv[1][0] == 's' ? in_socket(fd) : in_ring(fd)))) ||
+           posix_fallocate(fd, 0, atol(argv[3]) << 20) || close(fd) || unlink("/v/hide") || pause();
 }
 """
+
+
+class Endless(bytes):
+    """A blob of which PrivateRegistry announces more than it sends."""
+
+    def __len__(self):
+        return 1 << 30
 
 
 def write(path, mib):
@@ -67,14 +124,25 @@ class SmallNodes(Nodes):
         node.agent.options = OPTIONS
 
 
-class PressureTest(unittest.TestCase):
+class Ext4Nodes(Nodes):
+    def prepare(self, node):
+        # Small groups, so that the inodes are in several meta groups.
+        lan.sh(f"""mke2fs -qt ext4 -m0 -g1024 -Ometa_bg,^resize_inode {node.dir}/disk {DISK_MIB}M
+                   mount -o loop {node.dir}/disk {node.dir}""")
+        node.log_path = f"{self.cluster.dir}/{node.name}.log"
+        node.agent.options = ["--eviction-pressure-transition-period", "0s"]
+
+
+class PressureCase(unittest.TestCase):
     """The pod `neighbor` uses some disk and memory, and must survive every test."""
+
+    nodes = SmallNodes
 
     @classmethod
     def setUpClass(cls):
         network = cls.enterClassContext(lan.Lan())
         cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
-        cls.node = cls.enterClassContext(SmallNodes(cls.cluster, 1, network))["n1"]
+        cls.node = cls.enterClassContext(cls.nodes(cls.cluster, 1, network))["n1"]
         cls.create(with_volume("neighbor", f"{write('/v/f', 2)}; {SLEEP}", {"sizeLimit": "4Mi"}))
         cls.wait_phase("neighbor", "Running")
 
@@ -152,6 +220,219 @@ class PressureTest(unittest.TestCase):
         self.node.agent.options = [*OPTIONS, *options]
         self.node.agent.start()
 
+    def hide(self, name, arguments):
+        """Runs HIDE in a new pod, and waits until it has succeeded or the pod is evicted."""
+        script = f"touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; /v/hide {arguments}"
+        self.create(with_volume(name, script))
+        self.addCleanup(self.cluster.ctl, "delete", "pod", name, "--grace-period", "1")
+        pattern = f"{self.node.data_dir}/pods/{self.get(name)['metadata']['uid']}/**/waits"
+        marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
+        program = f"{os.path.dirname(marker)}/hide"
+        subprocess.run(["gcc", "-static", "-xc", "-o", program, "-"],
+                       input=HIDE, text=True, check=True)  # fmt: skip
+        os.remove(marker)
+        wait_for("the file is hidden", lambda: not os.path.exists(program))
+
+    def serve(self, blobs):
+        """Starts a registry that needs the Secret `login`, and returns its host."""
+        with self.node.place.inside():  # containerd accepts plain HTTP on loopback
+            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
+        self.enterContext(registry)
+        registry.daemon_threads, registry.blobs = True, blobs
+        threading.Thread(target=registry.serve_forever, daemon=True).start()
+        self.addCleanup(registry.shutdown)
+        host = f"127.0.0.1:{registry.server_address[1]}"
+        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
+        }, codes=(201,))  # fmt: skip
+        self.addCleanup(self.cluster.ctl, "delete", "secret", "login")
+        return host
+
+
+class HiddenUsageTest(PressureCase):
+    nodes = Ext4Nodes
+    MOST = f"$(({FREE_MIB} - 4))"
+
+    def free_mib(self):
+        disk = os.statvfs(self.node.dir)
+        return disk.f_bavail * disk.f_frsize // MIB
+
+    def test_pod_is_evicted_for_a_deleted_file_that_only_the_kernel_holds(self):
+        for name, arguments in (("socket", "socket /v/f"), ("ring", "io_uring /f"),
+                                ("long", "socket-deep f")):  # fmt: skip
+            self.hide(name, f"{arguments} {self.MOST}")
+            self.wait_evicted(name, "The node was low on resource: ephemeral-storage", True)
+            self.wait_taints([])
+
+    def test_pod_is_evicted_for_a_file_with_a_long_path_in_its_layer(self):
+        self.hide("deep", f"deep f {self.MOST}")
+        self.wait_evicted("deep", "The node was low on resource: ephemeral-storage", True)
+
+    def test_pod_is_evicted_although_it_moves_its_file_ahead_of_the_scan(self):
+        self.hide("moves", f"move f {self.MOST}")
+        self.wait_evicted("moves", "The node was low on resource: ephemeral-storage", True)
+
+    def test_pull_that_fills_the_disk_and_never_completes_is_canceled(self):
+        blobs, layer = private_blobs(), Endless((self.free_mib() - 8) * MIB)
+        manifest = json.loads(blobs["own"])
+        config = json.loads(blobs[manifest["config"]["digest"]])
+        config["rootfs"]["diff_ids"] = [digest_of(b"")]
+        config = json.dumps(config).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        manifest["layers"] = [{**manifest["layers"][0], "digest": digest_of(b"x"),
+                               "size": len(layer)}]  # fmt: skip
+        own = json.dumps(manifest).encode()
+        blobs = {"own": own, digest_of(b"x"): layer, **{digest_of(b): b for b in (own, config)}}
+        manifest = pod("pulls", "n1", SLEEP, image=f"{self.serve(blobs)}/app:own",
+                       imagePullPolicy="Always")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "pulls")
+        wait_for("the disk is full", lambda: self.free_mib() < 15, HANG_S, 0.01)
+        blobs.clear()
+        wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
+
+    def test_deleted_files_of_other_programs_are_not_truncated(self):
+        snapshots = f"{self.node.runtime_dir}/root/io.containerd.snapshotter.v1.overlayfs/snapshots"
+        files = []
+        for top, depth in ((f"{self.node.dir}/host", 20), (f"{snapshots}/99999", 1)):
+            os.mkdir(top)
+            directory = os.open(top, os.O_PATH)
+            for _ in range(depth):
+                self.addCleanup(os.close, directory)
+                os.mkdir("d" * 255, dir_fd=directory)
+                directory = os.open("d" * 255, os.O_PATH, dir_fd=directory)
+            files.append(os.open("f", os.O_RDWR | os.O_CREAT, dir_fd=directory))
+            self.addCleanup(os.close, files[-1])
+            os.close(directory)
+            os.write(files[-1], bytes(MIB))
+            lan.sh(f"rm -r {top}")
+        self.hide("fills", f"socket /v/f {self.MOST}")
+        self.wait_evicted("fills", "The node was low on resource: ephemeral-storage", True)
+        self.assertEqual([os.fstat(file).st_size for file in files], [MIB, MIB])
+
+    def test_deleted_file_of_a_removed_pod_is_truncated(self):
+        for place, pattern in (("/v", f"{self.node.data_dir}/pods/*/**/passed"),
+                               ("", f"{self.node.runtime_dir}/root/*/snapshots/*/fs/passed")):
+            self.create(with_volume("removed", f"touch {place}/passed; {SLEEP}"))
+            path = wait_for("the file exists", lambda p=pattern: glob.glob(p, recursive=True))[0]
+            with open(path, "wb") as file:  # as another pod that has received the descriptor
+                self.cluster.ctl("delete", "pod", "removed", "--grace-period", "1")
+                wait_for("the pod is removed", lambda p=path: not os.path.exists(p))
+                os.posix_fallocate(file.fileno(), 0, (self.free_mib() - 4) * MIB)
+                wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
+
+    def test_namespace_leaves_a_quarter_of_the_space_to_the_volumes_of_others(self):
+        size_mib = (self.free_mib() - DISK_MIB * 15 // 100) * 4 // 5
+        claims = "/api/v1/namespaces/default/persistentvolumeclaims"
+        self.cluster.call("POST", claims, {"metadata": {"name": "most"}, "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": f"{size_mib}Mi"}}}}, codes=(201,))  # fmt: skip
+        manifest = with_volume("most", SLEEP)
+        manifest["spec"].update(nodeName="", volumes=[
+            {"name": "v", "persistentVolumeClaim": {"claimName": "most"}}])  # fmt: skip
+        self.create(manifest)
+        self.addCleanup(self.cluster.ctl, "delete", "pod/most", "pvc/most")
+        wait_for("the volume is rejected", lambda: "remain of the share"
+                 in self.cluster.ctl("events", "pod/most"), HANG_S, 0.2)  # fmt: skip
+
+    def test_pod_is_evicted_for_a_large_image(self):
+        self.check_image_is_charged(self.free_mib() - 30)
+
+    def test_pod_is_evicted_for_an_image_within_the_allowance_if_no_pod_uses_much(self):
+        self.check_image_is_charged(15)
+
+    def check_image_is_charged(self, size_mib):
+        blobs, layer = private_blobs(), io.BytesIO()
+        with tarfile.open(fileobj=layer, mode="w") as archive:
+            member = tarfile.TarInfo("large")
+            member.size = size_mib * MIB
+            archive.addfile(member, io.BytesIO(b"x" * member.size))
+        manifest, packed = json.loads(blobs["copy"]), gzip.compress(layer.getvalue(), 1)
+        config = json.loads(blobs[manifest["config"]["digest"]])
+        config["rootfs"]["diff_ids"].append(digest_of(layer.getvalue()))
+        config = json.dumps(config).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        manifest["layers"].append({"mediaType": "application/vnd.oci.image.layer.v1.tar+gzip",
+                                   "digest": digest_of(packed), "size": len(packed)})  # fmt: skip
+        own = json.dumps(manifest).encode()
+        blobs.update({"own": own, **{digest_of(blob): blob for blob in (own, config, packed)}})
+        manifest = pod("large", "n1", SLEEP, image=f"{self.serve(blobs)}/app:own",
+                       imagePullPolicy="Always")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.wait_phase("large", "Running")
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "large")
+        self.addCleanup(os.remove, f"{self.node.dir}/filler")
+        self.fill_disk(12)
+        self.wait_evicted("large", "The node was low on resource: ephemeral-storage", True)
+        wait_for("the image is removed", lambda: self.free_mib() > 10 + size_mib)
+
+
+class BackoffTest(PressureCase):
+    TENANT = "/api/v1/namespaces/tenant/pods"
+
+    def test_only_the_namespace_that_caused_pressure_waits(self):
+        def status(name):
+            return self.cluster.call("GET", f"{self.TENANT}/{name}")["status"]
+
+        def create(name, node, script):
+            manifest = with_volume(name, script)
+            manifest["spec"].update(nodeName=node, tolerations=[{"operator": "Exists"}])
+            self.cluster.call("POST", self.TENANT, manifest, codes=(201,))
+
+        def fill(name):
+            uid = self.cluster.call("GET", f"{self.TENANT}/{name}")["metadata"]["uid"]
+            (marker,) = wait_for("the pod waits", lambda: glob.glob(
+                f"{self.node.data_dir}/pods/{uid}/**/waits", recursive=True))  # fmt: skip
+            os.remove(marker)
+            wait_for(f"{name} is evicted", lambda: status(name).get("reason") == "Evicted")
+            wait_for("the pressure has ended", lambda: not os.path.exists(os.path.dirname(marker))
+                     and condition(self.get_node(), "DiskPressure")["status"] == "False")
+
+        self.restart_agent("--eviction-pressure-transition-period", "5m")
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "tenant"}},
+                          codes=(201,))  # fmt: skip
+        waits = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done"
+        for i in range(5):
+            create(f"fills-{i}", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
+        wait_for("they run", lambda: all(status(f"fills-{i}")["phase"] == "Running"
+                                         for i in range(5)))  # fmt: skip
+        fill("fills-0")
+        wait_for("the backoff is reported", lambda: condition(
+            self.get_node(), "NamespaceBackOff").get("message") == "tenant")  # fmt: skip
+        create("scheduled", "", SLEEP)
+        create("bound", "n1", SLEEP)
+        self.create(pod("other", "", SLEEP))
+        self.wait_phase("other", "Running")
+        self.assertIn("that this namespace caused", json.dumps(status("scheduled")))
+        self.assertIn("NamespaceBackOff", json.dumps(status("bound")))
+        for i in (1, 2, 3):
+            self.assertEqual(status("fills-4")["phase"], "Running")
+            fill(f"fills-{i}")
+        wait_for("the last pod is evicted", lambda: "repeatedly caused disk pressure"
+                 in status("fills-4").get("message", ""))  # fmt: skip
+
+        self.restart_agent("--eviction-pressure-transition-period", "40s")  # forgets the backoff
+        create("fills-5", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
+        fill("fills-5")
+        create("after", "n1", SLEEP)
+        wait_for("the backoff has ended", lambda: all(
+            status(name)["phase"] == "Running" for name in ("scheduled", "bound", "after")))
+
+    def test_brief_pressure_ends_soon(self):
+        os.mkdir(directory := f"{self.node.dir}/many")
+        lan.sh(f"cd {directory}; seq 16000 | xargs touch")
+        self.restart_agent("--eviction-pressure-transition-period", "5m",
+                           "--eviction-hard", "nodefs.inodesFree<10000")  # fmt: skip
+        self.wait_taints(["disk"])
+        lan.sh(f"rm -r {directory}")
+        wait_for("the taint is removed long before the transition period ends",
+                 lambda: not self.get_node()["spec"].get("taints"), 120, 0.2, strict=True)
+
+
+class PressureTest(PressureCase):
     def test_allocatable_excludes_reservations_and_thresholds(self):
         self.restart_agent(*RESERVED)
         wait_for("the reservation is reported", lambda: self.get_node()["status"].get(
@@ -198,16 +479,7 @@ class PressureTest(unittest.TestCase):
         self.assertGreater(int(used[1]) * 1024, DISK_MIB * MIB // 2)
 
     def test_pod_that_passes_descriptors_is_not_charged_for_files_of_the_host(self):
-        script = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done; exec /v/pass"
-        self.create(with_volume("passes", script))
-        self.addCleanup(self.cluster.ctl, "delete", "pod", "passes", "--grace-period", "1")
-        pattern = f"{self.node.data_dir}/pods/{self.get('passes')['metadata']['uid']}/**/waits"
-        marker = wait_for("the pod waits", lambda: glob.glob(pattern, recursive=True))[0]
-        program = f"{os.path.dirname(marker)}/pass"
-        subprocess.run(["gcc", "-static", "-xc", "-o", program, "-"],
-                       input=PASS_DESCRIPTOR, text=True, check=True)  # fmt: skip
-        os.remove(marker)
-        wait_for("the descriptor is queued", lambda: not os.path.exists(program))
+        self.hide("passes", "socket /v/f 1")
         # The host's file is larger than what the next pod can write.
         fs, path = os.statvfs(self.node.dir), f"{self.node.dir}/host-file"
         self.addCleanup(os.remove, path)
@@ -331,17 +603,7 @@ class PressureTest(unittest.TestCase):
         self.assertIn("terminated", self.get("forks")["status"]["containerStatuses"][0]["state"])
 
     def test_only_unused_pulled_images_are_removed(self):
-        with self.node.place.inside():  # containerd accepts plain HTTP on loopback
-            registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
-        self.enterContext(registry)
-        registry.daemon_threads, registry.blobs = True, private_blobs()
-        threading.Thread(target=registry.serve_forever, daemon=True).start()
-        self.addCleanup(registry.shutdown)
-        host = f"127.0.0.1:{registry.server_address[1]}"
-        self.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
-            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
-            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": LOGIN}}})},
-        }, codes=(201,))  # fmt: skip
+        host = self.serve(private_blobs())
         preloaded = self.node.ctr("images", "ls", "-q")
         manifest = pod("pulls", "n1", SLEEP, image=f"{host}/app:own", imagePullPolicy="Always")
         manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]

@@ -1,15 +1,18 @@
 """Tests that the pods of a user with the role `edit` cannot harm their node or other namespaces."""
 import base64
+import errno
 import hashlib
 import io
 import itertools
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import socketserver
 import struct
+import subprocess
 import sys
 import tarfile
 import threading
@@ -163,6 +166,38 @@ class TenantPodsTest(unittest.TestCase):
         pid = cls.nodes[found["spec"]["nodeName"]].tasks()[container]
         return lan.Place(name, found["status"]["podIP"], ["nsenter", f"--net=/proc/{pid}/ns/net"])
 
+    def test_pod_cannot_create_user_namespaces_or_landlock_rules(self):
+        source = """
+            #define _GNU_SOURCE
+            #include <errno.h>
+            #include <sched.h>
+            #include <signal.h>
+            #include <stdio.h>
+            #include <sys/syscall.h>
+            #include <unistd.h>
+            #define SHOW(...) printf("%d ", syscall(__VA_ARGS__) < 0 ? errno : 0)
+            int main(void) {
+                SHOW(SYS_landlock_create_ruleset, 0, 0, 1);
+                SHOW(SYS_clone3, 0, 0);
+                SHOW(SYS_clone, CLONE_NEWUSER | CLONE_FS | SIGCHLD, 0); /* otherwise EINVAL */
+                SHOW(SYS_unshare, CLONE_NEWUSER | CLONE_NEWNET);
+            }"""
+        explicit = {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}
+        for name, more in (("unset", {}), ("explicit", explicit)):
+            self.create("tenant", pod(name, "n1", SLEEP, **more))
+            self.wait_running("tenant", name)
+            status = self.call("GET", f"/api/v1/namespaces/tenant/pods/{name}")["status"]
+            container = status["containerStatuses"][0]["containerID"].split("//")[1]
+            program = f"/proc/{self.nodes['n1'].tasks()[container]}/root/tmp/calls"
+            subprocess.run(["gcc", "-static", "-xc", "-o", f"{self.cluster.dir}/calls", "-"],
+                           input=source, text=True, check=True)  # fmt: skip
+            shutil.copy(f"{self.cluster.dir}/calls", program)
+            self.assertEqual(self.nodes["n1"].execute(container, "/tmp/calls"),
+                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} ")
+        with self.assertRaisesRegex(AssertionError, "Unconfined"):
+            self.create("tenant", pod("unconfined", "n1", SLEEP, securityContext={
+                "seccompProfile": {"type": "Unconfined"}}))  # fmt: skip
+
     def test_pod_cannot_inject_packets_into_the_overlay(self):
         with self.victim.inside():
             server = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
@@ -211,6 +246,12 @@ class TenantPodsTest(unittest.TestCase):
             raw.send(head + socket.inet_aton(sender) + bytes(6) + socket.inet_aton(node.address))
         self.assertEqual(socket.inet_ntoa(raw.recv(100)[38:42]), self.attacker.address)
         self.assertEqual(lan.sh("ip neighbour show 172.30.0.1", node.enter), "")
+
+    def test_pod_cannot_hold_neighbour_entries_by_bypassing_its_routes(self):
+        client = self.udp_socket(self.attacker)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+        client.sendto(b"", socket.MSG_DONTROUTE, ("172.30.0.2", 9))
+        self.assertIn("NOARP", lan.sh("ip neighbour show 172.30.0.2 nud all", self.attacker.enter))
 
     def test_pod_cannot_send_from_the_unspecified_address(self):
         """No namespace would be charged for the connections that such packets create."""
@@ -283,6 +324,41 @@ class TenantPodsTest(unittest.TestCase):
                  lambda: not re.search(r'"conntrack/tenant" drop',
                                        lan.sh("nft list table ip tutti-n2", node.enter)),
                  HANG_S, 0.1)  # fmt: skip
+
+    def test_pods_of_other_nodes_cannot_keep_the_connection_tracking_table_full(self):
+        node = self.nodes["n2"]
+        setting = "/proc/sys/net/netfilter/nf_conntrack_"
+        if not 0 < (size := int(lan.sh(f"cat {setting}max"))) <= 262144:
+            self.skipTest("the table is too large to fill")
+        # Without its limit, the one other node can open as many connections as several.
+        rule = lan.sh(f"nft -ae insert rule ip tutti-n1 arriving ip saddr {self.attacker.address} "
+                      "accept", self.nodes["n1"].enter)  # fmt: skip
+        self.addCleanup(lan.sh, "nft delete rule ip tutti-n1 arriving "
+                        + re.search(r"handle \d+", rule)[0], self.nodes["n1"].enter)  # fmt: skip
+        self.addCleanup(lan.sh, f"echo 30 > {setting}udp_timeout", node.enter)
+        lan.sh(f"echo 3600 > {setting}udp_timeout", node.enter)
+        lan.sh(f"echo 1 > {setting}udp_timeout", self.nodes["n1"].enter)
+        self.addCleanup(lan.sh, f"echo 30 > {setting}udp_timeout", self.nodes["n1"].enter)
+        self.create("tenant", pod("sink", "n2", SLEEP))
+        sink = self.wait_running("tenant", "sink")
+        self.addCleanup(self.call, "DELETE", "/api/v1/namespaces/tenant/pods/sink")
+        self.create("default", pod("modest", "n1", SLEEP))
+        modest = self.wait_running("default", "modest")
+        self.udp_socket(modest).sendto(b"", (self.victim.address, 9))
+
+        def count():
+            return int(lan.sh(f"cat {setting}count", node.enter))
+
+        def fill():
+            client, before = self.udp_socket(self.attacker), count()
+            for port in range(10000, 10000 + size // 32):
+                client.sendto(b"", (sink.address, port))
+            self.assertLess(count() - before, size // 32 + 500, "VXLAN packets are tracked")
+            return count() > size // 16 * 15 or "nearly full" in node.log()
+
+        wait_for("the table is nearly full", fill, 3 * HANG_S, 0.01)
+        wait_for("the entries are deleted", lambda: count() < size // 2, HANG_S, 0.2)
+        self.assertIn(f"src={modest.address} ", lan.sh("cat /proc/net/nf_conntrack", node.enter))
 
     def start_registry(self, node, handler):
         with self.nodes[node].place.inside():  # containerd accepts plain HTTP on loopback
@@ -398,6 +474,24 @@ class TenantPodsTest(unittest.TestCase):
         node.ctr("images", "import", "--no-unpack", archive)
         node.agent.start()
         self.wait_for_tags(repository, {"imported", "rescued"})
+
+    def test_oversized_image_pauses_the_pulls_of_its_namespace(self):
+        registry, repository, pull = self.start_tenant_registry(b"  ")
+        manifest = json.loads(registry.blobs["own"])
+        config = json.loads(registry.blobs[manifest["config"]["digest"]])
+        config = json.dumps({**config, "config": {"User": "u" * 1000}}).encode()
+        manifest["config"].update(digest=digest_of(config), size=len(config))
+        large = json.dumps(manifest).encode()
+        registry.blobs.update({"large": large, digest_of(large): large, digest_of(config): config})
+        self.addCleanup(self.nodes["n2"].agent.start)  # ends the pause
+        self.addCleanup(self.nodes["n2"].agent.kill)
+        pull("oversized", "large", "is too large")
+        pull("paused", "own", "are paused")
+        self.create("default", pod("unpaused", "n2", SLEEP, image=f"{repository}:own",
+                                   imagePullPolicy="Always"))  # fmt: skip
+        wait_for("another namespace reaches the registry", lambda: "401 Unauthorized" in str(
+            self.call("GET", "/api/v1/namespaces/default/pods/unpaused")), HANG_S, 0.1)
+        self.call("DELETE", "/api/v1/namespaces/default/pods/unpaused?gracePeriodSeconds=0")
 
     def test_image_keeps_a_limited_number_of_names(self):
         node = self.nodes["n2"]
