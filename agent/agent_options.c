@@ -101,7 +101,7 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
         {"allowed-unsafe-sysctls", 0, TT_OPTION_STRING, &o->unsafe_sysctls, "NAME,…",
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
         {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
-         "Use the seccomp profile RuntimeDefault for containers that set none (default: true)"},
+         "Apply a default seccomp profile to containers that set none (default: true)"},
         {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
          "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
     };

@@ -23,7 +23,7 @@ struct agent_options {
     const char *advertise;        /* advertised address; NULL = host of listen */
     const char *node_labels;      /* a=b,c=d */
     const char *unsafe_sysctls;   /* allowed, e.g. kernel.msg*,net.core.somaxconn */
-    bool has_seccomp_default;     /* containers without a profile get RuntimeDefault */
+    bool has_seccomp_default;     /* containers without a profile get a default */
     const char *pod_network;      /* "tutti", or "runtime" for its own CNI setup */
     const char *ingress_listen;   /* IPv4 address of HAProxy, or "none" */
     uint64_t pids_limit;          /* per container; 0 = unlimited */

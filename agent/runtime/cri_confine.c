@@ -5,20 +5,50 @@
 #include "agent/runtime/cri_driver_internal.h"
 
 #include <errno.h>
+#include <sched.h>
 
 #include "agent/runtime/own_layers.h"
+#include "lib/json/build.h"
 #include "proto/containerd.pb-c.h"
 
 enum { CALL_MS = 120000, ARENA_CHUNK = 64 << 10, ARENA_MAX = 256 << 20, SPEC_SIZE_MAX = 4 << 20 };
 
-#if defined(__x86_64__)
-#define NATIVE_ARCHITECTURE "SCMP_ARCH_X86_64"
-#elif defined(__aarch64__)
-#define NATIVE_ARCHITECTURE "SCMP_ARCH_AARCH64"
-#else
-#define NATIVE_ARCHITECTURE ""
-#endif
 #define LANDLOCK_CALL "landlock_create_ruleset"
+
+/* Returns a rule that fails the system call `name` with `code`, or NULL if memory runs out. Unless
+ * `flag` is 0, the rule applies only if the first argument has that bit. */
+static yyjson_mut_val *deny(yyjson_mut_doc *doc, const char *name, int code, int flag)
+{
+    yyjson_mut_val *args =
+        flag == 0 ? yyjson_mut_arr(doc)
+                  : TT_JSON_BUILD(doc, "[{index: %, value: %, valueTwo: %, op: %}]", TT_IN(0),
+                                  TT_IN(flag), TT_IN(flag), TT_IN("SCMP_CMP_MASKED_EQ"));
+    return TT_JSON_BUILD(doc, "{names: [%], action: %, errnoRet: %, args: %}", TT_IN(name),
+                         TT_IN("SCMP_ACT_ERRNO"), TT_IN(code), TT_IN(args));
+}
+
+/* Makes the profile allow everything except user namespaces, in which a container could create
+ * further network namespaces. A filter cannot read the flags of clone3, so the C library must fall
+ * back to clone. A container with CAP_SYS_ADMIN needs no user namespace to create the others, and
+ * is not restricted. Returns false if memory runs out. */
+static bool minimize(yyjson_mut_doc *doc, yyjson_mut_val *profile)
+{
+    yyjson_mut_arr_iter names = yyjson_mut_arr_iter_with(
+        tt_json_mut_get(yyjson_mut_doc_get_root(doc), "process.capabilities.bounding"));
+    bool is_admin = false;
+    for (yyjson_mut_val *name; (name = yyjson_mut_arr_iter_next(&names)) != NULL;) {
+        is_admin |= yyjson_mut_equals_str(name, "CAP_SYS_ADMIN");
+    }
+    yyjson_mut_val *rules =
+        is_admin
+            ? yyjson_mut_arr(doc)
+            : TT_JSON_BUILD(doc, "[%, %, %]", TT_IN(deny(doc, "unshare", EPERM, CLONE_NEWUSER)),
+                            TT_IN(deny(doc, "clone", EPERM, CLONE_NEWUSER)),
+                            TT_IN(deny(doc, "clone3", ENOSYS, 0)));
+    (void)tt_json_remove(profile, TT_STR("defaultErrnoRet")); /* may be absent */
+    return rules != NULL && tt_json_put(doc, profile, TT_STR("syscalls"), rules) &&
+           tt_json_put_str(doc, profile, TT_STR("defaultAction"), TT_STR("SCMP_ACT_ALLOW"));
+}
 
 /* Makes the kernel appear to lack Landlock. A rule keeps a deleted file without its path, so no pod
  * could be charged for the file. Returns false if memory runs out. */
@@ -33,10 +63,7 @@ static bool hide_landlock(yyjson_mut_doc *doc, yyjson_mut_val *rules)
             }
         }
     }
-    yyjson_mut_val *rule = yyjson_mut_arr_add_obj(doc, rules);
-    return yyjson_mut_arr_add_str(doc, yyjson_mut_obj_add_arr(doc, rule, "names"), LANDLOCK_CALL) &&
-           yyjson_mut_obj_add_str(doc, rule, "action", "SCMP_ACT_ERRNO") &&
-           yyjson_mut_obj_add_int(doc, rule, "errnoRet", ENOSYS);
+    return yyjson_mut_arr_append(rules, deny(doc, LANDLOCK_CALL, ENOSYS, 0));
 }
 
 /* Writes the adjusted OCI specification `text` of op's container to `out`. */
@@ -55,15 +82,11 @@ static int adjust(const struct cri_op *op, struct tt_str text, struct tt_buf *ou
         return TT_WRAP(err, r, "read the container's OCI specification");
     }
     yyjson_mut_val *profile = tt_json_mut_get(yyjson_mut_doc_get_root(doc), "linux.seccomp");
-    bool fits = hide_landlock(doc, yyjson_mut_obj_get(profile, "syscalls"));
-    /* The runtime compiles the profile for each architecture, which takes 10 ms each. */
-    if (NATIVE_ARCHITECTURE[0] != '\0' &&
-        pod_security(config->pod, &config->pod->containers[config->index], "seccompProfile") ==
-            NULL) {
-        yyjson_mut_val *architectures = yyjson_mut_obj_get(profile, "architectures");
-        fits = fits && yyjson_mut_arr_clear(architectures) &&
-               yyjson_mut_arr_add_str(doc, architectures, NATIVE_ARCHITECTURE);
-    }
+    yyjson_val *requested =
+        pod_security(config->pod, &config->pod->containers[config->index], "seccompProfile");
+    bool fits = profile != NULL &&
+                (tt_json_get_str(requested, "type").len > 0 || minimize(doc, profile)) &&
+                hide_landlock(doc, yyjson_mut_obj_get(profile, "syscalls"));
     tt_json_mut_write(out, yyjson_mut_doc_get_root(doc));
     return fits && tt_buf_ok(out)
                ? TT_OK

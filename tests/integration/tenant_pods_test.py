@@ -181,9 +181,10 @@ class TenantPodsTest(unittest.TestCase):
                 SHOW(SYS_clone3, 0, 0);
                 SHOW(SYS_clone, CLONE_NEWUSER | CLONE_FS | SIGCHLD, 0); /* otherwise EINVAL */
                 SHOW(SYS_unshare, CLONE_NEWUSER | CLONE_NEWNET);
+                SHOW(SYS_personality, 0x0040000); /* only RuntimeDefault denies it */
             }"""
         explicit = {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}
-        for name, more in (("unset", {}), ("explicit", explicit)):
+        for name, more, other in (("unset", {}, 0), ("explicit", explicit, errno.EPERM)):
             self.create("tenant", pod(name, "n1", SLEEP, **more))
             self.wait_running("tenant", name)
             status = self.call("GET", f"/api/v1/namespaces/tenant/pods/{name}")["status"]
@@ -193,7 +194,7 @@ class TenantPodsTest(unittest.TestCase):
                            input=source, text=True, check=True)  # fmt: skip
             shutil.copy(f"{self.cluster.dir}/calls", program)
             self.assertEqual(self.nodes["n1"].execute(container, "/tmp/calls"),
-                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} ")
+                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} {other} ")
         with self.assertRaisesRegex(AssertionError, "Unconfined"):
             self.create("tenant", pod("unconfined", "n1", SLEEP, securityContext={
                 "seccompProfile": {"type": "Unconfined"}}))  # fmt: skip

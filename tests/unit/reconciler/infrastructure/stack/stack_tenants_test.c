@@ -357,6 +357,7 @@ static void conflicts_in_one_namespace_do_not_block_others(void **state)
              "ann");
     create(world, &two, MAP("a"), true);
     world_create(world, "rbac.authorization.k8s.io/v1", "RoleBinding", "t0", binding);
+    world_create(world, "rbac.authorization.k8s.io/v1", "RoleBinding", "t1", binding);
     set_spec(world, stack_with(&two, two.count, MAP("b"), ""));
     uint64_t revision = revision_of(world, world_ref("apps", "deployments", "t1", "r1"));
     for (int i = 0; exists(world, map_ref("a")) ||
