@@ -85,6 +85,22 @@ static void print_all(const struct showing *showing, yyjson_mut_doc *doc)
     }
 }
 
+/* Reports whether the current spec has become ready. lastReadyGeneration does not wait for the
+ * resources in the namespaces of tenants. */
+static bool is_applied(yyjson_mut_val *stack)
+{
+    yyjson_mut_arr_iter items =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(stack, "status.resources"));
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        struct tt_str step = tt_json_mut_get_str(item, "step");
+        if (tt_str_eq_c(step, "Waiting") || tt_str_eq_c(step, "Failed")) {
+            return false;
+        }
+    }
+    return tt_json_mut_get_i64(stack, "status.lastReadyGeneration", 0) ==
+           tt_json_mut_get_i64(stack, "metadata.generation", 0);
+}
+
 static int run_output(const struct ctl_args *args, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -97,8 +113,7 @@ static int run_output(const struct ctl_args *args, struct tt_err *err)
         return r;
     }
     yyjson_mut_val *stack = yyjson_mut_doc_get_root(doc);
-    if (tt_json_mut_get_i64(stack, "status.lastReadyGeneration", 0) !=
-        tt_json_mut_get_i64(stack, "metadata.generation", 0)) {
+    if (!is_applied(stack)) {
         (void)fprintf(stderr, "warning: the current spec has not become ready; outputs may be "
                               "missing or outdated\n");
     }

@@ -29,6 +29,8 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max);
 struct tt_controller *tt_event_controller_new(void);
 /* Creates the controller that computes the usage of each ResourceQuota. */
 struct tt_controller *tt_quota_controller_new(void);
+/* Creates the controller that annotates the namespaces that have tenants. */
+struct tt_controller *tt_tenant_controller_new(void);
 /* Creates the controller that writes a non-expiring token, the CA bundle and the namespace to each
  * Secret of the type kubernetes.io/service-account-token, and deletes the Secret when its
  * ServiceAccount is deleted. */

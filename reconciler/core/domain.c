@@ -23,6 +23,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = create_gc},
     {TT_ENGINE_MAIN, .create = tt_event_controller_new},
     {TT_ENGINE_MAIN, .create = tt_quota_controller_new},
+    {TT_ENGINE_MAIN, .create = tt_tenant_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_account},
     {TT_ENGINE_MAIN, .create = tt_token_controller_new},
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},

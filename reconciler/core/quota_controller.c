@@ -122,6 +122,8 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
 {
     struct quota_pass rec = {.pass = pass, .quota = *view};
     (void)self; /* the controller has no state */
+    /* That quota limits nothing until it has a status, which a full share must not prevent. */
+    pass->is_essential = tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME);
     int r = compute_usage(&rec, err);
     if (r == TT_OK) {
         r = write_usage(&rec, err);

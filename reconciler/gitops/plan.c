@@ -16,7 +16,6 @@
 #include "lib/json/build.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_convert.h"
-#include "reconciler/engine/tenants/tenants.h"
 #include "reconciler/gitops/repository.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, LISTED_MAX = 100, SUMMARY_SIZE_MAX = 256 };
@@ -43,11 +42,10 @@ struct plan_namespace {
 struct planner {
     struct sync *sync;
     struct tt_identity identity;
-    struct tt_object_ref stack;     /* the one being planned */
-    yyjson_mut_doc *doc;            /* in the rollout's arena */
-    bool is_isolating;              /* a failure in one namespace must not stop the commit */
-    struct tt_map *namespaces;      /* owned; struct plan_namespace by name */
-    struct tt_inventory_index rows; /* of the Stack being planned */
+    struct tt_object_ref stack; /* the one being planned */
+    yyjson_mut_doc *doc;        /* in the rollout's arena */
+    bool is_isolating;          /* a failure in one namespace must not stop the commit */
+    struct tt_map *namespaces;  /* owned; struct plan_namespace by name */
 };
 
 static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
@@ -86,8 +84,7 @@ static struct plan_namespace *find_isolated(struct planner *planner, struct tt_s
     struct plan_namespace *found = tt_map_get(planner->namespaces, ns);
     if (found == NULL) {
         found = TT_NEW(struct plan_namespace);
-        found->has_tenants =
-            tt_pass_has_tenants(planner->sync->pass, ns, &planner->identity, &planner->rows);
+        found->has_tenants = tt_pass_has_tenants(planner->sync->pass, ns);
         if (tt_map_set(planner->namespaces, ns, found, NULL) != TT_OK) {
             tt_free(found);
             return NULL;
@@ -256,9 +253,6 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
     tt_err_init(&cause);
     tt_arena_hold_secret(arena);
     planner->stack = gitops_stack_ref(planner->sync, part, name);
-    planner->rows = (struct tt_inventory_index){.stack = {planner->stack.ns, planner->stack.name},
-                                                .arena = pass->arena,
-                                                .scanned_size = &pass->scanned_size};
     yyjson_mut_doc *doc = tt_json_new(arena);
     const char *text = tt_arena_printf(arena,
                                        "[{\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":"

@@ -11,6 +11,7 @@ from deputy import INFRA, RBAC, DeputyTest, config_map, named, stack
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 OWNER = "infra.tutti.dev/stack"
+TENANTS = "tutti.dev/tenants"
 HOLD = {"metadata": {"finalizers": ["example.com/hold"]}}
 PROMPT_S = 10  # a tenant must not cause a longer delay
 
@@ -65,6 +66,8 @@ class Isolation(DeputyTest):
         self.call("POST", f"{RBAC}/namespaces/{self.hostile}/rolebindings", named(
             "admin", roleRef={"kind": "ClusterRole", "name": "admin"},
             subjects=[{"kind": "User", "name": "ann"}]))  # fmt: skip
+        wait_for("the annotation", lambda: TENANTS in str(
+            self.call("GET", f"/api/v1/namespaces/{self.hostile}")))  # fmt: skip
 
     def create(self, *resources, **spec):
         self.call("POST", self.stacks, stack("web", *resources, **spec))
@@ -122,23 +125,23 @@ class Isolation(DeputyTest):
         self.wait_reason(self.web, "RolledBack")
         self.assertEqual(self.value(self.hostile), "1")
 
-    def account_binding(self):
-        item = binding(self.other)
-        item["object"]["roleRef"]["name"] = "view"
-        item["object"]["subjects"] = [self.account("app")]
-        return item
-
     def test_failure_in_a_namespace_without_tenants_rolls_back(self):
-        self.fail_in(self.other, self.account_binding(), config_map("own"))
+        pipeline = binding(self.other)
+        pipeline["object"]["subjects"] = [self.account("deployer")]
+        self.fail_in(self.other, pipeline, config_map("own"))
         self.wait_reason(self.web, "RolledBack")
         self.assertEqual(self.value(self.other), "1")
 
-    def test_binding_that_the_stack_does_not_manage_marks_a_tenant(self):
-        self.call("POST", f"{RBAC}/namespaces/{self.other}/rolebindings",
-                  self.account_binding()["object"])  # fmt: skip
-        self.fail_in(self.other, config_map("own"))
-        self.wait_reason(self.web, "Failed")
+    def test_namespace_keeps_its_tenants_until_an_administrator_trusts_it(self):
+        path = f"/api/v1/namespaces/{self.hostile}"
+        self.call("DELETE", f"{RBAC}/namespaces/{self.hostile}/rolebindings/admin", None, "ann")
+        self.call("PUT", path, named(self.hostile))
+        self.fail_in(self.hostile, config_map("own"))
         wait_for("the spec's acceptance", lambda: self.status(self.web)["lastReadyGeneration"] == 2)
+        self.call("PATCH", path, {"metadata": {"annotations": {TENANTS: "false"}}})
+        self.update(settings(self.hostile, "3"), config_map("taken", self.hostile),
+                    config_map("own"))  # fmt: skip
+        wait_for("the rollback", lambda: self.status(self.web).get("failedGeneration") == 3)
 
     def test_unready_workload_keeps_what_it_may_use(self):
         self.create(deployment("app", self.hostile, dependsOn=["shared"]), config_map("shared"),

@@ -331,10 +331,21 @@ bool tt_quota_limits_requests(yyjson_val *quota, const char *resource)
 bool tt_quota_binds_tenant(yyjson_val *binding)
 {
     struct tt_str role = tt_json_get_str(binding, "roleRef.name");
-    return tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "ClusterRole") &&
-           (tt_str_eq_c(role, "edit") || tt_str_eq_c(role, "admin") ||
-            tt_str_eq_c(role, "cluster-admin") || tt_str_eq_c(role, "tutti:pipeline")) &&
-           yyjson_arr_size(yyjson_obj_get(binding, "subjects")) > 0;
+    yyjson_val *subject;
+    size_t i, count;
+    if (!tt_str_eq_c(tt_json_get_str(binding, "roleRef.kind"), "ClusterRole") ||
+        !(tt_str_eq_c(role, "edit") || tt_str_eq_c(role, "admin") ||
+          tt_str_eq_c(role, "cluster-admin") || tt_str_eq_c(role, "tutti:pipeline"))) {
+        return false;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(binding, "subjects"), i, count, subject)
+    {
+        struct tt_str ns = tt_json_get_str(subject, "namespace"); /* only of a ServiceAccount */
+        if (ns.len == 0 || tt_str_eq(ns, tt_json_get_str(binding, "metadata.namespace"))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 const char *tt_quota_metered_resource(size_t i)

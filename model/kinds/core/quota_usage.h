@@ -32,8 +32,9 @@ bool tt_quota_matches(yyjson_val *quota, const struct tt_quota_object *object);
 /* Reports whether the ResourceQuota `quota` limits the requests for `resource`, such as "cpu", of
  * all objects in its namespace. A quota with scopes does not, because a tenant can avoid them. */
 bool tt_quota_limits_requests(yyjson_val *quota, const char *resource);
-/* Reports whether a RoleBinding grants a built-in role that can create pods. Bindings of other
- * roles are ignored, because most applications have one for their own ServiceAccount. */
+/* Reports whether a RoleBinding grants a built-in role that can create pods to a user, a group or a
+ * ServiceAccount of its own namespace. Other ServiceAccounts deploy to the namespace for its
+ * administrator, and most applications bind other roles to their own. */
 bool tt_quota_binds_tenant(yyjson_val *binding);
 /* Returns the i-th of the resources whose quota usage depends on the object's content: "pods",
  * "services", "persistentvolumeclaims", then NULL. `i` must not go beyond that NULL. All other

@@ -13,6 +13,9 @@
 /* On the Namespace kube-system, sets the Pod Security level of namespaces without an enforce
  * label. A cluster without the annotation enforces no level by default. */
 #define TT_DEFAULT_POD_SECURITY_ANNOTATION "tutti.dev/default-pod-security"
+/* On any other Namespace, "true" records that it has had tenants, and "false" that its users are
+ * trusted (ADR 0566). */
+#define TT_TENANTS_ANNOTATION "tutti.dev/tenants"
 
 static inline bool tt_namespace_is_system(struct tt_str ns)
 {

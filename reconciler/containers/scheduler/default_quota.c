@@ -3,8 +3,7 @@
  * those that a shared pool can add, so that a quota prevents neither a failover nor a scale-up. A
  * limit never falls below the namespace's peak requests, so that its pods can always be replaced.
  *
- * Each namespace has its own key, because its pods' admission keeps writing its quota. A quota
- * remains after the last RoleBinding is deleted, because a tenant can delete its own binding. */
+ * Each namespace has its own key, because its pods' admission keeps writing its quota. */
 #include "reconciler/containers/scheduler/default_quota.h"
 
 #include "base/share.h"
@@ -15,7 +14,6 @@
 #include "reconciler/engine/pass_capacity.h"
 
 #define KEY_SUFFIX "/*quota" /* no object has this name */
-#define RBAC_GROUP "rbac.authorization.k8s.io"
 #define NO_LIMIT   (-1)
 
 enum {
@@ -62,8 +60,7 @@ struct quota_pass {
     struct tt_pass *pass;       /* borrowed */
     struct tt_view quota;       /* the default quota; item NULL: none */
     bool is_limited[RESOURCES]; /* by another quota */
-    bool has_tenant;
-    struct amounts hard, peak; /* desired; NO_LIMIT: omitted */
+    struct amounts hard, peak;  /* desired; NO_LIMIT: omitted */
 };
 
 struct default_quotas *default_quotas_new(void)
@@ -137,7 +134,9 @@ static void observe_namespace(struct default_quotas *quotas, const struct sched_
         enqueue_all(quotas, cache, observer);
     }
     enqueue_one(quotas, name,
-                tt_observe_contains(observer, change->item, TT_DEFAULT_QUOTA_ANNOTATION), observer);
+                tt_observe_contains(observer, change->item, TT_DEFAULT_QUOTA_ANNOTATION) ||
+                    tt_observe_contains(observer, change->item, TT_TENANTS_ANNOTATION),
+                observer);
 }
 
 static void observe_pool(struct default_quotas *quotas, const struct sched_cache *cache,
@@ -155,7 +154,6 @@ void default_quotas_observe(struct default_quotas *quotas, const struct sched_ca
                             const struct tt_change *change, const struct tt_object_ref *ref,
                             struct tt_observer *observer)
 {
-    struct tt_view view;
     if (ref->group.len == 0) {
         if (tt_str_eq(ref->resource, TT_STR("pods")) || tt_str_eq(ref->resource, TT_STR("nodes"))) {
             enqueue_all(quotas, cache, observer);
@@ -165,11 +163,6 @@ void default_quotas_observe(struct default_quotas *quotas, const struct sched_ca
                    (change->item == NULL ||
                     tt_predicate_generation_changed(change, ref, observer))) {
             enqueue_one(quotas, ref->ns, tt_str_eq_c(ref->name, TT_DEFAULT_QUOTA_NAME), observer);
-        }
-    } else if (tt_str_eq(ref->group, TT_STR(RBAC_GROUP))) {
-        if (tt_str_eq(ref->resource, TT_STR("rolebindings")) &&
-            tt_observe_view(observer, change->item, &view) && tt_quota_binds_tenant(view.root)) {
-            enqueue_one(quotas, ref->ns, true, observer);
         }
     } else if (tt_str_eq(ref->resource, TT_STR("serverpools"))) {
         observe_pool(quotas, cache, change, ref->ns, observer);
@@ -372,6 +365,7 @@ static int write_quota(const struct quota_pass *rec, struct tt_err *err)
 {
     struct tt_pass *pass = rec->pass;
     struct tt_object object = {.arena = pass->arena};
+    pass->is_essential = true; /* a full share must not keep the quota out */
     if (rec->quota.item != NULL) {
         int r = tt_pass_edit(pass, &rec->quota, &object, err);
         if (r == TT_OK) {
@@ -399,23 +393,12 @@ static int visit_quota(void *ctx, const struct tt_view *view, struct tt_err *err
     return TT_OK;
 }
 
-static int visit_binding(void *ctx, const struct tt_view *view, struct tt_err *err)
-{
-    struct quota_pass *rec = ctx;
-    (void)err; /* cannot fail */
-    rec->has_tenant |= tt_quota_binds_tenant(view->root);
-    return TT_OK;
-}
-
 /* Sets *ret_is_enabled to whether the pass's namespace needs a default quota. */
-static int check_enabled(struct quota_pass *rec, bool *ret_is_enabled, struct tt_err *err)
+static int check_enabled(struct tt_pass *pass, bool *ret_is_enabled, struct tt_err *err)
 {
-    struct tt_pass *pass = rec->pass;
     const struct tt_object_ref own_ref = {.resource = TT_STR("namespaces"), .name = pass->ns};
     const struct tt_object_ref system_ref = {.resource = TT_STR("namespaces"),
                                              .name = TT_STR(TT_SYSTEM_NAMESPACE)};
-    const struct tt_object_ref bindings = {
-        .group = TT_STR(RBAC_GROUP), .resource = TT_STR("rolebindings"), .ns = pass->ns};
     struct tt_view own, system;
     int r = tt_pass_get(pass, &own_ref, &own, err);
     if (r == TT_OK) {
@@ -425,15 +408,12 @@ static int check_enabled(struct quota_pass *rec, bool *ret_is_enabled, struct tt
         return r;
     }
     struct tt_str setting = tt_node_annotation(own.root, TT_DEFAULT_QUOTA_ANNOTATION);
-    bool is_explicit = setting.len > 0;
-    setting = is_explicit ? setting : tt_node_annotation(system.root, TT_DEFAULT_QUOTA_ANNOTATION);
-    bool is_enabled = tt_str_eq_c(setting, "enabled") && own.item != NULL;
-    rec->has_tenant = is_explicit || rec->quota.item != NULL;
-    if (is_enabled && !rec->has_tenant) {
-        r = tt_pass_each(pass, &bindings, visit_binding, rec, err);
+    if (setting.len == 0 &&
+        tt_str_eq_c(tt_node_annotation(own.root, TT_TENANTS_ANNOTATION), "true")) {
+        setting = tt_node_annotation(system.root, TT_DEFAULT_QUOTA_ANNOTATION);
     }
-    *ret_is_enabled = is_enabled && rec->has_tenant;
-    return r;
+    *ret_is_enabled = tt_str_eq_c(setting, "enabled");
+    return TT_OK;
 }
 
 /* Sets rec->hard and rec->peak. */
@@ -463,7 +443,7 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
     bool is_enabled = false, has_limit = false, has_changed = false;
     int r = tt_pass_get(pass, &ref, &rec.quota, err);
     if (r == TT_OK) {
-        r = check_enabled(&rec, &is_enabled, err);
+        r = check_enabled(pass, &is_enabled, err);
     }
     if (r == TT_OK && is_enabled) {
         r = compute_limits(&rec, quotas, scaler, err);

@@ -95,7 +95,7 @@ struct stack_pass {
     struct tt_map *namespaces; /* owned; struct stack_namespace by name */
     struct tt_map *turns;      /* borrowed from the controller; stack_isolation.h */
     struct tt_round writes, deletions; /* which objects this pass submits to admission */
-    struct tt_inventory_index *rows;   /* borrowed; its own inventory, by object */
+    struct tt_inventory_index rows;    /* its own inventory, by object */
     size_t writing_size;               /* memory that the attempts with writes have used */
     size_t message_size;               /* of the messages that stack_keep_message has copied */
     /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */

@@ -623,9 +623,8 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     int r = stack_parsed_get(&controller->parsed, stack, &ref, err);
     stack->arena = pass->arena;
     stack->id = (struct tt_stack_id){ref.ns, ref.name};
-    struct tt_inventory_index rows = {
+    stack->rows = (struct tt_inventory_index){
         .stack = stack->id, .arena = pass->arena, .scanned_size = &pass->scanned_size};
-    stack->rows = &rows;
     bool has_failed_read = false;
     stack->has_failed_read = &has_failed_read;
     size_t read_size = 0;

@@ -11,7 +11,6 @@
 
 #include "base/hash.h"
 #include "model/stack/expand.h"
-#include "reconciler/engine/tenants/tenants.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum {
@@ -50,23 +49,9 @@ static bool is_exposed(const struct stack_pass *stack, const struct tt_object_re
     struct stack_namespace *ns = stack_namespace_of(stack, ref->ns);
     if (!ns->is_searched) {
         ns->is_searched = true;
-        ns->has_tenants = tt_pass_has_tenants(stack->pass, ref->ns, &stack->identity, stack->rows);
+        ns->has_tenants = tt_pass_has_tenants(stack->pass, ref->ns);
     }
     return ns->has_tenants;
-}
-
-/* Marks the namespaces to which the spec admits tenants, because a tenant can delete its binding
- * until the Stack repairs it. */
-static void mark_listed_tenants(const struct stack_pass *stack)
-{
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        const struct tt_stack_resource *resource = &stack->graph.resources[i];
-        if (tt_str_eq_c(resource->ref.resource, "rolebindings") &&
-            tt_binding_admits_tenant(resource->object, &stack->identity)) {
-            struct stack_namespace *ns = stack_namespace_of(stack, resource->ref.ns);
-            ns->is_searched = ns->has_tenants = true;
-        }
-    }
 }
 
 /* ---- nested Stacks ---- */
@@ -191,7 +176,6 @@ int stack_isolate(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     stack->is_acceptable = true;
-    mark_listed_tenants(stack);
     for (uint32_t i = 0; i < graph->resource_count; i++) {
         const struct tt_stack_resource *resource = &graph->resources[graph->order[i]];
         struct stack_state *state = &stack->states[graph->order[i]];

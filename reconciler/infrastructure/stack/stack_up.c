@@ -92,8 +92,8 @@ static int inherit_object(struct stack_pass *stack, const struct tt_stack_resour
     struct tt_inventory inventory = {0};
     const struct tt_inventory_entry *old = NULL;
     size_t count = 0;
-    int r = tt_inventory_find(stack->pass->version, stack->world.arena, stack->rows, &resource->ref,
-                              &inventory, err);
+    int r = tt_inventory_find(stack->pass->version, stack->world.arena, &stack->rows,
+                              &resource->ref, &inventory, err);
     *ret_flags = 0;
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
@@ -225,8 +225,8 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&json, ROW_SIZE_MAX);
-    int r = tt_inventory_find(stack->pass->version, stack->world.arena, stack->rows, &resource->ref,
-                              &inventory, err);
+    int r = tt_inventory_find(stack->pass->version, stack->world.arena, &stack->rows,
+                              &resource->ref, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         if (tt_graph_find(&stack->graph, entry->name) != NULL) {

@@ -1,6 +1,6 @@
 /* Gives a new Namespace the finalizer that keeps it until its content is deleted, and a label with
- * its name, for namespace selectors. Protects the annotations that set its share of the store,
- * its default quota and the cluster's default Pod Security level. */
+ * its name, for namespace selectors. Protects the annotation that sets its share of the store, and
+ * validates and keeps those that describe its tenants and the cluster's defaults. */
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/core/quota_usage.h"
@@ -53,10 +53,10 @@ static int check_store_limit(struct tt_admission *admission, struct tt_object *n
     return TT_OK;
 }
 
-/* Keeps a cluster-wide default that an update of kube-system omits, so that replacing the Namespace
- * with a plain manifest does not turn enforcement off. */
-static int keep_default(struct tt_object *ns, const struct tt_object *old, const char *name,
-                        struct tt_err *err)
+/* Keeps an annotation that an update omits, so that replacing the Namespace with a plain manifest
+ * does not turn enforcement off. */
+static int keep_annotation(struct tt_object *ns, const struct tt_object *old, const char *name,
+                           struct tt_err *err)
 {
     struct tt_str text = tt_json_mut_str_of(annotation_of(old, name));
     return annotation_of(ns, name) == NULL && text.len > 0
@@ -75,24 +75,35 @@ static int check_cluster_defaults(struct tt_object *ns, const struct tt_object *
                        "%s must be privileged, baseline or restricted",
                        TT_DEFAULT_POD_SECURITY_ANNOTATION);
     }
-    int r = keep_default(ns, old, TT_DEFAULT_POD_SECURITY_ANNOTATION, err);
-    return r != TT_OK ? r : keep_default(ns, old, TT_DEFAULT_QUOTA_ANNOTATION, err);
+    int r = keep_annotation(ns, old, TT_DEFAULT_POD_SECURITY_ANNOTATION, err);
+    return r != TT_OK ? r : keep_annotation(ns, old, TT_DEFAULT_QUOTA_ANNOTATION, err);
+}
+
+/* Checks that an annotation is absent or has one of two values. */
+static int check_switch(const struct tt_object *ns, const char *name, const char *on,
+                        const char *off, struct tt_err *err)
+{
+    yyjson_mut_val *value = annotation_of(ns, name);
+    if (value == NULL || yyjson_mut_equals_str(value, on) || yyjson_mut_equals_str(value, off)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EINVALID,
+                   "Namespace \"%.*s\" is invalid: the annotation %s must be %s or %s",
+                   TT_STR_ARG(tt_object_name(ns)), name, on, off);
 }
 
 static int check_annotations(struct tt_admission *admission, struct tt_object *ns,
                              const struct tt_object *old, struct tt_err *err)
 {
-    yyjson_mut_val *quota = annotation_of(ns, TT_DEFAULT_QUOTA_ANNOTATION);
-    if (quota != NULL && !yyjson_mut_equals_str(quota, "enabled") &&
-        !yyjson_mut_equals_str(quota, "disabled")) {
-        return TT_FAIL(
-            err, TT_EINVALID,
-            "Namespace \"%.*s\" is invalid: the annotation %s must be enabled or disabled",
-            TT_STR_ARG(tt_object_name(ns)), TT_DEFAULT_QUOTA_ANNOTATION);
+    int r = check_switch(ns, TT_DEFAULT_QUOTA_ANNOTATION, "enabled", "disabled", err);
+    if (r == TT_OK) {
+        r = check_switch(ns, TT_TENANTS_ANNOTATION, "true", "false", err);
     }
-    int r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE)
+    if (r == TT_OK) {
+        r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE)
                 ? check_cluster_defaults(ns, old, err)
-                : TT_OK;
+                : keep_annotation(ns, old, TT_TENANTS_ANNOTATION, err);
+    }
     return r != TT_OK ? r : check_store_limit(admission, ns, old, err);
 }
 

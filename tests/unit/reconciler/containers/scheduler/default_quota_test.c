@@ -6,9 +6,10 @@
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/kinds/core/system_namespace.h"
 #include "reconciler/containers/containers.h"
 
-#define RBAC           "rbac.authorization.k8s.io"
+#define TENANTS        "\"annotations\":{\"" TT_TENANTS_ANNOTATION "\":\"true\"}"
 #define SETTING(value) "\"annotations\":{\"" TT_DEFAULT_QUOTA_ANNOTATION "\":\"" value "\"}"
 
 static void add_namespace(struct world *world, const char *name, const char *metadata)
@@ -16,17 +17,6 @@ static void add_namespace(struct world *world, const char *name, const char *met
     char json[256];
     (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\",%s}}", name, metadata);
     world_create(world, "v1", "Namespace", "", json);
-}
-
-static void add_binding(struct world *world, const char *ns, const char *role)
-{
-    char json[512];
-    (void)snprintf(json, sizeof json,
-                   "{\"metadata\":{\"name\":\"b\"},\"roleRef\":{\"apiGroup\":\"" RBAC "\",\"kind\":"
-                   "\"ClusterRole\",\"name\":\"%s\"},\"subjects\":[{\"kind\":\"User\",\"name\":"
-                   "\"u\",\"apiGroup\":\"" RBAC "\"}]}",
-                   role);
-    world_create(world, RBAC "/v1", "RoleBinding", ns, json);
 }
 
 /* Runs the controllers through the end of the current period. */
@@ -47,7 +37,7 @@ static struct world *cluster_new(const char *metadata)
     for (size_t i = 0; i < 4; i++) {
         add_node(world, nodes[i], ",\"ephemeral-storage\":\"10Gi\"");
     }
-    add_binding(world, "team", "edit");
+    add_namespace(world, "team", TENANTS);
     settle(world);
     return world;
 }
@@ -161,13 +151,12 @@ static void namespace_can_return_to_its_peak_after_others_have_grown(void **stat
     world_free(world);
 }
 
-static void quota_outlasts_the_binding_and_is_restored(void **state)
+static void deleted_quota_is_restored_and_follows_new_nodes(void **state)
 {
     struct world *world = cluster_new(SETTING("enabled"));
     (void)state;
     world_delete(world, world_ref("", "resourcequotas", "team", TT_DEFAULT_QUOTA_NAME));
     world_run(world);
-    world_delete(world, world_ref(RBAC, "rolebindings", "team", "b"));
     tt_controller_reset(world->controllers[0]); /* as on a new leader */
     world_show_all(world);
     add_node(world, "n5", "");
@@ -197,17 +186,17 @@ static void quota_of_an_administrator_replaces_the_default(void **state)
     world_free(world);
 }
 
-static void annotations_and_bindings_select_the_namespaces(void **state)
+static void annotations_select_the_namespaces(void **state)
 {
     struct world *world = cluster_new(SETTING("enabled"));
     (void)state;
-    add_namespace(world, "exempt", SETTING("disabled"));
-    add_binding(world, "exempt", "admin");
-    add_binding(world, "readers", "view");
-    add_binding(world, "kube-system", "edit");
+    add_namespace(world, "exempt",
+                  "\"annotations\":{\"" TT_TENANTS_ANNOTATION
+                  "\":\"true\",\"" TT_DEFAULT_QUOTA_ANNOTATION "\":\"disabled\"}");
+    add_namespace(world, "trusted", "\"labels\":{}");
     settle(world);
     assert_limit(world, "exempt", "requests.cpu", "-");
-    assert_limit(world, "readers", "requests.cpu", "-");
+    assert_limit(world, "trusted", "requests.cpu", "-");
     assert_limit(world, "kube-system", "requests.cpu", "-");
     world_free(world);
 
@@ -223,7 +212,7 @@ static void dedicated_node_counts_only_for_its_namespace(void **state)
 {
     struct world *world = cluster_new(SETTING("enabled"));
     (void)state;
-    add_binding(world, "other", "edit");
+    add_namespace(world, "other", TENANTS);
     add_labelled_node(world, "own", "\"" TT_DEDICATED_LABEL "\":\"team\"", "");
     settle(world);
     assert_limit(world, "team", "requests.cpu", "4");
@@ -255,9 +244,9 @@ int main(void)
         cmocka_unit_test(tenant_gets_three_quarters_of_what_others_leave_free),
         cmocka_unit_test(pods_that_overcommit_a_node_do_not_raise_the_limit),
         cmocka_unit_test(namespace_can_return_to_its_peak_after_others_have_grown),
-        cmocka_unit_test(quota_outlasts_the_binding_and_is_restored),
+        cmocka_unit_test(deleted_quota_is_restored_and_follows_new_nodes),
         cmocka_unit_test(quota_of_an_administrator_replaces_the_default),
-        cmocka_unit_test(annotations_and_bindings_select_the_namespaces),
+        cmocka_unit_test(annotations_select_the_namespaces),
         cmocka_unit_test(dedicated_node_counts_only_for_its_namespace),
         cmocka_unit_test(only_shared_pools_add_capacity),
     };

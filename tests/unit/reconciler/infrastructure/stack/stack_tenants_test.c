@@ -347,17 +347,18 @@ static void references_into_one_namespace_leave_others_their_limit(void **state)
     assert_true(exists(world, map_ref("z")));
 }
 
+static void add_tenants(struct tt_object *ns)
+{
+    assert_int_equal(tt_object_annotate(ns, TT_STR("tutti.dev/tenants"), TT_STR("true"), NULL), 0);
+}
+
 static void conflicts_in_one_namespace_do_not_block_others(void **state)
 {
     static const struct objects two = {"apps", "deployments", DEPLOYMENT, 2, 1};
     struct world *world = *state;
-    TT_AUTO_FREE char *binding =
-        JSON("{'metadata':{'name':'b'},'roleRef':{'kind':'ClusterRole','name':'edit'},"
-             "'subjects':[{'kind':'User','name':'%s'}]}",
-             "ann");
     create(world, &two, MAP("a"), true);
-    world_create(world, "rbac.authorization.k8s.io/v1", "RoleBinding", "t0", binding);
-    world_create(world, "rbac.authorization.k8s.io/v1", "RoleBinding", "t1", binding);
+    world_edit(world, world_ref("", "namespaces", "", "t0"), add_tenants);
+    world_edit(world, world_ref("", "namespaces", "", "t1"), add_tenants);
     set_spec(world, stack_with(&two, two.count, MAP("b"), ""));
     uint64_t revision = revision_of(world, world_ref("apps", "deployments", "t1", "r1"));
     for (int i = 0; exists(world, map_ref("a")) ||
