@@ -195,8 +195,9 @@ static void committed(struct tt_propose_op *op)
             tt_u64_min(engine->stepped_ms - run->stepped_ms, run->requeue_after_ms - 1);
     }
     finish(engine, run->lane, tt_str(run->key, run->key_size), run, code);
+    engine_follow_commit(engine, run->lane, tt_str(run->key, run->key_size),
+                         code == TT_OK ? op->revision_first : 0);
     run_free(run);
-    engine_follow(engine); /* the commit is visible in the store now */
     dispatch(engine);
 }
 

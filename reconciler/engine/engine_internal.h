@@ -50,9 +50,10 @@ struct tt_engine {
     atomic_bool is_throttled; /* set on the loop: the core thread need not wake it */
     /* When the core thread published the oldest version that is not observed yet; 0: none. */
     _Atomic uint64_t unobserved_since_ms;
-    struct tt_poke more; /* fired by dispatch when it yields with work left */
-    uint64_t term;       /* 0 = not leading */
-    uint64_t follow_ms;  /* duration of the last observation; passes then get as much time */
+    struct tt_poke more;        /* fired by dispatch when it yields with work left */
+    uint64_t term;              /* 0 = not leading */
+    uint64_t follow_ms;         /* duration of the last observation; passes then get as much time */
+    uint64_t compared_revision; /* the newest that was observed by comparing versions */
     /* Referenced; the last observed version, which passes read; NULL: not leading. */
     struct tt_version *seen;
     int64_t clock_offset_ms;    /* the wall clock minus the monotonic one, as last accounted for */
@@ -88,6 +89,11 @@ void engine_list_step(struct tt_engine *engine);
  * a Quarantine or the pause after a restore was created or deleted. Does nothing unless this server
  * leads. */
 void engine_follow(struct tt_engine *engine);
+/* Calls engine_follow after the commit of `key` at `revision`, or 0 for none, has become visible.
+ * Enqueues the key if that revision was observed by comparing versions, which misses a write that
+ * another writer has undone. */
+void engine_follow_commit(struct tt_engine *engine, struct lane *lane, struct tt_str key,
+                          uint64_t revision);
 /* Brings delayed keys forward when the wall clock has jumped ahead of the monotonic one, as it does
  * when it is set or the host resumes. Most delays end at a wall time, and an early pass is
  * harmless. */

@@ -245,6 +245,7 @@ static bool follow_changes(struct tt_engine *engine, struct tt_version *before, 
     uint64_t after = tt_version_revision(before);
     if (after < tt_version_compacted(version) ||
         tt_history_seek(version, after, &cursor, NULL) != TT_OK) {
+        engine->compared_revision = tt_version_revision(version);
         return follow_differences(engine, before, now);
     }
     while (tt_history_next(version, &cursor, &change)) {
@@ -287,6 +288,16 @@ void engine_follow(struct tt_engine *engine)
     }
     engine->follow_ms = tt_u64_min(now_ms(engine) - now, TURN_MS_MAX);
     poll_controllers(engine, now);
+}
+
+void engine_follow_commit(struct tt_engine *engine, struct lane *lane, struct tt_str key,
+                          uint64_t revision)
+{
+    engine_follow(engine);
+    if (engine->term != 0 && revision > 0 && revision <= engine->compared_revision &&
+        !tt_key_queue_add(lane->queue, key, now_ms(engine))) {
+        engine->resync_due = true;
+    }
 }
 
 void engine_follow_wall_clock(struct tt_engine *engine)

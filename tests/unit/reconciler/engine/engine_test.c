@@ -68,6 +68,8 @@ enum { OTHERS = 30 }; /* controllers besides the copying one */
 struct fixture {
     struct tt_store *store;
     struct tt_direct *direct;
+    struct tt_proposer undoing; /* replaces the direct one if `propose` is set */
+    bool has_undone;
     struct tt_registry *registry;
     struct tt_controller controller;
     struct tt_controller busy;
@@ -115,16 +117,16 @@ static int setup(void **state)
 
 static void start(struct fixture *f)
 {
-    const struct tt_engine_config config = {.store = f->store,
-                                            .proposer = tt_direct_proposer(f->direct),
-                                            .cluster = tt_direct_cluster(f->direct),
-                                            .registry = f->registry,
-                                            .clock = tt_clock_real(),
-                                            .actor = TT_STR("test"),
-                                            .controllers = f->controllers + f->first,
-                                            .controller_count =
-                                                f->count ? f->count : OTHERS + 1 - f->first,
-                                            .sync_interval_ms = f->sync_interval_ms};
+    const struct tt_engine_config config = {
+        .store = f->store,
+        .proposer = f->undoing.propose != NULL ? &f->undoing : tt_direct_proposer(f->direct),
+        .cluster = tt_direct_cluster(f->direct),
+        .registry = f->registry,
+        .clock = tt_clock_real(),
+        .actor = TT_STR("test"),
+        .controllers = f->controllers + f->first,
+        .controller_count = f->count ? f->count : OTHERS + 1 - f->first,
+        .sync_interval_ms = f->sync_interval_ms};
     assert_int_equal(tt_engine_new(&config, &f->engine, NULL), 0);
 }
 
@@ -606,6 +608,30 @@ static void compacted_changes_are_observed_without_a_listing(void **state)
     tt_map_free(keeper.keys);
 }
 
+/* Commits the proposal. Overwrites the first one and compacts the history before it completes. */
+static int propose_and_undo(struct tt_proposer *self, struct tt_propose_op *op)
+{
+    struct fixture *f = TT_CONTAINER_OF(self, struct fixture, undoing);
+    struct tt_proposer *direct = tt_direct_proposer(f->direct);
+    int r = direct->propose(direct, op);
+    if (!f->has_undone) {
+        f->has_undone = true;
+        put(f, "a", "2");
+        compact(f);
+    }
+    return r;
+}
+
+static void key_whose_commit_was_compacted_is_reconciled_again(void **state)
+{
+    struct fixture *f = *state;
+    f->undoing.propose = propose_and_undo;
+    f->controller.resource.predicate = tt_predicate_created;
+    put(f, "a", "1");
+    start(f);
+    assert_true(wait_for_copy(f, "a", "2"));
+}
+
 /* A controller whose passes are slow until the keeper has seen all objects. */
 struct slow {
     struct tt_controller base;
@@ -731,6 +757,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(incremental_listing_lets_other_controllers_run, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(compacted_changes_are_observed_without_a_listing, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(key_whose_commit_was_compacted_is_reconciled_again, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(slow_passes_do_not_prolong_a_listing, setup, teardown),
         cmocka_unit_test_setup_teardown(events_of_a_committed_pass_are_recorded, setup, teardown),
