@@ -5,8 +5,8 @@
 
 #include "base/intmath.h"
 
-const struct backoff *backoff_start(struct backoffs *backoffs, const char *ns, bool escalates,
-                                    uint64_t now_ms, uint64_t max_ms)
+struct backoff *backoff_get(struct backoffs *backoffs, const char *ns, uint64_t now_ms,
+                            uint64_t max_ms)
 {
     struct backoff *found = &backoffs->items[0];
     for (size_t i = 1; i < BACKOFFS_MAX && strcmp(found->namespace, ns) != 0; i++) {
@@ -14,14 +14,18 @@ const struct backoff *backoff_start(struct backoffs *backoffs, const char *ns, b
         found = strcmp(item->namespace, ns) == 0 || item->until_ms < found->until_ms ? item : found;
     }
     if (strcmp(found->namespace, ns) != 0 || found->until_ms + 2 * max_ms <= now_ms) {
-        *found = (struct backoff){0};
+        *found = (struct backoff){.since_ms = now_ms, .until_ms = now_ms};
         (void)snprintf(found->namespace, sizeof found->namespace, "%s", ns);
     }
-    found->repeats = found->until_ms > now_ms ? found->repeats + escalates : 0;
-    found->count += escalates || found->count == 0;
-    uint64_t doublings = tt_u64_min(found->count - 1, BACKOFF_DOUBLINGS);
-    found->until_ms = now_ms + (max_ms >> (BACKOFF_DOUBLINGS - doublings));
+    found->disk_periods = found->until_ms > now_ms ? found->disk_periods : 0;
     return found;
+}
+
+void backoff_start(struct backoff *backoff, bool escalates, uint64_t now_ms, uint64_t max_ms)
+{
+    backoff->count += escalates || backoff->count == 0;
+    uint64_t doublings = tt_u64_min(backoff->count - 1, BACKOFF_DOUBLINGS);
+    backoff->until_ms = now_ms + (max_ms >> (BACKOFF_DOUBLINGS - doublings));
 }
 
 void backoff_write(const struct backoffs *backoffs, uint64_t now_ms, struct tt_buf *out)

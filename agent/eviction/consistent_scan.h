@@ -8,13 +8,14 @@
 #define AGENT_EVICTION_CONSISTENT_SCAN_H
 
 #include "agent/eviction/deleted_files.h"
+#include "agent/eviction/eviction.h"
 
 /* Sorts `usages` by namespace, and applies usage_measure and deleted_files_measure to one namespace
- * at a time, while its pods are frozen. Critical pods keep running. Returns true if a disk
- * threshold in `options` was met during each measurement; otherwise a namespace may have released
- * its space just before. */
+ * at a time, while its pods are frozen. Critical pods keep running. Stops and returns false as soon
+ * as no disk threshold is met, because a namespace may have released its space.
+ * Stores the longest time for which a namespace was frozen in `ret_frozen_ms`. */
 bool consistent_scan_measure(struct pod_usage *usages, size_t count, const struct usage_scan *scan,
                              const struct deleted_files_query *query,
-                             const struct eviction_options *options);
+                             const struct eviction_config *config, uint64_t *ret_frozen_ms);
 
 #endif

@@ -11,7 +11,7 @@
  * files. Without disk pressure, a scan covers only the pods that have storage limits. With it, the
  * scan also covers deleted files, images and provisioned PersistentVolumes, and the pool measures
  * containerd's layers too. If those volumes are the cause, step 5 stops the pods that write to them
- * and spares all others. Steps 4 and 5 start a backoff of the namespace. */
+ * and spares all others. On a shared node, steps 4 and 5 start a backoff of the namespace. */
 #include "agent/eviction/eviction.h"
 
 #include <inttypes.h>
@@ -27,18 +27,20 @@
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "model/kinds/core/system_namespace.h"
 
 enum {
     TICK_MS = 1000,
-    SCAN_MS = 10000,        /* between scans without disk pressure */
-    SCAN_PAUSE_FACTOR = 10, /* the same, as a multiple of the last scan's duration */
-    CLEANUP_MS = 30000,     /* longest wait for an evicted pod to disappear */
-    SETTLE_MS = 3000,       /* the runtime frees layers asynchronously */
-    LAYERS_MS = 25000,      /* longest wait for the runtime to measure the layers again */
-    IMAGES_MS = 30000,      /* between searches that find no unused image */
-    FROZEN_MS = 120000,     /* then a scan is stuck, such as on the FUSE server of a frozen pod */
-    PULL_CANCELS_MAX = 4,   /* per period of pressure */
-    REPEATS_MAX = 3,        /* see evict_namespace */
+    SCAN_MS = 10000,          /* between scans without disk pressure */
+    SCAN_PAUSE_FACTOR = 10,   /* the same, as a multiple of the last scan's duration */
+    CLEANUP_MS = 30000,       /* longest wait for an evicted pod to disappear */
+    SETTLE_MS = 3000,         /* the runtime frees layers asynchronously */
+    LAYERS_MS = 25000,        /* longest wait for the runtime to measure the layers again */
+    IMAGES_MS = 30000,        /* between searches that find no unused image */
+    FROZEN_MS = 120000,       /* then a scan is stuck, such as on the FUSE server of a frozen pod */
+    PULL_CANCELS_MAX = 4,     /* per period of pressure */
+    DISK_PERIODS_MAX = 4,     /* see count_disk_period */
+    FREEZE_PAUSE_FACTOR = 20, /* between freezes, as a multiple of the last one's duration */
     LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
     IMAGE_LAYERS_MAX = 65536,
     IMAGES_DIVISOR = 4, /* the images and volumes of a namespace are free up to this fraction */
@@ -165,18 +167,21 @@ static void update_pressure(struct eviction *eviction, enum tt_pressure kind)
         pressure->onset_ms = tt_clock_wall_ms(eviction->config.clock);
         pressure->began_ms = now_ms(eviction);
         pressure->cancel_count = 0;
-        pressure->has_purged = pressure->is_attributed = false;
+        pressure->has_purged = pressure->needs_freeze = pressure->is_counted = false;
+        pressure->hold_ms = UINT64_MAX;
         eviction->images_due_ms = 0;
     }
     pressure->signal = signal;
     if (signal < EVICTION_SIGNALS) {
         /* Brief pressure, which no scan can attribute, must not keep pods away for long. */
-        uint64_t now = now_ms(eviction), hold_ms = now - pressure->began_ms + SETTLE_MS;
+        uint64_t now = now_ms(eviction);
+        uint64_t hold_ms = pressure->hold_ms != UINT64_MAX ? pressure->hold_ms
+                                                           : now - pressure->began_ms + SETTLE_MS;
         pressure->until_ms = now + tt_u64_min(hold_ms, options->transition_ms);
         /* The cause omits the current amount, which would cause a write every second. */
         (void)snprintf(cause, sizeof cause, "%s fell below %s", thresholds_signal_name(signal),
                        format_amount(signal, threshold_of(eviction, signal), amount));
-    } else if (!pressure->is_attributed && now_ms(eviction) < pressure->until_ms) {
+    } else if (now_ms(eviction) < pressure->until_ms) {
         return;
     }
     node_set_pressure(eviction->config.node, kind, cause);
@@ -229,20 +234,50 @@ static bool must_reclaim(struct eviction *eviction, struct pressure *pressure)
     return now >= pressure->resume_ms;
 }
 
-static const struct backoff *back_off(struct eviction *eviction, enum eviction_signal signal,
-                                      const char *ns, bool escalates)
+struct neighbors {
+    const char *namespace;
+    bool exist;
+};
+
+static void find_neighbor(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
-    const struct backoff *backoff =
-        backoff_start(&eviction->backoffs, ns, escalates, now_ms(eviction),
-                      eviction->config.options->transition_ms);
-    eviction->pressures[pressure_of[signal]].is_attributed = true;
-    publish_backoffs(eviction);
+    struct neighbors *neighbors = ctx;
+    (void)observed;
+    neighbors->exist |= !pod->is_finished && !usage_is_critical(pod) &&
+                        strcmp(pod->namespace, neighbors->namespace) != 0 &&
+                        strcmp(pod->namespace, TT_SYSTEM_NAMESPACE) != 0;
+}
+
+/* Reports whether `ns` shares the node with another namespace, apart from system pods. */
+static bool is_shared(const struct eviction *eviction, const char *ns)
+{
+    struct neighbors neighbors = {ns, false};
+    sync_each_present(eviction->config.sync, find_neighbor, &neighbors);
+    return neighbors.exist;
+}
+
+/* Replaces the transition period with a backoff of `ns`, and returns its entry. Returns NULL, and
+ * applies the whole transition period, if the node is not shared. */
+static struct backoff *back_off(struct eviction *eviction, enum eviction_signal signal,
+                                const char *ns, bool escalates)
+{
+    struct pressure *pressure = &eviction->pressures[pressure_of[signal]];
+    uint64_t now = now_ms(eviction), max_ms = eviction->config.options->transition_ms;
+    struct backoff *backoff =
+        is_shared(eviction, ns) ? backoff_get(&eviction->backoffs, ns, now, max_ms) : NULL;
+    pressure->hold_ms = backoff != NULL ? 0 : max_ms;
+    pressure->until_ms = now + pressure->hold_ms;
+    /* A namespace's first period of memory pressure must not delay the replacement pods. */
+    if (backoff != NULL && (signal != EVICTION_MEMORY || backoff->since_ms < pressure->began_ms)) {
+        backoff_start(backoff, escalates, now, max_ms);
+        publish_backoffs(eviction);
+    }
     return backoff;
 }
 
-/* Evicts the pod. Returns true if its namespace keeps causing pressure despite its backoff. */
-static bool evict(struct eviction *eviction, const struct pod_usage *usage,
-                  struct usage_query query)
+/* Evicts the pod, and returns the result of back_off. */
+static struct backoff *evict(struct eviction *eviction, const struct pod_usage *usage,
+                             struct usage_query query)
 {
     enum eviction_signal signal = query.signal;
     struct pressure *pressure = &eviction->pressures[pressure_of[signal]];
@@ -262,7 +297,7 @@ static bool evict(struct eviction *eviction, const struct pod_usage *usage,
     pressure->has_purged = false;
     bool suffices = usage_of(usage, query) >=
                     threshold_of(eviction, signal) - eviction->observed[signal].available;
-    return back_off(eviction, signal, usage->pod->namespace, suffices)->repeats >= REPEATS_MAX;
+    return back_off(eviction, signal, usage->pod->namespace, suffices);
 }
 
 static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kind)
@@ -341,38 +376,51 @@ static void stop_writers(struct eviction *eviction, struct volume_charge charge,
     eviction->pressures[TT_PRESSURE_DISK].resume_ms = eviction->scan_due_ms;
 }
 
-/* Evicts all pods of `ns`, which could take turns to fill the disk, if the node has others. */
-static void evict_namespace(struct eviction *eviction, const char *ns)
+/* Counts this period of pressure against the namespace of the evicted pod, if the pod's own files
+ * explain it. Any pod can relieve a slight shortage, so they must amount to the threshold. After
+ * several periods, evicts the namespace's pods that exceed their requests. */
+static void count_disk_period(struct eviction *eviction, struct backoff *backoff,
+                              struct pod_usage evicted, struct usage_query query)
 {
-    const struct usages *all = &eviction->scanned;
-    bool is_shared = false;
-    for (size_t i = 0; i < all->count; i++) {
-        const struct pod *pod = all->items[i].pod;
-        is_shared |=
-            !pod->is_finished && !usage_is_critical(pod) && strcmp(pod->namespace, ns) != 0;
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
+    evicted.images = (struct disk_usage){0};
+    if (backoff == NULL || pressure->is_counted ||
+        usage_of(&evicted, query) < threshold_of(eviction, query.signal)) {
+        return;
     }
-    for (size_t i = 0; is_shared && i < all->count; i++) {
-        const struct pod *pod = all->items[i].pod;
-        if (!usage_is_critical(pod) && strcmp(pod->namespace, ns) == 0) {
-            sync_evict(eviction->config.sync, pod->uid,
+    pressure->is_counted = true;
+    backoff->disk_periods++;
+    for (size_t i = 0; backoff->disk_periods >= DISK_PERIODS_MAX && i < eviction->scanned.count;
+         i++) {
+        const struct pod_usage *usage = &eviction->scanned.items[i];
+        if (!usage_is_critical(usage->pod) &&
+            strcmp(usage->pod->namespace, backoff->namespace) == 0 &&
+            usage_of(usage, query) > usage_request(usage->pod, query.signal)) {
+            sync_evict(eviction->config.sync, usage->pod->uid,
                        "The pod's namespace has repeatedly caused disk pressure on the node. ",
                        true);
         }
     }
 }
 
-/* Cancels the oldest image pulls if they may be the cause. Returns true if it did. */
-static bool cancel_pulls(struct eviction *eviction, enum eviction_signal signal, int64_t pod_usage)
+/* Cancels the oldest image pulls if the pods cannot explain the growth since pulls began. The data
+ * of pulls that have ended is removed regardless. Returns true if it did either. */
+static bool cancel_pulls(struct eviction *eviction, struct usage_query query)
 {
     struct rt_driver *driver = eviction->config.driver;
     const char *ns = driver->ops->oldest_pull(driver);
-    int64_t growth = eviction->before_pulls[signal] - eviction->observed[signal].available;
+    int64_t unexplained = eviction->pull_growth[query.signal];
     uint64_t now = now_ms(eviction);
-    if (ns == NULL || (growth <= pod_usage && growth < threshold_of(eviction, signal))) {
+    for (size_t i = 0; i < eviction->scanned.count; i++) {
+        unexplained = without(unexplained, usage_of(&eviction->scanned.items[i], query));
+    }
+    if (ns == NULL || !concerns_images(eviction, query.signal) ||
+        (ns[0] != '\0' && unexplained <= threshold_of(eviction, query.signal) / 2)) {
         return false;
     }
-    driver->ops->cancel_pulls(
-        driver, ns, ns[0] != '\0' ? back_off(eviction, signal, ns, true)->until_ms - now : 0);
+    const struct backoff *backoff =
+        ns[0] != '\0' ? back_off(eviction, query.signal, ns, true) : NULL;
+    driver->ops->cancel_pulls(driver, ns, backoff != NULL ? backoff->until_ms - now : 0);
     eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + SETTLE_MS;
     eviction->pressures[TT_PRESSURE_DISK].cancel_count++;
     return true;
@@ -382,38 +430,22 @@ static bool cancel_pulls(struct eviction *eviction, enum eviction_signal signal,
 static bool is_conclusive(struct eviction *eviction, const struct pod_usage *chosen,
                           struct usage_query query)
 {
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
     const struct observation fs = eviction->observed[query.signal];
-    int64_t used = chosen != NULL ? usage_of(chosen, query) : 0;
-    if (used > (fs.capacity - fs.available) / 2) {
+    if (chosen != NULL && usage_of(chosen, query) > (fs.capacity - fs.available) / 2) {
         return true; /* nothing can hide more */
     }
     /* A stream of new pulls must not shield a pod. */
-    if (eviction->pressures[TT_PRESSURE_DISK].cancel_count < PULL_CANCELS_MAX &&
-        cancel_pulls(eviction, query.signal, used)) {
+    if (pressure->cancel_count < PULL_CANCELS_MAX && cancel_pulls(eviction, query)) {
         return false;
     }
-    if (!eviction->freezes) {
-        eviction->pressures[TT_PRESSURE_DISK].resume_ms = 0;
+    /* The disk could fill up during a long pause between freezes. */
+    if (eviction->freezes || eviction->freeze_due_ms > now_ms(eviction) + SCAN_MS) {
+        return true;
     }
-    return eviction->is_consistent;
-}
-
-/* Withdraws the allowance of the pods whose images can relieve the pressure, if the other usage of
- * each namespace is too small to matter. */
-static void charge_all_images(struct eviction *eviction, struct usage_query query)
-{
-    struct usages *all = &eviction->scanned;
-    int64_t threshold = threshold_of(eviction, query.signal);
-    int64_t deficit = threshold - eviction->observed[query.signal].available;
-    if (usage_largest_excess(all->items, all->count, query, false) >= threshold) {
-        return;
-    }
-    for (size_t i = 0; i < all->count; i++) {
-        const struct disk_usage images = all->items[i].all_images;
-        if ((usage_is_space(query.signal) ? images.bytes : images.inodes) >= deficit) {
-            all->items[i].images = images;
-        }
-    }
+    pressure->needs_freeze = true; /* this scan has filled the caches, which shortens the freeze */
+    pressure->resume_ms = eviction->freeze_due_ms;
+    return false;
 }
 
 static void reclaim_disk(struct eviction *eviction)
@@ -427,7 +459,6 @@ static void reclaim_disk(struct eviction *eviction)
         eviction->images_due_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
-    charge_all_images(eviction, query);
     const struct pod_usage *chosen =
         usage_choose(eviction->scanned.items, eviction->scanned.count, query);
     if (!is_conclusive(eviction, chosen, query)) {
@@ -447,9 +478,7 @@ static void reclaim_disk(struct eviction *eviction)
         }
     } else if (chosen != NULL && (!awaits_layers || usage_of(chosen, query) >=
                                                         threshold_of(eviction, query.signal))) {
-        if (evict(eviction, chosen, query)) {
-            evict_namespace(eviction, chosen->pod->namespace);
-        }
+        count_disk_period(eviction, evict(eviction, chosen, query), *chosen, query);
     }
 }
 
@@ -468,13 +497,16 @@ static void measure(uv_work_t *work)
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
     struct usages *all = &eviction->scanned;
-    eviction->is_consistent = false;
-    if (eviction->scans_all && eviction->freezes) {
-        eviction->is_consistent = consistent_scan_measure(all->items, all->count, &scan, &query,
-                                                          eviction->config.options);
+    eviction->is_complete = true;
+    if (eviction->freezes) {
+        eviction->is_complete = consistent_scan_measure(all->items, all->count, &scan, &query,
+                                                        &eviction->config, &eviction->frozen_ms);
     } else {
         usage_measure(all->items, all->count, &scan);
         deleted_files_measure(all->items, all->count, &query);
+    }
+    if (!eviction->is_complete) {
+        return;
     }
     if (eviction->scans_all) {
         orphan_inodes_measure(eviction->scanned.items, eviction->scanned.count, &scan);
@@ -502,7 +534,11 @@ static void measured(uv_work_t *work, int status)
     eviction->is_busy = false;
     eviction->scan_due_ms =
         now + tt_u64_max(SCAN_MS, SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms));
-    if (!eviction->is_stopped) {
+    if (eviction->freezes) {
+        eviction->freeze_due_ms =
+            now + tt_u64_max(SETTLE_MS, FREEZE_PAUSE_FACTOR * eviction->frozen_ms);
+    }
+    if (!eviction->is_stopped && eviction->is_complete) {
         enforce_limits(eviction);
         eviction_observe(eviction);
         if (eviction->scans_all && must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK])) {
@@ -510,9 +546,6 @@ static void measured(uv_work_t *work, int status)
             uint64_t pause_ms = SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms);
             eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + tt_u64_min(pause_ms, SCAN_MS);
             reclaim_disk(eviction);
-        }
-        if (eviction->scans_all) { /* the first scan fills the caches, which shortens a freeze */
-            eviction->freezes = eviction->pressures[TT_PRESSURE_DISK].awaited[0] == '\0';
         }
     }
     usages_clear(&eviction->scanned);
@@ -522,23 +555,6 @@ static void measured(uv_work_t *work, int status)
 static bool is_scanned(const struct eviction *eviction, const struct pod *pod)
 {
     return eviction->scans_all || (!pod->is_finished && usage_has_limits(pod));
-}
-
-/* Returns the set of image layers that the scan has attributed to the namespace. */
-static struct tt_map *images_of(struct eviction *eviction, const char *ns)
-{
-    struct tt_map *seen = tt_map_get(eviction->images, tt_str_c(ns));
-    if (seen == NULL) {
-        seen = tt_map_new(IMAGE_LAYERS_MAX, NULL);
-        int r = tt_map_set(eviction->images, tt_str_c(ns), seen, NULL);
-        TT_ASSERT(r == TT_OK); /* it has room for each container that has a layer */
-    }
-    return seen;
-}
-
-static void free_images(void *seen)
-{
-    tt_map_free(seen);
 }
 
 static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observed)
@@ -560,7 +576,10 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
             deleted_files_add_container(usage, container->id);
         }
         if (layer->parent[0] != '\0') {
-            usage_add_image(usage, layer, &eviction->storage, images_of(eviction, pod->namespace));
+            usage_add_image(eviction->scanned.items, eviction->scanned.count, layer,
+                            &eviction->storage,
+                            tt_map_get(eviction->storage.removable_images,
+                                       tt_str_c(container->image_ref)) != NULL);
         }
         if (layer->directory[0] != '\0') {
             continue; /* the pool measures it */
@@ -574,14 +593,20 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
     }
 }
 
-/* Charges each namespace for the images beyond its allowance. Its volumes use the allowance first,
- * because they could otherwise leave less free space than that. */
+/* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
+ * allowance first, because they could otherwise leave less free space than that. */
 static void charge_images(struct eviction *eviction)
 {
-    struct tt_str key;
-    void *seen;
-    for (size_t cursor = 0; tt_map_next(eviction->images, &cursor, &key, &seen);) {
-        TT_AUTO_FREE char *ns = tt_str_xdup(key);
+    const struct usages *all = &eviction->scanned;
+    for (size_t index = 0; index < all->count; index++) {
+        const char *ns = all->items[index].pod->namespace;
+        size_t first = 0;
+        while (strcmp(all->items[first].pod->namespace, ns) != 0) {
+            first++;
+        }
+        if (first < index) {
+            continue;
+        }
         struct disk_usage allowance = {
             eviction->observed[EVICTION_IMAGEFS].capacity / IMAGES_DIVISOR,
             eviction->observed[EVICTION_IMAGEFS_INODES].capacity / IMAGES_DIVISOR};
@@ -593,8 +618,17 @@ static void charge_images(struct eviction *eviction)
                 allowance.bytes = without(allowance.bytes, volume->capacity);
             }
         }
-        usage_charge_images(eviction->scanned.items, eviction->scanned.count, ns, allowance);
+        usage_charge_images(all->items, all->count, ns,
+                            is_shared(eviction, ns) ? allowance
+                                                    : (struct disk_usage){INT64_MAX, INT64_MAX});
     }
+}
+
+static void clear_storage(struct rt_storage *storage)
+{
+    tt_map_free(TT_TAKE(storage->layers));
+    tt_map_free(TT_TAKE(storage->image_layers));
+    tt_map_free(TT_TAKE(storage->removable_images));
 }
 
 /* Continues the scan even after a failure, because the files alone may exceed a limit. */
@@ -605,19 +639,16 @@ static void storage_read(struct rt_call *call, const struct tt_err *err)
         TT_LOG(TT_LOG_DEBUG, "eviction", "failed to read the runtime's disk usage", TT_F_ERR(err));
     }
     eviction->layers_ms = UINT64_MAX;
-    eviction->images = tt_map_new(LAYERS_MAX, free_images);
     if (!eviction->is_stopped && eviction->storage.layers != NULL) {
         sync_each_present(eviction->config.sync, list_scanned, eviction);
     }
-    tt_map_free(TT_TAKE(eviction->storage.layers));
-    tt_map_free(TT_TAKE(eviction->storage.image_layers));
+    clear_storage(&eviction->storage);
     eviction->scan_began_ms = now_ms(eviction);
     eviction->is_busy = eviction->scanned.count > 0;
     if (eviction->is_busy && eviction->scans_all) {
         local_volumes_list(&eviction->volumes, eviction->config.claims, eviction->baseline);
         charge_images(eviction);
     }
-    tt_map_free(TT_TAKE(eviction->images));
     if (eviction->is_busy) {
         int r =
             uv_queue_work(tt_loop_uv(eviction->config.loop), &eviction->work, measure, measured);
@@ -636,19 +667,28 @@ static void prepare_layers(void *ctx, struct pod *pod, const struct rt_pod *obse
 
 static void start_scan(struct eviction *eviction, bool scans_all)
 {
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
     eviction->scans_all = scans_all;
+    eviction->freezes =
+        scans_all && pressure->needs_freeze && now_ms(eviction) >= eviction->freeze_due_ms;
+    pressure->needs_freeze &= !eviction->freezes;
+    /* The scan may miss what pods write from now on, which must not count against a pull. */
+    for (enum eviction_signal signal = 0; signal < EVICTION_SIGNALS; signal++) {
+        eviction->pull_growth[signal] =
+            eviction->before_pulls[signal] - eviction->observed[signal].available;
+    }
     eviction->scan_due_ms = now_ms(eviction) + SCAN_MS;
     sync_each_present(eviction->config.sync, prepare_layers, eviction);
     if (eviction->storage.layers == NULL && eviction->storage.image_fs[0] != '\0') {
         return;
     }
     eviction->storage.image_layers = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, tt_free) : NULL;
+    eviction->storage.removable_images = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, NULL) : NULL;
     eviction->call = (struct rt_call){
         .verb = RT_STORAGE, .storage = &eviction->storage, .done = storage_read, .ctx = eviction};
     eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;
     if (!eviction->is_busy) {
-        tt_map_free(TT_TAKE(eviction->storage.layers));
-        tt_map_free(TT_TAKE(eviction->storage.image_layers));
+        clear_storage(&eviction->storage);
     }
 }
 

@@ -25,7 +25,9 @@ struct pressure {
     char awaited[64];            /* UID of the last evicted pod, until it is gone */
     bool has_purged;             /* the last step removed finished pods */
     unsigned cancel_count;       /* of image pulls */
-    bool is_attributed;          /* to a namespace, whose backoff replaces the transition period */
+    bool needs_freeze;           /* the next scan must be a consistent one */
+    bool is_counted;             /* in the disk_periods of a backoff */
+    uint64_t hold_ms; /* how long the condition outlasts it; UINT64_MAX = by its own duration */
 };
 struct eviction {
     struct eviction_config config;
@@ -36,6 +38,7 @@ struct eviction {
     struct pressure pressures[TT_PRESSURES];
     struct backoffs backoffs;
     int64_t before_pulls[EVICTION_SIGNALS]; /* the most available since no pull ran */
+    int64_t pull_growth[EVICTION_SIGNALS];  /* since then, when the scan began */
     bool is_busy;                           /* `call` or `work` is running */
     struct rt_call call;
     struct rt_storage storage;
@@ -46,10 +49,11 @@ struct eviction {
     uv_work_t work;
     struct usages scanned;        /* the pool thread's while `work` runs */
     struct local_volumes volumes; /* the pool thread's while `work` runs */
-    struct tt_map *images;        /* see images_of; exists while the pods are listed */
     bool scans_all;               /* it began under disk pressure */
-    bool freezes;                 /* under disk pressure, it is a consistent scan */
-    bool is_consistent;           /* its result; the pool thread's while `work` runs */
+    bool freezes;                 /* it is a consistent scan */
+    bool is_complete;             /* the pool thread's while `work` runs */
+    uint64_t frozen_ms;           /* see consistent_scan_measure; like is_complete */
+    uint64_t freeze_due_ms;       /* monotonic; no pod is frozen until then */
     uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */
     /* The usage of the volumes when the disk last had ample space: */

@@ -245,17 +245,24 @@ void usage_measure(struct pod_usage *usages, size_t count, const struct usage_sc
 
 /* ---- images ---- */
 
-void usage_add_image(struct pod_usage *usage, const struct rt_layer *layer,
-                     const struct rt_storage *storage, struct tt_map *seen)
+void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
+                     const struct rt_storage *storage, bool is_removable)
 {
-    while (layer->parent[0] != '\0') {
-        const struct tt_str name = tt_str_c(layer->parent);
-        layer = tt_map_get(storage->image_layers, name);
-        if (layer == NULL || tt_map_get(seen, name) != NULL ||
-            tt_map_set(seen, name, usage->pod, NULL) != TT_OK) {
+    struct rt_layer *below;
+    /* A layer's mark is the position of the pod that is charged for it, or SIZE_MAX for none. */
+    for (; (below = tt_map_get(storage->image_layers, tt_str_c(layer->parent))) != NULL;
+         layer = below) {
+        if (below->mark == SIZE_MAX || (below->mark == count && is_removable)) {
             return;
         }
-        usage_add(&usage->images, (struct disk_usage){layer->bytes, layer->inodes});
+        if (below->mark != 0) {
+            usage_add(&usages[below->mark - 1].images,
+                      (struct disk_usage){-below->bytes, -below->inodes});
+        }
+        below->mark = below->mark == 0 && is_removable ? count : SIZE_MAX;
+        if (below->mark == count) {
+            usage_add(&usages[count - 1].images, (struct disk_usage){below->bytes, below->inodes});
+        }
     }
 }
 
@@ -271,7 +278,6 @@ void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(usages[i].pod->namespace, ns) == 0) {
-            usages[i].all_images = usages[i].images;
             deduct(&usages[i].images.bytes, &allowance.bytes);
             deduct(&usages[i].images.inodes, &allowance.inodes);
         }

@@ -33,7 +33,6 @@ struct pod_usage {
     struct disk_usage files;                     /* own volumes on disk, logs, messages */
     struct disk_usage layers;                    /* writable layers and runtime directories */
     struct disk_usage images;                    /* see usage_charge_images */
-    struct disk_usage all_images;                /* before that */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */
@@ -54,10 +53,11 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
                           const struct tt_map *layers);
 /* Formats the path of the runtime directory `name`, or "" if `image_fs` is unknown. */
 void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MAX]);
-/* Adds to usage->images the image layers below the writable `layer` that are not in `seen`, the
- * layers of the pod's namespace so far, and adds them to `seen`. */
-void usage_add_image(struct pod_usage *usage, const struct rt_layer *layer,
-                     const struct rt_storage *storage, struct tt_map *seen);
+/* Accounts for the image below `layer`, a writable layer of the last of `usages`. A pod's `images`
+ * are the layers that its eviction would free: those that no other pod uses, and whose image
+ * `is_removable`. */
+void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
+                     const struct rt_storage *storage, bool is_removable);
 /* Reduces the `images` of the pods of `ns` to the part of their sum that exceeds `allowance`. */
 void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
                          struct disk_usage allowance);

@@ -1,6 +1,7 @@
 /* The operations that concern disk space:
  *   storage        ImageFsInfo -> ListContainerStats
  *                  then for each container, with containerd: Mounts -> Stat -> (Usage -> Stat)...
+ *                  then ListImages
  *   collect image  ListContainers -> ListImages -> RemoveImage
  *   reject image   RemoveImage
  * Only images that this agent pulled are removed, because others may not be available from any
@@ -130,12 +131,33 @@ static void mounts_read(struct cri_op *op, const struct tt_err *err)
     }
 }
 
+static void removable_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ListImagesResponse *reply = (const void *)op->cri.reply;
+    struct tt_map *set = op->call->storage->removable_images;
+    int r = TT_OK; /* images that do not fit count as not removable */
+    for (size_t i = 0; err == NULL && r == TT_OK && i < reply->n_images; i++) {
+        const Tutti__Cri__Image *image = reply->images[i];
+        if (!image->pinned &&
+            pull_records_may_remove(op->driver->records, image, op->driver->sandbox_image)) {
+            r = tt_map_set(set, tt_str_c(image->id), set, NULL);
+            for (size_t k = 0; r == TT_OK && k < image->n_repo_digests; k++) {
+                r = tt_map_set(set, tt_str_c(image->repo_digests[k]), set, NULL);
+            }
+        }
+    }
+    cri_op_end(op, err);
+}
+
 static void describe_next(struct cri_op *op)
 {
     struct tt_str id;
     void *layer;
     if (!tt_map_next(op->call->storage->layers, &op->cursor, &id, &layer)) {
-        cri_op_end(op, NULL);
+        Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+        op->next = removable_listed;
+        cri_op_send(op, CRI_IMAGES "ListImages", &request.base,
+                    &tutti__cri__list_images_response__descriptor, LIST_MS);
         return;
     }
     (void)snprintf(op->id, sizeof op->id, "%.*s", TT_STR_ARG(id));

@@ -69,6 +69,7 @@ struct rt_layer {
     uint64_t time_ms;        /* Unix time; 0 = not measured yet */
     char directory[32];      /* of a writable layer, relative to image_fs; "" = unknown */
     char parent[RT_ID_SIZE]; /* the image layer below it; "" = none or unknown */
+    size_t mark;             /* for the caller's use; initially 0 */
 };
 struct tt_map;
 struct rt_storage {
@@ -77,6 +78,9 @@ struct rt_storage {
     /* Receives the containers' image layers by name, and requests `directory` and `parent`. Stays
      * empty unless the runtime is containerd. NULL = not requested. */
     struct tt_map *image_layers;
+    /* Required with image_layers. Receives as keys the IDs and digests of the images that
+     * RT_COLLECT_IMAGE may remove once they have no container. */
+    struct tt_map *removable_images;
 };
 
 enum rt_verb {

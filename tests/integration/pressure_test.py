@@ -213,12 +213,12 @@ class PressureCase(unittest.TestCase):
         lan.sh(write(f"{self.node.dir}/filler", disk.f_bavail * disk.f_frsize // MIB - free_mib))
 
     def restart_agent(self, *options):
-        # An agent that has not installed its signal handlers yet would not stop gracefully.
-        wait_for("the agent has started", lambda: self.node.log().rfind('"agent started"')
-                 > self.node.log().rfind('"stopping"'))  # fmt: skip
+        starts = self.node.log().count('"agent started"')
         self.assertEqual(self.node.agent.stop(), 0)
         self.node.agent.options = [*OPTIONS, *options]
         self.node.agent.start()
+        # An agent that has not installed its signal handlers yet would not stop gracefully.
+        wait_for("the agent has started", lambda: self.node.log().count('"agent started"') > starts)
 
     def hide(self, name, arguments):
         """Runs HIDE in a new pod, and waits until it has succeeded or the pod is evicted."""
@@ -258,6 +258,7 @@ class HiddenUsageTest(PressureCase):
         disk = os.statvfs(self.node.dir)
         return disk.f_bavail * disk.f_frsize // MIB
 
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     def test_pod_is_evicted_for_a_deleted_file_that_only_the_kernel_holds(self):
         for name, arguments in (("socket", "socket /v/f"), ("ring", "io_uring /f"),
                                 ("long", "socket-deep f")):  # fmt: skip
@@ -338,12 +339,11 @@ class HiddenUsageTest(PressureCase):
                  in self.cluster.ctl("events", "pod/most"), HANG_S, 0.2)  # fmt: skip
 
     def test_pod_is_evicted_for_a_large_image(self):
-        self.check_image_is_charged(self.free_mib() - 30)
-
-    def test_pod_is_evicted_for_an_image_within_the_allowance_if_no_pod_uses_much(self):
-        self.check_image_is_charged(15)
-
-    def check_image_is_charged(self, size_mib):
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "other"}},
+                          codes=(201,))  # fmt: skip
+        self.cluster.call("POST", "/api/v1/namespaces/other/pods", pod("shares", "n1", SLEEP),
+                          codes=(201,))  # fmt: skip
+        size_mib = self.free_mib() - 30
         blobs, layer = private_blobs(), io.BytesIO()
         with tarfile.open(fileobj=layer, mode="w") as archive:
             member = tarfile.TarInfo("large")
@@ -383,6 +383,8 @@ class BackoffTest(PressureCase):
             self.cluster.call("POST", self.TENANT, manifest, codes=(201,))
 
         def fill(name):
+            waits = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done"
+            create(name, "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
             uid = self.cluster.call("GET", f"{self.TENANT}/{name}")["metadata"]["uid"]
             (marker,) = wait_for("the pod waits", lambda: glob.glob(
                 f"{self.node.data_dir}/pods/{uid}/**/waits", recursive=True))  # fmt: skip
@@ -394,11 +396,6 @@ class BackoffTest(PressureCase):
         self.restart_agent("--eviction-pressure-transition-period", "5m")
         self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "tenant"}},
                           codes=(201,))  # fmt: skip
-        waits = "touch /v/waits; while [ -e /v/waits ]; do sleep 0.1; done"
-        for i in range(5):
-            create(f"fills-{i}", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
-        wait_for("they run", lambda: all(status(f"fills-{i}")["phase"] == "Running"
-                                         for i in range(5)))  # fmt: skip
         fill("fills-0")
         wait_for("the backoff is reported", lambda: condition(
             self.get_node(), "NamespaceBackOff").get("message") == "tenant")  # fmt: skip
@@ -408,15 +405,9 @@ class BackoffTest(PressureCase):
         self.wait_phase("other", "Running")
         self.assertIn("that this namespace caused", json.dumps(status("scheduled")))
         self.assertIn("NamespaceBackOff", json.dumps(status("bound")))
-        for i in (1, 2, 3):
-            self.assertEqual(status("fills-4")["phase"], "Running")
-            fill(f"fills-{i}")
-        wait_for("the last pod is evicted", lambda: "repeatedly caused disk pressure"
-                 in status("fills-4").get("message", ""))  # fmt: skip
 
         self.restart_agent("--eviction-pressure-transition-period", "40s")  # forgets the backoff
-        create("fills-5", "n1", f"{waits}; {write('/v/f', f'$(({FREE_MIB} - 4))')}; {SLEEP}")
-        fill("fills-5")
+        fill("fills-1")
         create("after", "n1", SLEEP)
         wait_for("the backoff has ended", lambda: all(
             status(name)["phase"] == "Running" for name in ("scheduled", "bound", "after")))

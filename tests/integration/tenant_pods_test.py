@@ -326,6 +326,7 @@ class TenantPodsTest(unittest.TestCase):
                                        lan.sh("nft list table ip tutti-n2", node.enter)),
                  HANG_S, 0.1)  # fmt: skip
 
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     def test_pods_of_other_nodes_cannot_keep_the_connection_tracking_table_full(self):
         node = self.nodes["n2"]
         setting = "/proc/sys/net/netfilter/nf_conntrack_"
