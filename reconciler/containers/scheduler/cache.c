@@ -41,6 +41,7 @@ static void free_node(void *value)
     tt_arena_free(node->arena);
     resources_fini(&node->allocatable);
     resources_fini(&node->requested);
+    tt_map_free(node->pod_counts);
     tt_free(node->name);
     tt_free(node);
 }
@@ -177,6 +178,7 @@ static struct node_info *node_of(struct sched_cache *cache, struct tt_str name)
     if (node == NULL) {
         node = TT_NEW(struct node_info);
         node->name = tt_str_xdup(name);
+        node->pod_counts = tt_map_new(PODS_MAX, NULL);
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
         if (tt_map_set(cache->nodes_by_name, name, node, NULL) != TT_OK) {
@@ -197,6 +199,42 @@ static struct node_info *named_node(struct sched_cache *cache, struct tt_str nam
                                        : tt_map_get(cache->nodes_by_name, name);
 }
 
+static int64_t namespace_slots(const struct node_info *node)
+{
+    return tt_pod_slots_per_namespace(
+        node->allocatable.pods < INT32_MAX ? (int64_t)node->allocatable.pods : INT32_MAX);
+}
+
+static int64_t pod_count_of(const struct node_info *node, struct tt_str ns)
+{
+    return (int64_t)(uintptr_t)tt_map_get(node->pod_counts, ns);
+}
+
+/* Adds `change` to the number of pods that `ns` has on the node. */
+static void count_pods(struct node_info *node, struct tt_str ns, int change)
+{
+    int64_t count = pod_count_of(node, ns) + change;
+    if (count == 0) {
+        (void)tt_map_remove(node->pod_counts, ns); /* always present */
+    } else {
+        /* There are no more namespaces than pods. */
+        TT_IGNORE(tt_map_set(node->pod_counts, ns, (void *)(uintptr_t)count, NULL));
+    }
+}
+
+/* Recomputes requested.pods after the node's allocatable pods have changed. */
+static void recount_slots(struct node_info *node)
+{
+    int64_t slots = namespace_slots(node);
+    struct tt_str ns;
+    void *value;
+    node->requested.pods = 0;
+    for (size_t at = 0; tt_map_next(node->pod_counts, &at, &ns, &value);) {
+        int64_t count = (int64_t)(uintptr_t)value;
+        node->requested.pods += count < slots ? count : slots;
+    }
+}
+
 /* Drops the cached Node object, if there is one. */
 static void clear_node(struct sched_cache *cache, struct node_info *node)
 {
@@ -207,6 +245,7 @@ static void clear_node(struct sched_cache *cache, struct node_info *node)
         tt_arena_free(node->arena);
         node->arena = NULL;
         resources_fini(&node->allocatable);
+        recount_slots(node);
     }
 }
 
@@ -240,6 +279,7 @@ static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
     node->backoff = tt_json_get_str(
         tt_condition_with_status(node->view.root, TT_NODE_NAMESPACE_BACKOFF, "True"), "message");
     resources_of_node(&node->view, &node->allocatable);
+    recount_slots(node);
     return true;
 }
 
@@ -321,7 +361,9 @@ static void release(struct sched_cache *cache, struct pod_info *pod)
     struct node_info *node = pod->node;
     pod->node = NULL;
     tt_list_remove(&pod->on_node);
+    node->requested.pods += sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
     resources_subtract(&node->requested, &pod->requests);
+    count_pods(node, pod->ns, -1);
     counted_pod_move(&pod->counted, NO_SLOT);
     drop_unused(cache, node);
 }
@@ -330,7 +372,9 @@ static void charge(struct node_info *node, struct pod_info *pod)
 {
     pod->node = node;
     tt_list_push_back(&node->pods, &pod->on_node);
+    count_pods(node, pod->ns, 1);
     resources_add(&node->requested, &pod->requests);
+    node->requested.pods -= sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
     counted_pod_move(&pod->counted, node->slot);
 }
 
@@ -492,15 +536,9 @@ bool sched_cache_update_claim(struct sched_cache *cache)
 
 int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns)
 {
-    int64_t left = tt_pod_slots_per_namespace(
-        node->allocatable.pods < INT32_MAX ? (int64_t)node->allocatable.pods : INT32_MAX);
-    if (node->requested.pods < left) {
-        return left - (int64_t)node->requested.pods;
-    }
-    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
-        left -= tt_str_eq(TT_CONTAINER_OF(at, struct pod_info, on_node)->ns, ns);
-    }
-    return left;
+    int64_t slots = namespace_slots(node);
+    return slots -
+           (node->requested.pods < slots ? (int64_t)node->requested.pods : pod_count_of(node, ns));
 }
 
 size_t sched_cache_idle_run(const struct sched_cache *cache)

@@ -42,11 +42,14 @@ struct node_info {
     struct tt_str backoff;   /* see TT_NODE_NAMESPACE_BACKOFF */
     double price_score;      /* higher for a cheaper node (price_score.h) */
     struct resources allocatable;
-    struct resources requested; /* by its unfinished bound and assumed pods */
-    size_t index;               /* in `nodes`, while the Node exists */
-    uint32_t slot;              /* its unique index in the selector counts */
-    struct tt_list pods;        /* by on_node; the pods summed in `requested` */
-    struct tt_list nominees;    /* by nomination; pods that preempted others here */
+    /* By its unfinished bound and assumed pods. A namespace counts with at most its pod slots,
+     * because the agent starts no further ones, and may not even reject them. */
+    struct resources requested;
+    struct tt_map *pod_counts; /* owned; namespace to the number (uintptr_t) of its `pods` */
+    size_t index;              /* in `nodes`, while the Node exists */
+    uint32_t slot;             /* its unique index in the selector counts */
+    struct tt_list pods;       /* by on_node; the pods summed in `requested` */
+    struct tt_list nominees;   /* by nomination; pods that preempted others here */
 };
 struct pod_info {
     struct tt_list link;         /* in a queue or assumed list; otherwise unlinked */

@@ -19,7 +19,8 @@ static const struct pod_info default_pod = {.priority = 0};
 struct scene {
     struct tt_arena *arena;                       /* owned */
     struct sched_cache cache;                     /* only its nodes are used */
-    struct node_info nodes[NODES];                /* the scheduler cache's nodes */
+    struct node_info *nodes;                      /* the scheduler cache's nodes, in the arena */
+    struct tt_map *pod_counts;                    /* owned; empty, and shared by the nodes */
     struct node_info *order[NODES];               /* the cache's array of node pointers */
     struct tt_view pods[KINDS_OF_PODS];           /* one pod of each kind */
     struct resources pod_requests[KINDS_OF_PODS]; /* resources that each pod requests */
@@ -40,12 +41,15 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
                                         "\"tolerations\":[{\"operator\":\"Exists\"}],"};
     memset(scene, 0, sizeof *scene);
     scene->arena = tt_arena_new(4 << 10, 16 << 20);
+    scene->nodes = tt_arena_alloc(scene->arena, NODES * sizeof *scene->nodes);
+    scene->pod_counts = tt_map_new(1, NULL);
     for (size_t i = 0; i < NODES; i++) {
         struct node_info *node = &scene->nodes[i];
         bool has_taint = tt_rng_below(rng, 4) == 0;
         *node = (struct node_info){.name = (char *)(uintptr_t) "node",
                                    .is_ready = tt_rng_below(rng, 10) > 0,
                                    .is_cordoned = tt_rng_below(rng, 10) == 0,
+                                   .pod_counts = scene->pod_counts,
                                    .index = i};
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
@@ -115,6 +119,7 @@ static void shared_ranking_matches_a_fresh_ranking(void **state)
     }
     assert_in_range(placed, 100, STEPS - 100); /* both outcomes occurred */
     rankings_free(shared);
+    tt_map_free(scene.pod_counts);
     tt_arena_free(scene.arena);
 }
 
@@ -137,6 +142,7 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     }
     assert_in_range(evaluated, NODES, 3 * NODES);
     rankings_free(shared);
+    tt_map_free(scene.pod_counts);
     tt_arena_free(scene.arena);
 }
 

@@ -705,6 +705,27 @@ static void a_flood_of_new_pods_does_not_starve_other_namespaces(void **state)
     sched_cache_free(cache);
 }
 
+static void pods_beyond_the_slots_of_their_namespace_take_none(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "n0", ",\"pods\":\"11\"");
+    for (char name[] = "a"; name[0] < 'n'; name[0]++) {
+        add_pod(world, name, "", "\"nodeName\":\"n0\",");
+    }
+    world_settle(world);
+    force_delete_pod(world, "a");
+    for (char name[] = "a"; name[0] < 'c'; name[0]++) {
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{"
+                         "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+                         name);
+        world_create(world, "v1", "Pod", "kube-system", json);
+        world_settle(world);
+    }
+    assert_true(world_has_event(world, "kube-system/a to n0"));
+    assert_false(world_has_event(world, "kube-system/b to n0"));
+}
+
 static void one_namespace_cannot_take_every_pod_slot(void **state)
 {
     struct world *world = *state;
@@ -735,6 +756,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(pods_of_missing_nodes_cannot_fill_the_cache, setup,
                                         teardown),
         cmocka_unit_test(a_flood_of_new_pods_does_not_starve_other_namespaces),
+        cmocka_unit_test_setup_teardown(pods_beyond_the_slots_of_their_namespace_take_none, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(one_namespace_cannot_take_every_pod_slot, setup, teardown),
         cmocka_unit_test(retried_pods_do_not_starve_lower_priorities),
         cmocka_unit_test_setup_teardown(freed_resources_go_to_pending_pods, setup, teardown),
