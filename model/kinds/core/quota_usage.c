@@ -142,13 +142,23 @@ bool tt_pod_is_sidecar(yyjson_val *init_container)
     return tt_str_eq_c(tt_json_get_str(init_container, "restartPolicy"), "Always");
 }
 
+/* Reads an amount of a pod, and rounds it up to what the scheduler reserves for it. */
+static bool read_rounded(yyjson_val *resources, struct tt_str name, struct tt_quantity *ret)
+{
+    const tt_i128 step = tt_str_eq(name, TT_STR("cpu")) ? TT_QUANTITY_ONE / 1000 : TT_QUANTITY_ONE;
+    bool is_present = read_quantity(resources, name, ret);
+    tt_i128 rest = ret->nano % step;
+    ret->nano += rest > 0 ? step - rest : 0;
+    return is_present;
+}
+
 /* Reads a container's amount. In a template, a missing request stands for the limit. */
 static bool read_amount(yyjson_val *container, const char *list, struct tt_str name,
                         struct tt_quantity *ret)
 {
     yyjson_val *resources = yyjson_obj_get(container, "resources");
-    return read_quantity(yyjson_obj_get(resources, list), name, ret) ||
-           read_quantity(yyjson_obj_get(resources, "limits"), name, ret);
+    return read_rounded(yyjson_obj_get(resources, list), name, ret) ||
+           read_rounded(yyjson_obj_get(resources, "limits"), name, ret);
 }
 
 bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
@@ -178,7 +188,7 @@ bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
     }
     tt_quota_add(ret_amount, &sidecars);
     *ret_amount = tt_quantity_cmp(&peak, ret_amount) > 0 ? peak : *ret_amount;
-    if (any && read_quantity(yyjson_obj_get(spec, "overhead"), name, &one)) {
+    if (any && read_rounded(yyjson_obj_get(spec, "overhead"), name, &one)) {
         tt_quota_add(ret_amount, &one);
     }
     return any;

@@ -1,4 +1,4 @@
-/* Tests the quota usage of a pod during an in-place resize. */
+/* Tests the quota usage of a pod, especially during an in-place resize. */
 #include "tests/unit/model/fixture.h"
 
 #include "model/kinds/core/quota_usage.h"
@@ -40,11 +40,18 @@ static void held_sizes_count_without_a_status(void **state)
     assert_int_equal(cores_of(*state, HELD("=/x,,,")), 3);
 }
 
+static void amounts_are_rounded_up_as_the_scheduler_reserves_them(void **state)
+{
+    assert_int_equal(cores_of(*state, POD(0.9981, 1n, 0, 0)), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_container_counts_with_its_larger_size, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(amounts_are_rounded_up_as_the_scheduler_reserves_them,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(held_sizes_count_without_a_status, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
