@@ -4,13 +4,15 @@
  * The statuses of the Services are the only record of what is assigned. A pass reads all of them,
  * then writes those that change in one namespace, together with a row that serializes the passes.
  * Namespaces take turns, so that one whose writes keep conflicting cannot block the others. A
- * Service keeps what it has for as long as that is valid. Failure: the condition
- * TT_BALANCER_CONDITION is false. See ADR 0442. */
+ * Service keeps what it has for as long as that is valid, but a namespace with tenants receives no
+ * more than its share. Failure: the condition TT_BALANCER_CONDITION is false. See ADR 0442. */
 #include <stdio.h>
 
 #include "base/map.h"
+#include "base/share.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/service_range.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/service_cache.h"
@@ -22,6 +24,7 @@
 enum {
     POOLS_MAX = 64,
     NODES_SHOWN_MAX = 32,
+    TENANT_PORTS_MAX = TT_SERVICE_PORTS_MAX, /* of the nodes, for a namespace with tenants */
     HELD_MAX = 1 << 20,
     CLAIM_SIZE = 32,
     TURN_SIZE = 128,
@@ -42,6 +45,7 @@ struct pool {
     yyjson_val *spec;
     size_t range;  /* where the search for a free address continues */
     uint64_t next; /* the address in `range` where that search continues */
+    uint64_t size, held_count, tenant_count; /* addresses; valid while there is a `tenant` */
 };
 struct balancer_pass {
     struct balancer_controller *self;
@@ -54,6 +58,9 @@ struct balancer_pass {
     yyjson_mut_doc *doc;   /* holds `nodes` */
     struct tt_str ns;      /* whose Endpoints were read last; borrowed from the version */
     size_t endpoints_size; /* bytes of those in `ns` */
+    struct tt_str checked; /* the namespace last passed to has_tenants; borrowed likewise */
+    struct tt_str tenant;  /* `checked` if it has tenants, whose holdings are then counted */
+    size_t tenant_ports;   /* of the nodes */
     bool has_wrapped;      /* the pass is at the namespaces up to that of the last turn */
 };
 /* The desired status of one Service. */
@@ -87,12 +94,116 @@ static bool is_free(const struct balancer_pass *rec, struct tt_str key, const st
     return holder == NULL || holder == user->item;
 }
 
+static bool is_assignable(uint32_t address)
+{
+    return (address & 255) != 0 && (address & 255) != 255;
+}
+
+static bool pool_contains(const struct pool *pool, uint32_t address)
+{
+    size_t index, count;
+    yyjson_val *range;
+    uint32_t first, last;
+    yyjson_arr_foreach(yyjson_obj_get(pool->spec, "addresses"), index, count, range)
+    {
+        if (tt_address_range_parse(tt_json_str_of(range), &first, &last) && address >= first &&
+            address <= last) {
+            return is_assignable(address);
+        }
+    }
+    return false;
+}
+
+/* Counts the address or port `key` of `holder` toward the shares. */
+static void count_holding(struct balancer_pass *rec, struct tt_str key,
+                          const struct tt_item *holder)
+{
+    struct tt_object_ref ref;
+    uint32_t address;
+    bool is_tenants = tt_key_parse(holder->key, &ref) && tt_str_eq(ref.ns, rec->tenant);
+    if (!tt_ipv4_parse(key, &address)) {
+        rec->tenant_ports += is_tenants;
+        return;
+    }
+    for (size_t i = 0; i < rec->pool_count; i++) {
+        bool is_inside = pool_contains(&rec->pools[i], address);
+        rec->pools[i].held_count += is_inside;
+        rec->pools[i].tenant_count += is_inside && is_tenants;
+    }
+}
+
 /* Records that `user` holds `key`, unless another object does. Returns whether it holds it. */
 static bool hold(struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
 {
-    return tt_map_get(rec->held, key) != NULL
-               ? is_free(rec, key, user)
-               : tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
+    if (tt_map_get(rec->held, key) != NULL) {
+        return is_free(rec, key, user);
+    }
+    if (rec->tenant.len > 0) {
+        count_holding(rec, key, user->item);
+    }
+    return tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
+}
+
+/* ---- shares ---- */
+
+/* Returns the number of assignable addresses below `end`. */
+static uint64_t assignable_below(uint64_t end)
+{
+    return end / 256 * 254 + (end % 256 > 0 ? end % 256 - 1 : 0);
+}
+
+static uint64_t pool_size(const struct pool *pool)
+{
+    size_t index, count;
+    yyjson_val *range;
+    uint32_t first, last;
+    uint64_t size = 0;
+    yyjson_arr_foreach(yyjson_obj_get(pool->spec, "addresses"), index, count, range)
+    {
+        if (tt_address_range_parse(tt_json_str_of(range), &first, &last)) {
+            size += assignable_below((uint64_t)last + 1) - assignable_below(first);
+        }
+    }
+    return size;
+}
+
+/* Reports whether `ns` has tenants, and then counts what it holds. Services are visited by
+ * namespace, so the result is kept until another one is passed. */
+static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
+    struct tt_view view;
+    struct tt_str key;
+    void *holder;
+    if (tt_str_eq(ns, rec->checked)) {
+        return rec->tenant.len > 0;
+    }
+    rec->checked = rec->tenant = ns;
+    if (tt_pass_get(rec->pass, &ref, &view, NULL) == TT_OK &&
+        !yyjson_equals_str(
+            yyjson_obj_get(tt_json_get(view.root, "metadata.annotations"), TT_TENANTS_ANNOTATION),
+            "true")) {
+        rec->tenant = TT_STR("");
+        return false;
+    }
+    rec->tenant_ports = 0;
+    for (size_t i = 0; i < rec->pool_count; i++) {
+        rec->pools[i].size = pool_size(&rec->pools[i]);
+        rec->pools[i].held_count = rec->pools[i].tenant_count = 0;
+    }
+    for (size_t at = 0; tt_map_next(rec->held, &at, &key, &holder);) {
+        count_holding(rec, key, holder);
+    }
+    return true;
+}
+
+/* Reports whether `ns` may have another address of the pool. It may always have one, and all those
+ * of a pool that serves no other namespace. */
+static bool has_room(struct balancer_pass *rec, const struct pool *pool, struct tt_str ns)
+{
+    return yyjson_arr_size(yyjson_obj_get(pool->spec, "namespaces")) == 1 ||
+           !has_tenants(rec, ns) || pool->tenant_count == 0 ||
+           tt_share_fits(pool->tenant_count + 1, pool->held_count + 1, pool->size);
 }
 
 /* ---- what exists ---- */
@@ -175,28 +286,19 @@ static bool pool_serves(const struct pool *pool, const struct tt_view *service)
     return yyjson_arr_size(namespaces) == 0;
 }
 
-static bool is_assignable(uint32_t address)
+/* Reports whether `text` is an address of a pool that the Service holds or may receive. */
+static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service, struct tt_str text)
 {
-    return (address & 255) != 0 && (address & 255) != 255;
-}
-
-/* Reports whether `text` is an address of a pool that the Service can use. */
-static bool is_in_pool(const struct balancer_pass *rec, const struct tt_view *service,
-                       struct tt_str text)
-{
-    uint32_t address, first, last;
-    if (!tt_ipv4_parse(text, &address) || !is_assignable(address)) {
+    uint32_t address;
+    if (!tt_ipv4_parse(text, &address)) {
         return false;
     }
+    bool is_held = tt_map_get(rec->held, text) == service->item;
     for (size_t i = 0; i < rec->pool_count; i++) {
-        size_t index, count;
-        yyjson_val *range;
-        yyjson_arr_foreach(yyjson_obj_get(rec->pools[i].spec, "addresses"), index, count, range)
-        {
-            if (tt_address_range_parse(tt_json_str_of(range), &first, &last) && address >= first &&
-                address <= last && pool_serves(&rec->pools[i], service)) {
-                return true;
-            }
+        const struct pool *pool = &rec->pools[i];
+        if (pool_contains(pool, address) && pool_serves(pool, service) &&
+            (is_held || has_room(rec, pool, service->ref.ns))) {
+            return true;
         }
     }
     return false;
@@ -235,7 +337,9 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
                                 : tt_json_get_str(yyjson_arr_get_first(ingress_of(service)), "ip");
     bool has_address = is_in_pool(rec, service, address) && hold(rec, address, service);
     for (size_t i = 0; !has_address && requested.len == 0 && i < rec->pool_count; i++) {
-        if (pool_serves(&rec->pools[i], service) && find_free(rec, &rec->pools[i], found)) {
+        struct pool *pool = &rec->pools[i];
+        if (pool_serves(pool, service) && find_free(rec, pool, found) &&
+            has_room(rec, pool, service->ref.ns)) {
             address = tt_str_c(found);
             has_address = hold(rec, address, service);
         }
@@ -247,12 +351,13 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
         return;
     }
     out->reason = requested.len > 0 ? "AddressUnavailable" : "PoolExhausted";
-    (void)snprintf(out->message, sizeof out->message, "%s",
-                   requested.len > 0
-                       ? "spec.loadBalancerIP is not a free address of an AddressPool that this "
-                         "namespace can use; choose another address or omit the field"
-                       : "all addresses of this namespace's AddressPools are assigned; add "
-                         "addresses or delete another load balancer");
+    (void)snprintf(
+        out->message, sizeof out->message, "%s",
+        requested.len > 0
+            ? "spec.loadBalancerIP is not a free address of an AddressPool that this "
+              "namespace can use within its share; choose another address or omit the field"
+            : "all addresses of this namespace's AddressPools, or of its share of them, "
+              "are assigned; add addresses or delete another load balancer");
 }
 
 /* ---- nodes ---- */
@@ -285,6 +390,24 @@ static bool check_port(const struct balancer_pass *rec, const struct tt_view *se
         return false;
     }
     return true;
+}
+
+/* Reports whether the Service holds `port` or its namespace may have it, and records in `out` why
+ * not. *added counts the ports that the Service has passed so far and does not hold yet. */
+static bool check_port_limit(struct balancer_pass *rec, const struct tt_view *service,
+                             yyjson_val *port, size_t *added, struct assignment *out)
+{
+    char key[CLAIM_SIZE];
+    if (tt_map_get(rec->held, port_key(port, key)) != NULL || !has_tenants(rec, service->ref.ns) ||
+        rec->tenant_ports + ++*added <= TENANT_PORTS_MAX) {
+        return true;
+    }
+    out->reason = "PortLimitExceeded";
+    (void)snprintf(out->message, sizeof out->message,
+                   "the load balancers of this namespace can have at most %d ports of the nodes; "
+                   "delete another one, or ask an administrator for an AddressPool",
+                   TENANT_PORTS_MAX);
+    return false;
 }
 
 /* Adds a node's address, once. The mode Proxy keeps other nodes from intercepting traffic to it. */
@@ -358,10 +481,11 @@ static yyjson_mut_val *grant_ports(struct balancer_pass *rec, const struct tt_vi
 {
     yyjson_mut_val *ports = yyjson_mut_arr(out->doc), *granted;
     yyjson_val *port;
-    size_t index, count;
+    size_t index, count, added = 0;
     yyjson_arr_foreach(tt_json_get(service->root, "spec.ports"), index, count, port)
     {
-        if (index < TT_SERVICE_PORTS_MAX && check_port(rec, service, port, out)) {
+        if (index < TT_SERVICE_PORTS_MAX && check_port(rec, service, port, out) &&
+            check_port_limit(rec, service, port, &added, out)) {
             (void)yyjson_mut_arr_append(ports,
                                         TT_JSON_BUILD(out->doc, "{port: %, protocol: %}",
                                                       TT_IN(yyjson_obj_get(port, "port")),
@@ -577,7 +701,8 @@ static void observe(struct tt_controller *base, const struct tt_change *change,
     if (ref->group.len > 0) {
         return;
     }
-    if ((self->needs_nodes && tt_str_eq(ref->resource, TT_STR("nodes"))) ||
+    if ((self->needs_nodes && (tt_str_eq(ref->resource, TT_STR("nodes")) ||
+                               tt_str_eq(ref->resource, TT_STR("namespaces")))) ||
         (self->needs_endpoints && tt_str_eq(ref->resource, TT_STR("endpoints")))) {
         tt_observe_add(observer, TT_STR(KEY), BATCH_MS);
     } else if (tt_str_eq(ref->resource, TT_STR("services")) &&

@@ -245,6 +245,69 @@ static void unchanged_large_service_is_not_parsed(void **state)
     world_free(world);
 }
 
+static void add_tenant(struct world *world)
+{
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+}
+
+static void remove_tenants(struct tt_object *ns)
+{
+    assert_true(tt_json_remove_path(ns->root, "metadata.annotations"));
+}
+
+static void tenant_gets_a_share_of_a_common_pool(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    world_create(
+        world, "network.tutti.dev/v1", "AddressPool", "",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"addresses\":[\"192.0.2.0-192.0.2.9\"]}}");
+    for (char name[] = "a"; name[0] < 'h'; name[0]++) {
+        add_service(world, "a", name, "");
+    }
+    add_service(world, "a", "named", ",\"loadBalancerIP\":\"192.0.2.9\"");
+    expect(world, "a", "f", "AddressPool 192.0.2.7"); /* 6 of the 8 that the node leaves */
+    expect(world, "a", "g", "PoolExhausted ");
+    expect(world, "a", "named", "AddressUnavailable ");
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "AddressPool 192.0.2.8");
+    expect(world, "a", "f", "AddressPool 192.0.2.7"); /* although the share has shrunk */
+    world_edit(world, world_ref("", "namespaces", "", "a"), remove_tenants);
+    expect(world, "a", "g", "AddressPool 192.0.2.9");
+}
+
+static void tenant_can_use_all_of_its_own_pool(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    world_create(world, "network.tutti.dev/v1", "AddressPool", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"namespaces\":[\"a\"],"
+                 "\"addresses\":[\"192.0.2.2/31\"]}}");
+    add_service(world, "a", "x", "");
+    add_service(world, "a", "y", "");
+    expect(world, "a", "y", "AddressPool 192.0.2.3");
+}
+
+static void tenant_gets_a_limited_number_of_ports(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    for (int i = 0; i < 128; i++) {
+        TT_AUTO_FREE char *service =
+            tt_xasprintf("{\"metadata\":{\"name\":\"s%03d\"},\"spec\":{\"type\":\"LoadBalancer\","
+                         "\"ports\":[{\"port\":%d}]}}",
+                         i, 2000 + i);
+        world_create(world, "v1", "Service", "a", service);
+    }
+    add_service(world, "a", "z", "");
+    expect(world, "a", "s127", "NodeAddresses 192.0.2.1");
+    expect(world, "a", "z", "PortLimitExceeded ");
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "NodeAddresses 192.0.2.1");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -252,6 +315,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(port_stays_with_its_service_while_no_node_is_ready),
         TEST(pool_serves_only_its_namespaces),
+        TEST(tenant_gets_a_share_of_a_common_pool),
+        TEST(tenant_can_use_all_of_its_own_pool),
+        TEST(tenant_gets_a_limited_number_of_ports),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
         TEST(large_endpoints_do_not_block_other_namespaces),
