@@ -307,6 +307,7 @@ static const struct tt_controller declaration = {
     .name = "namespace",
     .resource = {.plural = "namespaces",
                  .is_cluster_scoped = true,
+                 .is_namespace = true,
                  .predicate = tt_predicate_exists},
     .reconcile_object = reconcile_namespace,
     .reconciles_deleting = true,

@@ -119,6 +119,9 @@ static void write_key(const struct tt_controller *controller, struct tt_str ns, 
         tt_buf_char(key, '/');
     }
     tt_buf_str(key, name);
+    if (controller->resource.is_namespace) {
+        tt_buf_char(key, '/');
+    }
 }
 
 static void observe_primary(struct tt_controller *controller, const struct tt_change *change,
@@ -287,9 +290,8 @@ static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass
     return controller->reconcile_object(controller, pass, view, err);
 }
 
-/* Builds the reference of the key's primary object. Returns false if no object has this key. */
-static bool find_primary(const struct tt_controller *controller, struct tt_str key,
-                         struct tt_object_ref *ret_ref)
+bool tt_controller_find_primary(const struct tt_controller *controller, struct tt_str key,
+                                struct tt_object_ref *ret_ref)
 {
     const struct tt_primary_resource *primary = &controller->resource;
     if (primary->plural == NULL) {
@@ -299,6 +301,9 @@ static bool find_primary(const struct tt_controller *controller, struct tt_str k
         (struct tt_object_ref){.group = tt_str_c(primary->group != NULL ? primary->group : ""),
                                .resource = tt_str_c(primary->plural),
                                .name = key};
+    if (primary->is_namespace) {
+        ret_ref->name = tt_key_queue_namespace(key);
+    }
     return primary->is_cluster_scoped || tt_object_key_split(key, &ret_ref->ns, &ret_ref->name);
 }
 
@@ -310,7 +315,7 @@ static int reconcile_key(struct tt_controller *controller, struct tt_pass *pass,
     if (controller->reconcile != NULL) {
         return controller->reconcile(controller, pass, key, err);
     }
-    if (!find_primary(controller, key, &ref)) {
+    if (!tt_controller_find_primary(controller, key, &ref)) {
         return TT_OK;
     }
     int r = tt_pass_get(pass, &ref, &view, err);
@@ -336,7 +341,7 @@ static void report_limit(const struct tt_controller *controller, struct tt_pass 
                           "or size of its objects",
                           controller->name, tt_err_cause(err));
         }
-    } else if (find_primary(controller, key, &ref) &&
+    } else if (tt_controller_find_primary(controller, key, &ref) &&
                tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL) {
         tt_pass_event(pass, &view, TT_EVENT_WARNING, "ReconcileLimitExceeded",
                       "The %s controller cannot reconcile the object: %s. Reduce the size of the "

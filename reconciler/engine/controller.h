@@ -29,6 +29,7 @@ struct tt_primary_resource {
     const char *plural; /* NULL: the controller has no primary resource */
     const char *kind;   /* as in owner references; required with `owns` */
     bool is_cluster_scoped;
+    bool is_namespace; /* cluster-scoped, but its key is "<name>/", which charges that namespace */
     /* Returns whether a change enqueues the object. NULL: every change does. */
     bool (*predicate)(const struct tt_change *change, const struct tt_object_ref *ref,
                       struct tt_observer *observer);
@@ -158,6 +159,9 @@ void tt_controller_observe(struct tt_controller *controller, const struct tt_cha
 /* Returns the CPU account (base/cpu_share.h) of the key's namespace. Keys without a namespace share
  * an account of the controller, or are exempt if it is NULL or sets is_cpu_exempt. */
 uint64_t tt_controller_account(const struct tt_controller *controller, struct tt_str key);
+/* Builds the reference of the key's primary object. Returns false if no object has this key. */
+bool tt_controller_find_primary(const struct tt_controller *controller, struct tt_str key,
+                                struct tt_object_ref *ret_ref);
 /* Sets pass->ns from `key` and runs the controller's reconcile function. For reconcile_object,
  * first loads the object and returns TT_OK without the call if the key is malformed or, by default,
  * if the object is missing or being deleted. If an object that is not being deleted lacks the

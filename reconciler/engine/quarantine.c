@@ -100,15 +100,8 @@ static bool find_crashed(const struct tt_crash *crash, struct tt_object_ref *ret
     if (tt_key_parse(site->object.len > 0 ? site->object : site->key, ret_ref)) {
         return true;
     }
-    if (crash->controller == NULL || crash->controller->resource.plural == NULL) {
-        return false;
-    }
-    const struct tt_primary_resource *primary = &crash->controller->resource;
-    *ret_ref = (struct tt_object_ref){.group = tt_str_c(primary->group ? primary->group : ""),
-                                      .resource = tt_str_c(primary->plural),
-                                      .name = site->key};
-    return primary->is_cluster_scoped ||
-           tt_object_key_split(site->key, &ret_ref->ns, &ret_ref->name);
+    return crash->controller != NULL &&
+           tt_controller_find_primary(crash->controller, site->key, ret_ref);
 }
 
 /* Sets spec.object if the crash has an object. */

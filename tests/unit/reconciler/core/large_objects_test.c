@@ -55,7 +55,7 @@ static void a_blocked_deletion_of_large_objects_is_polled_less_often(void **stat
     }
     world_delete(world, world_ref("", "namespaces", "", "shop"));
     world_run(world);
-    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop"));
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/"));
     assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), TT_OK);
     assert_int_equal(pass->requeue_after_ms, 2000);
     tt_pass_free(pass);
@@ -74,7 +74,7 @@ static void an_object_that_keeps_changing_does_not_block_other_kinds(void **stat
                  "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"none\"}]}}");
     world_delete(world, world_ref("", "namespaces", "", "shop"));
     for (int i = 0; i < 100 && exists(world, pod); i++) {
-        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop"));
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("shop/"));
         int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
         assert_true(r == TT_OK || r == TT_EBUSY);
         if (tt_pass_has_written(pass, TT_STR("o/core/configmaps/shop/busy"))) {
@@ -370,6 +370,22 @@ static void a_controller_cannot_create_a_pod_without_room_for_its_status(void **
     world_free(world);
 }
 
+static void the_deletion_of_a_namespace_is_charged_to_it(void **state)
+{
+    struct world *world = world_new();
+    struct tt_str key;
+    (void)state;
+    world_add(world, tt_namespace_controller_new());
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"shop\"}}");
+    world_delete(world, world_ref("", "namespaces", "", "shop"));
+    world_observe(world);
+    assert_true(tt_key_queue_take(world->queues[0], world->now_ms, &key));
+    assert_int_equal(tt_controller_account(world->controllers[0], key),
+                     tt_controller_account(NULL, TT_STR("shop/object")));
+    tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -377,6 +393,7 @@ int main(void)
         cmocka_unit_test(a_blocked_deletion_of_large_objects_is_polled_less_often),
         cmocka_unit_test(an_object_that_keeps_changing_does_not_block_other_kinds),
         cmocka_unit_test(a_controller_cannot_create_a_pod_without_room_for_its_status),
+        cmocka_unit_test(the_deletion_of_a_namespace_is_charged_to_it),
         cmocka_unit_test(many_owners_do_not_fill_the_index),
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
         cmocka_unit_test(a_large_owner_is_deleted_in_the_foreground),
