@@ -1,13 +1,17 @@
-/* The LoadBalancerBackend controller removes the finalizer of a backend whose LoadBalancer does not
- * exist, and reports that in its Ready condition. balancer_controller.c handles all other backends.
+/* The LoadBalancerBackend controller handles a backend whose LoadBalancer does not exist or does not
+ * list its namespace. It reports that in the Ready condition, and removes the finalizer once the
+ * backend has no server. balancer_controller.c removes that server, and handles all other backends.
  *
- * The key is the backend, so its namespace is charged. A pass over a LoadBalancer scans the
- * backends of all namespaces, and must not run for each name that a tenant invents. */
+ * The key is the backend, so its namespace is charged. All namespaces share the passes over a
+ * LoadBalancer, which therefore must not work for a tenant that may not use it. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
+#include "reconciler/infrastructure/balancer_decide.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
 #define GROUP "infra.tutti.dev"
+
+enum { POLL_MS = 2000 }; /* for the removal of a server, which changes no object */
 
 static int release(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
 {
@@ -17,10 +21,9 @@ static int release(struct tt_pass *pass, const struct tt_view *view, struct tt_e
                       : r;
 }
 
-static int report_not_found(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+static int report(struct tt_pass *pass, const struct tt_view *view, struct tt_condition ready,
+                  struct tt_err *err)
 {
-    const struct tt_condition ready = {"Ready", "False", "LoadBalancerNotFound",
-                                       TT_STR("the LoadBalancer does not exist")};
     struct tt_object object;
     int r = tt_pass_edit_status(pass, view, &object, err);
     if (r != TT_OK) {
@@ -36,6 +39,24 @@ static int report_not_found(struct tt_pass *pass, const struct tt_view *view, st
               : TT_TOO_LARGE(err, "the backend's status");
 }
 
+/* Sets *ret_is_removed to whether the load balancer is known to have no server for the backend. */
+static int check_removed(struct tt_pass *pass, const struct tt_view *view,
+                         const struct tt_view *balancer, bool *ret_is_removed, struct tt_err *err)
+{
+    TT_AUTO_FREE char *name =
+        tt_xasprintf("%.*s.%.*s", TT_STR_ARG(view->ref.ns), TT_STR_ARG(view->ref.name));
+    struct tt_effect_row watch;
+    int r = tt_effect_get(pass, balancer, BALANCER_WATCH, &watch, err);
+    yyjson_val *observed = r == TT_OK ? balancer_observed(&watch) : NULL, *server;
+    size_t i, count;
+    *ret_is_removed = observed != NULL;
+    yyjson_arr_foreach(yyjson_obj_get(observed, "servers"), i, count, server)
+    {
+        *ret_is_removed &= !tt_str_eq_c(tt_json_get_str(server, "name"), name);
+    }
+    return r;
+}
+
 static int reconcile_backend(struct tt_controller *self, struct tt_pass *pass,
                              const struct tt_view *view, struct tt_err *err)
 {
@@ -44,20 +65,28 @@ static int reconcile_backend(struct tt_controller *self, struct tt_pass *pass,
     struct tt_view balancer;
     (void)self; /* the controller has no state */
     int r = tt_pass_get(pass, &ref, &balancer, err);
-    if (r != TT_OK || balancer.item != NULL) {
+    if (r != TT_OK || balancer_lists(balancer.root, view->ref.ns)) {
         return r;
     }
     if (!tt_view_has_finalizer(view, TT_BALANCER_FINALIZER)) {
-        return report_not_found(pass, view, err);
+        const struct tt_condition not_found = {"Ready", "False", "LoadBalancerNotFound",
+                                               TT_STR("the LoadBalancer does not exist")};
+        return report(pass, view, balancer.item != NULL ? balancer_not_allowed() : not_found, err);
     }
-    r = tt_pass_rely(pass, &balancer, err); /* a new balancer may register the server */
+    bool is_removed = balancer.item == NULL;
+    r = is_removed ? TT_OK : check_removed(pass, view, &balancer, &is_removed, err);
+    if (r != TT_OK || !is_removed) {
+        tt_pass_requeue_after(pass, POLL_MS);
+        return r;
+    }
+    r = tt_pass_rely(pass, &balancer, err); /* a new or changed balancer may register the server */
     return r == TT_OK ? release(pass, view, err) : r;
 }
 
-static bool is_deletion(const struct tt_change *change, const struct tt_object_ref *ref,
-                        struct tt_observer *observer)
+static bool is_spec_change(const struct tt_change *change, const struct tt_object_ref *ref,
+                           struct tt_observer *observer)
 {
-    return !tt_predicate_exists(change, ref, observer);
+    return change->item == NULL || tt_predicate_generation_changed(change, ref, observer);
 }
 
 static const struct tt_controller declaration = {
@@ -68,7 +97,7 @@ static const struct tt_controller declaration = {
     .watches = {{.group = GROUP,
                  .plural = "loadbalancers",
                  .enqueue = TT_ENQUEUE_ALL,
-                 .predicate = is_deletion}},
+                 .predicate = is_spec_change}},
     .reconcile_object = reconcile_backend,
     .reconciles_deleting = true,
 };

@@ -15,7 +15,7 @@
  * Any namespace can create a backend that names the balancer. A pass therefore writes either the
  * balancer and its effects or the backends of one random namespace: a tenant can neither fill the
  * transaction of the others nor make it conflict. backend_controller.c handles the backends whose
- * balancer does not exist.
+ * balancer does not exist, or whose namespace is not listed and has no server.
  *
  * HAProxy errors appear in the Ready conditions. While the HAProxy is unreachable, the Ready
  * condition of its backends is Unknown. */
@@ -42,7 +42,7 @@ enum {
 #define GROUP       "infra.tutti.dev"
 #define BACKENDS    "loadbalancerbackends"
 #define FINALIZER   TT_BALANCER_FINALIZER
-#define WATCH       "watch"
+#define WATCH       BALANCER_WATCH
 #define WRITE       "write"
 #define REPAIR_TIME "status.repairTime"
 
@@ -97,19 +97,6 @@ static bool defer_update(struct balancer_pass *rec, const struct server *server)
         rec->turn = tt_rng_below(&rec->pass->rng, ++rec->stale_count) == 0 ? ns : rec->turn;
     }
     return !rec->updates_backends;
-}
-
-static bool is_allowed(const struct balancer_pass *rec, struct tt_str ns)
-{
-    size_t i, count;
-    yyjson_val *item;
-    yyjson_arr_foreach(tt_json_get(rec->view.root, "spec.namespaces"), i, count, item)
-    {
-        if (tt_str_eq_c(tt_json_str_of(item), "*") || tt_str_eq(tt_json_str_of(item), ns)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Returns the observed servers by name. The caller frees the map. */
@@ -226,9 +213,7 @@ static struct tt_condition rejection_of(const struct server *server)
         return (struct tt_condition){"Ready", "False", "AddressNotAllowed",
                                      tt_str_c(server->address_error)};
     }
-    return (struct tt_condition){
-        "Ready", "False", "NotAllowed",
-        TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
+    return balancer_not_allowed();
 }
 
 static struct tt_condition condition_of(const struct balancer_pass *rec,
@@ -479,7 +464,7 @@ static int visit_server(void *ctx, const struct tt_view *view, struct tt_err *er
     struct server server = {.view = view,
                             .name = tt_str_c(name),
                             .actual = tt_map_get(rec->by_name, tt_str_c(name)),
-                            .is_allowed = is_allowed(rec, view->ref.ns),
+                            .is_allowed = balancer_lists(rec->view.root, view->ref.ns),
                             .is_attached = tt_view_has_finalizer(view, FINALIZER)};
     if (server.is_allowed) {
         server.address_error =
@@ -514,17 +499,46 @@ static int count_slot_holder(void *ctx, const struct tt_view *view, struct tt_er
     return TT_OK;
 }
 
-/* Visits the backends in `ns`, or in all namespaces if that is empty. */
-static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_err *err)
+/* Searches the backends in `ns`, or in all namespaces if that is empty. */
+static int search_in(struct balancer_pass *rec, struct tt_str ns, struct tt_pass_search search,
+                     struct tt_err *err)
 {
     const struct tt_object_ref prefix = {TT_STR(GROUP), TT_STR(BACKENDS), .ns = ns};
+    search.prefix = &prefix;
+    return tt_pass_search(rec->pass, &search, err);
+}
+
+/* Searches the backends in `ns`. If that is empty, searches all namespaces that may have a server,
+ * so that the backends of the others cost nothing. */
+static int search_backends(struct balancer_pass *rec, struct tt_str ns,
+                           struct tt_pass_search search, struct tt_err *err)
+{
+    if (ns.len > 0 || balancer_lists(rec->view.root, TT_STR("*")) ||
+        tt_view_is_deleting(&rec->view)) {
+        return search_in(rec, ns, search, err);
+    }
+    size_t count = 0;
+    TT_AUTO_FREE struct tt_str *names =
+        balancer_namespaces(rec->view.root, yyjson_obj_get(rec->observed, "servers"), &count);
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < count; i++) {
+        if (i == 0 || !tt_str_eq(names[i], names[i - 1])) {
+            r = search_in(rec, names[i], search, err);
+        }
+    }
+    return r;
+}
+
+/* Visits the backends that search_backends finds for `ns`. */
+static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_err *err)
+{
     const char *pair = tt_arena_printf(rec->pass->arena, "\"loadBalancer\":\"%.*s\"",
                                        TT_STR_ARG(rec->view.ref.name));
-    const struct tt_pass_search search = {&prefix, tt_str_c(pair), visit_server, rec};
+    const struct tt_pass_search search = {NULL, tt_str_c(pair), visit_server, rec};
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     rec->scratch = scratch;
     rec->by_name = index_servers(rec);
-    int r = pair != NULL ? tt_pass_search(rec->pass, &search, err)
+    int r = pair != NULL ? search_backends(rec, ns, search, err)
                          : TT_TOO_LARGE(err, "the load balancer status");
     tt_map_free(TT_TAKE(rec->by_name));
     rec->scratch = NULL;
@@ -534,10 +548,8 @@ static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_
 /* Collects the commands, and the namespaces whose backends need an update. Adds no write. */
 static int survey_servers(struct balancer_pass *rec, struct tt_err *err)
 {
-    const struct tt_object_ref all = {.group = TT_STR(GROUP), .resource = TT_STR(BACKENDS)};
-    const struct tt_pass_search holders = {
-        .prefix = &all, .needle = TT_STR("\"repairTime\":"), .each = count_slot_holder, .ctx = rec};
-    int r = tt_pass_search(rec->pass, &holders, err);
+    const struct tt_pass_search holders = {NULL, TT_STR("\"repairTime\":"), count_slot_holder, rec};
+    int r = search_backends(rec, TT_STR(""), holders, err);
     return r == TT_OK ? visit_servers(rec, TT_STR(""), err) : r;
 }
 
@@ -658,13 +670,10 @@ static int watch(struct balancer_pass *rec, struct tt_err *err)
 static void read_watch(struct balancer_pass *rec)
 {
     const struct tt_effect_row *row = &rec->watch;
-    rec->observed_ms = (uint64_t)tt_json_get_i64(row->request, "seenMs", 0);
-    if (row->state == TT_EFFECT_DONE && row->code == TT_OK) {
-        rec->observed = row->result;
-        rec->observed_ms = row->ended_ms;
-    } else if (row->state == TT_EFFECT_OPEN) {
-        rec->observed = yyjson_obj_get(row->request, "seen");
-    }
+    rec->observed = balancer_observed(row);
+    rec->observed_ms = row->state == TT_EFFECT_DONE && row->code == TT_OK
+                           ? row->ended_ms
+                           : (uint64_t)tt_json_get_i64(row->request, "seenMs", 0);
 }
 
 /* ---- the balancer ---- */

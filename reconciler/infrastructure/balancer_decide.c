@@ -1,8 +1,10 @@
 #include "reconciler/infrastructure/balancer_decide.h"
 
 #include <stddef.h>
+#include <stdlib.h>
 
 #include "base/share.h"
+#include "reconciler/engine/engine.h"
 
 enum { SERVERS_SIZE_MAX = 256 << 10, SERVER_SIZE = 140 /* in a result, without the name */ };
 enum {
@@ -108,4 +110,60 @@ const char *balancer_command(enum balancer_action action)
         [BALANCER_ADD] = "add",     [BALANCER_SET] = "set",          [BALANCER_ENABLE] = "enter",
         [BALANCER_DRAIN] = "leave", [BALANCER_FORCE_REMOVE] = "cut", [BALANCER_NOTHING] = NULL};
     return commands[action];
+}
+
+bool balancer_lists(yyjson_val *root, struct tt_str ns)
+{
+    size_t i, count;
+    yyjson_val *item;
+    yyjson_arr_foreach(tt_json_get(root, "spec.namespaces"), i, count, item)
+    {
+        if (tt_str_eq_c(tt_json_str_of(item), "*") || tt_str_eq(tt_json_str_of(item), ns)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct tt_condition balancer_not_allowed(void)
+{
+    return (struct tt_condition){
+        "Ready", "False", "NotAllowed",
+        TT_STR("this namespace is not listed in the LoadBalancer's spec.namespaces")};
+}
+
+yyjson_val *balancer_observed(const struct tt_effect_row *watch)
+{
+    if (watch->state == TT_EFFECT_DONE && watch->code == TT_OK) {
+        return watch->result;
+    }
+    return watch->state == TT_EFFECT_OPEN ? yyjson_obj_get(watch->request, "seen") : NULL;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
+}
+
+struct tt_str *balancer_namespaces(yyjson_val *root, yyjson_val *servers, size_t *ret_count)
+{
+    yyjson_val *listed = tt_json_get(root, "spec.namespaces"), *item;
+    struct tt_str *names =
+        tt_xcalloc(yyjson_arr_size(listed) + yyjson_arr_size(servers) + 1, sizeof *names);
+    size_t i, count, used = 0;
+    yyjson_arr_foreach(listed, i, count, item)
+    {
+        names[used] = tt_json_str_of(item);
+        used += tt_object_name_is_possible(names[used]);
+    }
+    yyjson_arr_foreach(servers, i, count, item)
+    {
+        struct tt_str name = tt_json_get_str(item, "name");
+        ptrdiff_t dot = tt_str_find(name, '.');
+        names[used] = tt_str_head(name, dot > 0 ? (size_t)dot : 0);
+        used += tt_object_name_is_possible(names[used]);
+    }
+    qsort(names, used, sizeof *names, compare_names);
+    *ret_count = used;
+    return names;
 }

@@ -7,7 +7,11 @@
 #ifndef RECONCILER_INFRASTRUCTURE_BALANCER_DECIDE_H
 #define RECONCILER_INFRASTRUCTURE_BALANCER_DECIDE_H
 
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
+#include "reconciler/engine/effects/effect.h"
+
+#define BALANCER_WATCH "watch" /* the effect that observes the servers */
 
 struct balancer_state {
     bool is_removing;      /* the server must be removed */
@@ -38,6 +42,16 @@ enum balancer_action balancer_decide(const struct balancer_state *state);
 /* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
  * "cut"), or NULL for BALANCER_NOTHING. */
 const char *balancer_command(enum balancer_action action);
+/* Reports whether spec.namespaces of the LoadBalancer `root` contains `ns` or "*". */
+bool balancer_lists(yyjson_val *root, struct tt_str ns);
+/* Returns the Ready condition of a backend whose namespace is not listed. */
+struct tt_condition balancer_not_allowed(void);
+/* Returns the last observation in the row of BALANCER_WATCH, or NULL if it is unknown. */
+yyjson_val *balancer_observed(const struct tt_effect_row *watch);
+/* Returns the namespaces that the LoadBalancer `root` lists or that have one of the observed
+ * `servers`, sorted and possibly repeated. The caller frees the array; its strings are borrowed. */
+struct tt_str *balancer_namespaces(yyjson_val *root, yyjson_val *servers, size_t *ret_count);
+
 /* The bytes that servers take in an effect result. */
 struct balancer_usage {
     uint64_t own; /* of one namespace */

@@ -107,6 +107,7 @@ static void large_rejected_backends_do_not_block_the_others(void **state)
     struct world *world = world_new();
     (void)state;
     world_add(world, tt_balancer_controller_new());
+    world_add(world, tt_backend_controller_new());
     world_create(world, INFRA "/v1", "LoadBalancer", "",
                  "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"server\":\"10.0.0.5:9999\","
                  "\"backend\":\"web\",\"namespaces\":[\"default\"]}}");
@@ -425,6 +426,44 @@ static void release_conflicts_with_the_creation_of_the_balancer(void **state)
     world_free(world);
 }
 
+static void list_only_c(struct tt_object *balancer)
+{
+    assert_true(tt_json_set(balancer->doc, balancer->root, "spec.namespaces",
+                            TT_JSON_BUILD(balancer->doc, "[%]", TT_IN("c"))));
+    assert_true(tt_json_set(balancer->doc, balancer->root, "metadata.generation",
+                            yyjson_mut_int(balancer->doc, 2)));
+}
+
+static bool is_attached(struct world *world, const char *ns)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref ref = world_ref(INFRA, "loadbalancerbackends", ns, "x");
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    return tt_view_has_finalizer(&view, TT_BALANCER_FINALIZER);
+}
+
+static void unlisted_namespace_is_scanned_only_until_its_servers_are_removed(void **state)
+{
+    struct world *world = shared_world();
+    (void)state;
+    add_backends(world);
+    world_end_effect(world, balancer_ref(), "watch", 0,
+                     "{\"servers\":[{\"name\":\"a.x\",\"address\":\"10.0.0.1:80\","
+                     "\"state\":\"Up\",\"weight\":1}]}");
+    world_edit(world, balancer_ref(), list_only_c);
+    world_settle(world);
+    assert_true(has_reason(world, "a", "x", "NotAllowed") && is_attached(world, "a"));
+    assert_true(has_reason(world, "b", "x", "NotAllowed") && !is_attached(world, "b"));
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    pass_time(world, 2000);
+    assert_false(is_attached(world, "a"));
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 0, TT_STR("lb"));
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    assert_int_equal(pass->scanned_size, 0);
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -439,6 +478,7 @@ int main(void)
         cmocka_unit_test(commands_of_a_write_are_divided_among_namespaces),
         cmocka_unit_test(commands_have_canonical_addresses),
         cmocka_unit_test(addresses_of_the_haproxy_host_are_rejected),
+        cmocka_unit_test(unlisted_namespace_is_scanned_only_until_its_servers_are_removed),
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
         cmocka_unit_test(release_conflicts_with_the_creation_of_the_balancer),
