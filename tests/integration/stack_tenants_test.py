@@ -92,6 +92,26 @@ class Isolation(DeputyTest):
     def wait_gone(self, path):
         wait_for(f"{path} is pruned", lambda: not self.exists(path), PROMPT_S)
 
+    def test_tenant_cannot_replace_a_managed_role_that_it_does_not_hold(self):
+        def role(resource):
+            rules = [{"apiGroups": [""], "resources": [resource], "verbs": ["create"]}]
+            return {"name": resource, "object": {
+                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": rules,
+                "metadata": {"name": resource, "namespace": self.hostile}}}  # fmt: skip
+
+        self.create(role("resourcequotas"), role("configmaps"))
+        roles = f"{RBAC}/namespaces/{self.hostile}/roles"
+        for method, path, body in (
+            ("DELETE", f"{roles}/resourcequotas", None),
+            ("DELETE", f"{roles}?fieldSelector=metadata.name%3Dresourcequotas", None),
+            ("PATCH", f"{roles}/resourcequotas", {"rules": []}),
+            ("PATCH", f"{roles}/resourcequotas", {"rules": None, "metadata": {"annotations": None}}),
+        ):
+            with self.subTest(method=method, path=path, body=body):
+                self.assertEqual(self.send(method, path, body, "ann").code, 403)
+        self.call("DELETE", f"{roles}/configmaps", user="ann")
+        self.call("DELETE", f"{roles}/resourcequotas")
+
     def test_failure_neither_rolls_back_nor_blocks_pruning(self):
         role = {"name": "role", "object": named(
             self.ns, apiVersion="rbac.authorization.k8s.io/v1", kind="ClusterRole", rules=[])}

@@ -5,7 +5,8 @@
  * immediately. Otherwise each permission is checked as the request that it would allow, against the
  * index that authorizes requests. An aggregated ClusterRole can gain any rule, so it requires all
  * permissions. The granting rows become compares, so a concurrently revoked permission is not
- * granted.
+ * granted. Changing or deleting a role that a Stack or Placement manages also requires the
+ * permissions that it has.
  *
  * Failure: 403 naming the first missing permission, as in Kubernetes. Without escalate or bind, a
  * role that expands to more than CHECKS_MAX permissions is rejected.
@@ -17,6 +18,8 @@
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
+#include "model/kinds/site/placed.h"
+#include "model/patch/three_way.h"
 
 enum { CHECKS_MAX = 20000, RULE_SHOWN_MAX = 512 };
 enum {
@@ -34,7 +37,9 @@ enum {
 /* State for checking that the user holds every permission of a role. */
 struct checker {
     struct tt_admission *admission; /* borrowed */
-    const struct tt_object *object; /* the object being written, for messages */
+    const struct tt_object *object; /* the object being written; NULL for a deletion */
+    struct tt_object_ref ref;       /* of the object being written or deleted */
+    bool is_stored;                 /* the rules being checked are those of the stored role */
     struct tt_str ns;               /* scope of the permissions; "" for cluster-wide */
     unsigned check_count;           /* permissions checked so far */
     size_t check_work;              /* the cost of checking one permission */
@@ -43,10 +48,10 @@ struct checker {
     struct tt_err *err;             /* reports the first missing permission */
 };
 
-static int forbid(const struct tt_object *object, const char *what, struct tt_err *err)
+static int forbid(const struct checker *checker, const char *what)
 {
-    return TT_FAIL(err, TT_EFORBIDDEN, "%.*s." TT_RBAC_GROUP " \"%.*s\" is forbidden: %s",
-                   TT_STR_ARG(object->kind->plural), TT_STR_ARG(tt_object_name(object)), what);
+    return TT_FAIL(checker->err, TT_EFORBIDDEN, "%.*s." TT_RBAC_GROUP " \"%.*s\" is forbidden: %s",
+                   TT_STR_ARG(checker->ref.resource), TT_STR_ARG(checker->ref.name), what);
 }
 
 static bool may_do(struct tt_admission *admission, const char *verb, const char *resource,
@@ -83,13 +88,16 @@ static int missing(struct checker *checker, yyjson_val *rule)
 {
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
-    tt_buf_c(&text, "attempting to grant RBAC permissions not currently held: ");
+    tt_buf_c(&text, checker->is_stored
+                        ? "a Stack or Placement manages it, so changing or deleting it requires "
+                          "the verb escalate or its permissions: "
+                        : "attempting to grant RBAC permissions not currently held: ");
     tt_json_write(&text, rule);
     tt_buf_append(&text, "", 1);
     if (text.len > RULE_SHOWN_MAX) {
         text.ptr[RULE_SHOWN_MAX] = '\0';
     }
-    return forbid(checker->object, text.ptr, checker->err);
+    return forbid(checker, text.ptr);
 }
 
 static int check_permission(struct checker *checker, yyjson_val *rule,
@@ -97,10 +105,9 @@ static int check_permission(struct checker *checker, yyjson_val *rule,
 {
     checker->admission->grant_work += checker->check_work;
     if (++checker->check_count > CHECKS_MAX || checker->admission->grant_work > WORK_MAX) {
-        return forbid(checker->object,
+        return forbid(checker,
                       "its rules expand to too many permissions to check: split the role, or "
-                      "obtain the verb escalate",
-                      checker->err);
+                      "obtain the verb escalate");
     }
     return tt_admission_allows(checker->admission, request) ? TT_OK : missing(checker, rule);
 }
@@ -182,7 +189,45 @@ static int check_everything(struct checker *checker)
 
 /* ---- roles ---- */
 
-static int admit_role(struct checker *checker, const struct tt_object *object)
+static bool is_role_resource(struct tt_str resource)
+{
+    return tt_str_eq_c(resource, "roles") || tt_str_eq_c(resource, "clusterroles");
+}
+
+static bool may_escalate(const struct checker *checker)
+{
+    return may_do(checker->admission, "escalate", checker->ns.len > 0 ? "roles" : "clusterroles",
+                  checker->ns, checker->ref.name);
+}
+
+/* Requires the permissions of the stored role if a controller would restore it, unless `rules`
+ * equals its rules. The user could otherwise replace it with an empty role, bind that, and wait. */
+static int check_managed(struct checker *checker, yyjson_val *rules)
+{
+    struct tt_admission *admission = checker->admission;
+    const struct tt_item *item =
+        tt_version_get(admission->version, admission_key(admission, &checker->ref));
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_doc *doc = NULL;
+    if (item == NULL || tt_json_read(scratch, item->value.bytes, &doc, NULL) != TT_OK) {
+        return TT_OK; /* an unreadable role grants nothing */
+    }
+    yyjson_val *role = yyjson_doc_get_root(doc), *stored = yyjson_obj_get(role, "rules");
+    yyjson_val *annotations = tt_json_get(role, "metadata.annotations");
+    if (yyjson_obj_get(annotations, TT_STACK_ANNOTATION) == NULL &&
+        yyjson_obj_get(annotations, TT_PLACED_BY) == NULL) {
+        return TT_OK;
+    }
+    checker->is_stored = true;
+    checker->check_count = 0;
+    if (yyjson_is_obj(yyjson_obj_get(role, "aggregationRule"))) {
+        return check_everything(checker);
+    }
+    return yyjson_equals(stored, rules) ? TT_OK : check_rules(checker, stored);
+}
+
+/* Admits a role. `is_update` is false for a Stack, which must be able to repair its own role. */
+static int admit_role(struct checker *checker, const struct tt_object *object, bool is_update)
 {
     struct tt_admission *admission = checker->admission;
     yyjson_mut_val *aggregation = yyjson_mut_obj_get(object->root, "aggregationRule");
@@ -190,22 +235,24 @@ static int admit_role(struct checker *checker, const struct tt_object *object)
     TT_AUTO_BUF struct tt_buf text = {0};
     yyjson_doc *doc = NULL;
     checker->ns = tt_object_namespace(object);
-    if (may_do(admission, "escalate", checker->ns.len > 0 ? "roles" : "clusterroles", checker->ns,
-               tt_object_name(object))) {
+    if (may_escalate(checker)) {
         return TT_OK;
     }
     if (yyjson_mut_is_obj(aggregation)) {
         return check_everything(checker);
     }
     if (!rules) {
-        return TT_OK;
+        return is_update ? check_managed(checker, NULL) : TT_OK;
     }
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, rules);
     int r = tt_buf_ok(&text)
                 ? tt_json_read(admission->arena, tt_buf_view(&text), &doc, checker->err)
                 : TT_FAIL(checker->err, TT_ETOOLARGE, "the request is too large");
-    return r ? r : check_rules(checker, yyjson_doc_get_root(doc));
+    if (r == TT_OK) {
+        r = check_rules(checker, yyjson_doc_get_root(doc));
+    }
+    return r != TT_OK || !is_update ? r : check_managed(checker, yyjson_doc_get_root(doc));
 }
 
 /* ---- bindings ---- */
@@ -217,8 +264,7 @@ static bool check_part(void *ctx, const struct tt_rbac_grant *grant)
     yyjson_doc *doc = NULL;
     if (!admission_rely_on_grant(checker->admission, grant)) {
         checker->code =
-            forbid(checker->object,
-                   "its role aggregates too many roles: obtain the verb bind on it", checker->err);
+            forbid(checker, "its role aggregates too many roles: obtain the verb bind on it");
     } else {
         checker->code =
             tt_json_read(checker->admission->arena, part->value.bytes, &doc, checker->err);
@@ -382,8 +428,7 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
         .scratch = scratch, .key = admission_key(admission, &own), .has_rules = true};
     struct tt_object_ref all = {own.group, TT_STR("roles"), own.ns, TT_STR("")};
     if (admission->grant_work > WORK_MAX) {
-        return forbid(checker->object, "the request has too many roles and bindings: split it",
-                      checker->err);
+        return forbid(checker, "the request has too many roles and bindings: split it");
     }
     int r = admission_each(admission, &all, count_item, &totals, checker->err);
     admission->grant_work += admission->subject != NULL ? totals.all.bytes / BYTES_PER_WORK : 0;
@@ -425,6 +470,7 @@ static int admit(struct tt_admission *admission, const struct tt_object *object,
     tt_err_init(&own);
     struct checker checker = {.admission = admission,
                               .object = object,
+                              .ref = admission_ref(object),
                               .check_work = CHECK_WORK_MIN,
                               .ignores_limits = ignores_limits,
                               .err = err ? err : &own};
@@ -433,9 +479,8 @@ static int admit(struct tt_admission *admission, const struct tt_object *object,
     if (r != TT_OK || !admission->subject) {
         return r; /* built-in roles are created without a subject */
     }
-    bool is_role = tt_str_eq_c(object->kind->plural, "roles") ||
-                   tt_str_eq_c(object->kind->plural, "clusterroles");
-    return is_role ? admit_role(&checker, object) : admit_binding(&checker, object);
+    return is_role_resource(object->kind->plural) ? admit_role(&checker, object, old != NULL)
+                                                  : admit_binding(&checker, object);
 }
 
 int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
@@ -455,6 +500,21 @@ static int rbac_create(struct tt_admission *admission, struct tt_object *object,
     return rbac_update(admission, object, NULL, err);
 }
 
+static int rbac_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
+                        struct tt_err *err)
+{
+    struct tt_err own;
+    tt_err_init(&own);
+    struct checker checker = {.admission = admission,
+                              .ref = *ref,
+                              .ns = ref->ns,
+                              .check_work = NAMESPACE_RULES_MAX,
+                              .err = err ? err : &own};
+    return admission->subject == NULL || !is_role_resource(ref->resource) || may_escalate(&checker)
+               ? TT_OK
+               : check_managed(&checker, NULL);
+}
+
 const struct tt_admission_plugin admission_roles_plugin = {
     .name = "RoleEscalation",
     .resources = {ADMISSION_RESOURCE(TT_RBAC_GROUP, "roles"),
@@ -463,4 +523,5 @@ const struct tt_admission_plugin admission_roles_plugin = {
                   ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterrolebindings")},
     .on_create = rbac_create,
     .on_update = rbac_update,
+    .check_unused = rbac_removal,
 };
