@@ -142,12 +142,13 @@ bool tt_pod_is_sidecar(yyjson_val *init_container)
     return tt_str_eq_c(tt_json_get_str(init_container, "restartPolicy"), "Always");
 }
 
-/* Reads an amount of a pod, and rounds it up to what the scheduler reserves for it. */
+/* Reads an amount of a pod, and rounds CPU up to the millicores that the scheduler reserves. Memory
+ * stays exact, so that it equals a limit with the same fraction of a byte, such as 1.2Gi. */
 static bool read_rounded(yyjson_val *resources, struct tt_str name, struct tt_quantity *ret)
 {
-    const tt_i128 step = tt_str_eq(name, TT_STR("cpu")) ? TT_QUANTITY_ONE / 1000 : TT_QUANTITY_ONE;
+    const tt_i128 step = TT_QUANTITY_ONE / 1000;
     bool is_present = read_quantity(resources, name, ret);
-    tt_i128 rest = ret->nano % step;
+    tt_i128 rest = tt_str_eq(name, TT_STR("cpu")) ? ret->nano % step : 0;
     ret->nano += rest > 0 ? step - rest : 0;
     return is_present;
 }

@@ -53,7 +53,7 @@ bool tt_pod_is_sidecar(yyjson_val *init_container);
  * the sum over its containers or the largest init container, whichever is greater, each with the
  * sidecars that run beside it, plus the pod overhead. A missing request defaults to the container's
  * limit. If no container specifies the resource, sets *ret_amount to zero, without the overhead,
- * and returns false. Like the scheduler, rounds each amount up to a millicore or a whole unit. */
+ * and returns false. Like the scheduler, rounds each amount of CPU up to a millicore. */
 bool tt_pod_amount(yyjson_val *spec, const char *list, struct tt_str name,
                    struct tt_quantity *ret_amount);
 

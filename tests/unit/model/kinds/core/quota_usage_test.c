@@ -40,9 +40,21 @@ static void held_sizes_count_without_a_status(void **state)
     assert_int_equal(cores_of(*state, HELD("=/x,,,")), 3);
 }
 
-static void amounts_are_rounded_up_as_the_scheduler_reserves_them(void **state)
+static void cpu_is_rounded_up_as_the_scheduler_reserves_it(void **state)
 {
     assert_int_equal(cores_of(*state, POD(0.9981, 1n, 0, 0)), 1);
+}
+
+static void fractions_of_a_byte_are_not_rounded(void **state)
+{
+    struct fixture *f = *state;
+    const char *spec = "{\"containers\":[{\"resources\":{\"limits\":{\"memory\":\"1.2Gi\"}}}]}";
+    yyjson_doc *doc = NULL;
+    struct tt_quantity amount, limit;
+    assert_int_equal(tt_json_read(f->arena, tt_str_c(spec), &doc, &f->err), TT_OK);
+    assert_true(tt_pod_amount(yyjson_doc_get_root(doc), "limits", TT_STR("memory"), &amount));
+    assert_true(tt_quantity_parse(TT_STR("1.2Gi"), &limit));
+    assert_int_equal(tt_quantity_cmp(&amount, &limit), 0);
 }
 
 int main(void)
@@ -50,8 +62,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_container_counts_with_its_larger_size, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(amounts_are_rounded_up_as_the_scheduler_reserves_them,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(cpu_is_rounded_up_as_the_scheduler_reserves_it, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(fractions_of_a_byte_are_not_rounded, setup, teardown),
         cmocka_unit_test_setup_teardown(held_sizes_count_without_a_status, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
