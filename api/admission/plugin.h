@@ -79,6 +79,7 @@ struct tt_admission_plugin {
     X(admission_secret_reference_plugin)                                                           \
     X(admission_infrastructure_plugin)                                                             \
     X(admission_git_repository_plugin)                                                             \
+    X(admission_managed_stack_plugin)                                                              \
     X(admission_stack_plugin)                                                                      \
     X(admission_state_machine_plugin)                                                              \
     X(admission_version_plugin)                                                                    \

@@ -5,6 +5,7 @@
 #include "model/object/autoscaled.h"
 
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
@@ -533,6 +534,12 @@ static bool is_owned(const struct tt_stack_world *world, yyjson_val *object)
     return tt_world_item(world, &ref) != NULL;
 }
 
+static bool may_adopt(const struct tt_stack_world *world, const struct tt_stack_change *change)
+{
+    return change->resource->may_adopt && !is_owned(world, change->stored) &&
+           !tt_is_placed(change->stored);
+}
+
 static void reject_unowned(const struct tt_stack_world *world, struct tt_stack_change *change)
 {
     const char *kind =
@@ -546,6 +553,8 @@ static void reject_unowned(const struct tt_stack_world *world, struct tt_stack_c
                               "%s belongs to the stack %.*s: remove it from that stack first "
                               "(deletionPolicy: Retain keeps the object)",
                               kind, TT_STR_ARG(owner))
+        : tt_is_placed(change->stored)
+            ? tt_arena_printf(world->arena, "%s belongs to a hub: withdraw it there first", kind)
             : tt_arena_printf(
                   world->arena,
                   "%s already exists and belongs to no stack: set adopt: true to adopt it", kind);
@@ -622,7 +631,7 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
         return TT_OK;
     }
     change->is_adoption = !is_plain(world) && !tt_is_marked_by(change->stored, &world->stack);
-    if (change->is_adoption && (!resource->may_adopt || is_owned(world, change->stored))) {
+    if (change->is_adoption && !may_adopt(world, change)) {
         reject_unowned(world, change);
         return TT_OK;
     }

@@ -1,6 +1,6 @@
-/* The LoadBalancerBackend controller handles a backend whose LoadBalancer does not exist or does not
- * list its namespace. It reports that in the Ready condition, and removes the finalizer once the
- * backend has no server. balancer_controller.c removes that server, and handles all other backends.
+/* The LoadBalancerBackend controller handles a backend whose LoadBalancer does not exist or does
+ * not list its namespace. It reports that in the Ready condition, and removes the finalizer once
+ * balancer_controller.c has removed the server. That controller handles all other backends.
  *
  * The key is the backend, so its namespace is charged. All namespaces share the passes over a
  * LoadBalancer, which therefore must not work for a tenant that may not use it. */

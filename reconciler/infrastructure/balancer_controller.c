@@ -509,7 +509,7 @@ static int search_in(struct balancer_pass *rec, struct tt_str ns, struct tt_pass
 }
 
 /* Searches the backends in `ns`. If that is empty, searches all namespaces that may have a server,
- * so that the backends of the others cost nothing. */
+ * so that the backends of the others are not read. */
 static int search_backends(struct balancer_pass *rec, struct tt_str ns,
                            struct tt_pass_search search, struct tt_err *err)
 {

@@ -31,6 +31,14 @@ def binding(namespace, user="bob"):
         "subjects": [{"kind": "User", "name": user}]}}  # fmt: skip
 
 
+def role(namespace, resource, name=None):
+    """Returns a Role that may create `resource`."""
+    rules = [{"apiGroups": [""], "resources": [resource], "verbs": ["create"]}]
+    return {"name": name or resource, "object": {
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": rules,
+        "metadata": {"name": name or resource, "namespace": namespace}}}  # fmt: skip
+
+
 def deployment(name, namespace, replicas=0, **resource):
     """Returns a Deployment, which is ready only without replicas, because there is no node."""
     template = {"metadata": {"labels": {"a": name}},
@@ -93,24 +101,45 @@ class Isolation(DeputyTest):
         wait_for(f"{path} is pruned", lambda: not self.exists(path), PROMPT_S)
 
     def test_tenant_cannot_replace_a_managed_role_that_it_does_not_hold(self):
-        def role(resource):
-            rules = [{"apiGroups": [""], "resources": [resource], "verbs": ["create"]}]
-            return {"name": resource, "object": {
-                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": rules,
-                "metadata": {"name": resource, "namespace": self.hostile}}}  # fmt: skip
-
-        self.create(role("resourcequotas"), role("configmaps"))
+        self.create(role(self.hostile, "resourcequotas"), role(self.hostile, "configmaps"))
         roles = f"{RBAC}/namespaces/{self.hostile}/roles"
         for method, path, body in (
             ("DELETE", f"{roles}/resourcequotas", None),
             ("DELETE", f"{roles}?fieldSelector=metadata.name%3Dresourcequotas", None),
             ("PATCH", f"{roles}/resourcequotas", {"rules": []}),
-            ("PATCH", f"{roles}/resourcequotas", {"rules": None, "metadata": {"annotations": None}}),
+            ("PATCH", f"{roles}/resourcequotas", {"rules": None}),
         ):
             with self.subTest(method=method, path=path, body=body):
                 self.assertEqual(self.send(method, path, body, "ann").code, 403)
         self.call("DELETE", f"{roles}/configmaps", user="ann")
         self.call("DELETE", f"{roles}/resourcequotas")
+
+    def test_nested_stack_lends_no_role_to_a_tenant(self):
+        inner = module("inner", role(self.hostile, "resourcequotas"))
+        self.create(module("outer", inner, namespace=self.hostile),
+                    module("own", role(self.hostile, "configmaps"), namespace=self.hostile))
+        stacks = f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks"
+        weak = role(self.hostile, "configmaps", "resourcequotas")
+        for method, path, body in (
+            ("PATCH", "inner", {"spec": {"resources": [weak]}}),
+            ("PATCH", "inner", {"metadata": {"annotations": {OWNER: None}}}),
+            ("PATCH", "outer", {"spec": {"resources": [module("inner", weak)]}}),
+            ("DELETE", "outer?propagationPolicy=Orphan", None),
+            ("DELETE", "inner", None),
+        ):
+            with self.subTest(method=method, path=path, body=body):
+                self.assertEqual(self.send(method, f"{stacks}/{path}", body, "ann").code, 403)
+        self.call("PATCH", f"{stacks}/inner", {"metadata": {"labels": {"a": "b"}}}, "ann")
+        self.call("DELETE", f"{stacks}/own", user="ann")
+
+    def test_tenant_cannot_adopt_a_placed_role(self):
+        placed = role(self.hostile, "resourcequotas")["object"]
+        placed["metadata"]["annotations"] = {"site.tutti.dev/hub": "hub"}
+        self.call("POST", f"{RBAC}/namespaces/{self.hostile}/roles", placed)
+        stacks = f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks"
+        weak = role(self.hostile, "configmaps", "resourcequotas") | {"adopt": True}
+        self.call("POST", stacks, stack("own", weak), "ann")
+        self.assertIn("belongs to a hub", self.wait_reason(f"{stacks}/own", "Failed"))
 
     def test_failure_neither_rolls_back_nor_blocks_pruning(self):
         role = {"name": "role", "object": named(

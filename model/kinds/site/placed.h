@@ -20,6 +20,14 @@
 /* Precedes the checksum in a Delivery's name. Only names that contain it can collide. */
 #define TT_DELIVERY_CHECKSUM ".checksum-"
 
+/* Reports whether a hub has delivered the object, and therefore restores it. */
+static inline bool tt_is_placed(yyjson_val *object)
+{
+    yyjson_val *annotations = tt_json_get(object, "metadata.annotations");
+    return yyjson_obj_get(annotations, TT_PLACED_BY) != NULL ||
+           yyjson_obj_get(annotations, TT_PLACED_BY_FORMER) != NULL;
+}
+
 /* When a placed object counts as ready at the site. */
 enum tt_placed_readiness {
     TT_PLACED_APPLIED, /* data only; ready once applied */

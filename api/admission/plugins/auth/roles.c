@@ -19,7 +19,7 @@
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
 #include "model/kinds/site/placed.h"
-#include "model/patch/three_way.h"
+#include "model/stack/inventory.h"
 
 enum { CHECKS_MAX = 20000, RULE_SHOWN_MAX = 512 };
 enum {
@@ -213,9 +213,7 @@ static int check_managed(struct checker *checker, yyjson_val *rules)
         return TT_OK; /* an unreadable role grants nothing */
     }
     yyjson_val *role = yyjson_doc_get_root(doc), *stored = yyjson_obj_get(role, "rules");
-    yyjson_val *annotations = tt_json_get(role, "metadata.annotations");
-    if (yyjson_obj_get(annotations, TT_STACK_ANNOTATION) == NULL &&
-        yyjson_obj_get(annotations, TT_PLACED_BY) == NULL) {
+    if (tt_stack_mark(role).len == 0 && !tt_is_placed(role)) {
         return TT_OK;
     }
     checker->is_stored = true;
@@ -223,7 +221,7 @@ static int check_managed(struct checker *checker, yyjson_val *rules)
     if (yyjson_is_obj(yyjson_obj_get(role, "aggregationRule"))) {
         return check_everything(checker);
     }
-    return yyjson_equals(stored, rules) ? TT_OK : check_rules(checker, stored);
+    return tt_json_iequal(stored, rules) ? TT_OK : check_rules(checker, stored);
 }
 
 /* Admits a role. `is_update` is false for a Stack, which must be able to repair its own role. */
@@ -500,8 +498,8 @@ static int rbac_create(struct tt_admission *admission, struct tt_object *object,
     return rbac_update(admission, object, NULL, err);
 }
 
-static int rbac_removal(struct tt_admission *admission, const struct tt_object_ref *ref,
-                        struct tt_err *err)
+int admission_authorize_role_removal(struct tt_admission *admission,
+                                     const struct tt_object_ref *ref, struct tt_err *err)
 {
     struct tt_err own;
     tt_err_init(&own);
@@ -523,5 +521,5 @@ const struct tt_admission_plugin admission_roles_plugin = {
                   ADMISSION_RESOURCE(TT_RBAC_GROUP, "clusterrolebindings")},
     .on_create = rbac_create,
     .on_update = rbac_update,
-    .check_unused = rbac_removal,
+    .check_unused = admission_authorize_role_removal,
 };

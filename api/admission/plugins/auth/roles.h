@@ -1,4 +1,4 @@
-/* The part of the RoleEscalation plugin that the Stack plugin uses.
+/* The parts of the RoleEscalation plugin that the plugins for Stacks use.
  *
  * Ownership: borrows its arguments.
  * Thread: any.
@@ -12,5 +12,10 @@
  * not check that it fits within the limits of its namespace. */
 int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
                               struct tt_err *err) TT_MUST_USE;
+/* Checks that admission->subject has the permissions of the stored role `ref`, or the verb
+ * escalate, if a Stack or Placement manages it. Accepts any other object of the RBAC group. */
+int admission_authorize_role_removal(struct tt_admission *admission,
+                                     const struct tt_object_ref *ref,
+                                     struct tt_err *err) TT_MUST_USE;
 
 #endif

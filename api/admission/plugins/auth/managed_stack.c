@@ -1,0 +1,116 @@
+/* Prevents privilege escalation through a Stack that a controller restores: an outer Stack, a
+ * GitRepository or a Placement. A client could otherwise empty or release one of its roles, bind
+ * that role, and wait for the repair. See ADR 0567.
+ *
+ * Happy path: the client has the permissions of each role in the inventories of the Stack and its
+ * nested Stacks, or the verb escalate on it. Failure: 403 naming the first missing permission. */
+#include "api/admission/plugin.h"
+#include "api/admission/plugins/auth/roles.h"
+#include "api/auth/rbac.h"
+#include "model/kinds/gitops/repository.h"
+#include "model/kinds/site/placed.h"
+#include "model/patch/three_way.h"
+#include "model/stack/inventory.h"
+
+enum { STACKS_MAX = 1024, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
+
+/* The metadata that names the manager of a Stack. */
+static const struct {
+    const char *path, *key;
+} marks[] = {{"metadata.annotations", TT_STACK_ANNOTATION},
+             {"metadata.annotations", TT_PLACED_BY},
+             {"metadata.annotations", TT_PLACED_BY_FORMER},
+             {"metadata.labels", TT_GITOPS_LABEL}};
+
+static struct tt_str mark_of(const struct tt_object *stack, size_t i)
+{
+    return tt_json_mut_str_of(
+        yyjson_mut_obj_get(tt_json_mut_get(stack->root, marks[i].path), marks[i].key));
+}
+
+static bool is_managed(const struct tt_object *stack)
+{
+    bool any = false;
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        any |= mark_of(stack, i).len > 0;
+    }
+    return any;
+}
+
+static bool keeps_spec_and_manager(const struct tt_object *stack, const struct tt_object *old)
+{
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (!tt_str_eq(mark_of(stack, i), mark_of(old, i))) {
+            return false;
+        }
+    }
+    return tt_json_equal(yyjson_mut_obj_get(stack->root, "spec"),
+                         yyjson_mut_obj_get(old->root, "spec"));
+}
+
+/* The Stack being changed, followed by the nested Stacks found so far. */
+struct tree {
+    struct tt_stack_id stacks[STACKS_MAX];
+    size_t count;
+};
+
+static int check_entry(struct tt_admission *admission, const struct tt_object_ref *ref,
+                       struct tree *tree, struct tt_err *err)
+{
+    if (tt_str_eq_c(ref->group, TT_RBAC_GROUP)) {
+        return admission_authorize_role_removal(admission, ref, err);
+    }
+    if (!tt_str_eq_c(ref->group, TT_STACK_GROUP) || !tt_str_eq_c(ref->resource, TT_STACK_PLURAL)) {
+        return TT_OK;
+    }
+    if (tree->count == STACKS_MAX) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "stacks." TT_STACK_GROUP ": the Stack has too many nested Stacks to check "
+                       "their roles: change the object that manages it instead");
+    }
+    tree->stacks[tree->count++] = (struct tt_stack_id){ref->ns, ref->name};
+    return TT_OK;
+}
+
+static int check_roles(struct tt_admission *admission, const struct tt_object *stack,
+                       struct tt_err *err)
+{
+    if (admission->subject == NULL || !is_managed(stack) || admission_is_superuser(admission)) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO_FREE struct tree *tree = TT_NEW(struct tree);
+    int r = TT_OK;
+    tree->stacks[tree->count++] =
+        (struct tt_stack_id){tt_object_namespace(stack), tt_object_name(stack)};
+    for (size_t at = 0; r == TT_OK && at < tree->count; at++) {
+        struct tt_inventory rows = {0};
+        r = tt_inventory_read(admission->version, scratch, &tree->stacks[at], &rows, err);
+        for (size_t i = 0; r == TT_OK && i < rows.count; i++) {
+            r = check_entry(admission, &rows.items[i].ref, tree, err);
+        }
+    }
+    return r;
+}
+
+static int managed_update(struct tt_admission *admission, struct tt_object *stack,
+                          const struct tt_object *old, struct tt_err *err)
+{
+    bool keeps_roles =
+        admission->subject == NULL || !is_managed(old) || keeps_spec_and_manager(stack, old);
+    return keeps_roles ? TT_OK : check_roles(admission, old, err);
+}
+
+static int managed_delete(struct tt_admission *admission, struct tt_object *stack,
+                          const struct tt_delete_options *options, struct tt_err *err)
+{
+    (void)options; /* an orphan deletion releases the roles */
+    return check_roles(admission, stack, err);
+}
+
+const struct tt_admission_plugin admission_managed_stack_plugin = {
+    .name = "ManagedStack",
+    .resources = {ADMISSION_RESOURCE(TT_STACK_GROUP, TT_STACK_PLURAL)},
+    .on_update = managed_update,
+    .on_delete = managed_delete,
+};
