@@ -15,6 +15,8 @@
 #include "base/log.h"
 
 enum { OP_DEADLINE_MS = 10000, LEADERLESS_MS = 5000 };
+/* A burst of writes does not compact changes this recent, which a busy thread has yet to read. */
+enum { RECENT_MS = 3000 };
 
 /* Responses. */
 
@@ -273,19 +275,24 @@ static void compaction_done(struct tt_propose_op *op)
 
 static void compact_when_due(struct replica_core *core)
 {
+    uint64_t now_ms = tt_clock_ms(core->config.clock);
+    if (now_ms - core->sampled_ms >= RECENT_MS) {
+        core->recent_after = core->sampled_revision;
+        core->sampled_revision = published_revision(core);
+        core->sampled_ms = now_ms;
+    }
     if (core->leading_term == 0 || core->compaction_pending) {
         return;
     }
-    uint64_t revision = tt_store_compaction_due(core->store);
+    uint64_t revision = tt_store_compaction_due(core->store, core->recent_after);
     if (revision == 0) {
         return;
     }
     core->compaction_pending = true;
-    core->compaction =
-        (struct tt_propose_op){.command = tt_command_compact(revision),
-                               .deadline_ms = tt_clock_ms(core->config.clock) + OP_DEADLINE_MS,
-                               .reply = core->env.box,
-                               .done = compaction_done};
+    core->compaction = (struct tt_propose_op){.command = tt_command_compact(revision),
+                                              .deadline_ms = now_ms + OP_DEADLINE_MS,
+                                              .reply = core->env.box,
+                                              .done = compaction_done};
     tt_node_propose(core->node, &core->compaction);
 }
 

@@ -110,6 +110,9 @@ struct replica_core {
     struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
     struct tt_propose_op compaction; /* at most one in flight */
     bool compaction_pending;
+    uint64_t sampled_revision; /* the published revision at sampled_ms */
+    uint64_t sampled_ms;
+    uint64_t recent_after;        /* the previous sample; later changes count as recent */
     struct tt_change_op transfer; /* leadership transfer on low disk space; at most one in flight */
     bool transfer_pending;
     uint64_t next_transfer_ms; /* earliest time of the next transfer */

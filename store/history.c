@@ -19,7 +19,6 @@ static struct store_chunk *chunk_new(struct store_tree_writer *writer, uint64_t 
     chunk->first = (uint32_t)(revision % STORE_CHUNK_CHANGES);
     chunk->end = chunk->first;
     chunk->time_ms = 0;
-    chunk->bytes = 0;
     return chunk;
 }
 
@@ -79,7 +78,6 @@ void store_history_append(struct store_history *history, struct store_tree_write
     chunk->changes[chunk->end] = (struct store_change){.item = item, .prev = prev};
     chunk->end++;
     chunk->time_ms = time_ms;
-    chunk->bytes += store_history_bytes(prev);
     history->revision = revision;
 }
 
@@ -183,17 +181,17 @@ void store_history_collect(const struct store_history *history, struct store_gar
 }
 
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
-                           uint64_t time_ms_min)
+                           uint64_t time_ms_min, uint64_t last)
 {
     uint64_t due = history->compacted;
     uint64_t freed = 0;
-    while (due < history->revision) {
+    while (due < tt_u64_min(last, history->revision)) {
         const struct store_chunk *chunk = store_history_chunk(history, due + 1);
         if (freed >= bytes_over && chunk->time_ms >= time_ms_min) {
             break;
         }
-        freed += chunk->bytes;
-        due = tt_u64_min(history->revision, (chunk->number + 1) * STORE_CHUNK_CHANGES - 1);
+        due++;
+        freed += store_history_bytes(chunk->changes[due % STORE_CHUNK_CHANGES].prev);
     }
     return due;
 }

@@ -25,7 +25,6 @@ struct store_chunk {
     uint32_t first;         /* changes [first, end) are set */
     uint32_t end;           /* writer only; readers use their version's revision */
     uint64_t time_ms;       /* leader time of the newest change; writer only */
-    uint64_t bytes;         /* memory retained by its changes; writer only */
     /* [i] is revision number * STORE_CHUNK_CHANGES + i */
     struct store_change changes[STORE_CHUNK_CHANGES];
 };
@@ -71,10 +70,11 @@ uint64_t store_history_bytes(const struct store_item *prev);
  * freed later. */
 void store_history_collect(const struct store_history *history, struct store_garbage_list *list);
 /* Returns the revision to compact to, or history->compacted if no compaction is needed; changes
- * nothing. Selects whole chunks, oldest first, while the selected ones total less than `bytes_over`
- * bytes or the next one's newest change is older than `time_ms_min` (leader time, in Unix
- * milliseconds). A partly compacted chunk counts in full. */
+ * nothing. Selects changes up to the revision `last`, oldest first, while the selected ones total
+ * less than `bytes_over` bytes or the newest change in the next one's chunk is older than
+ * `time_ms_min` (leader time, in Unix milliseconds). One chunk of large objects can be the entire
+ * history, so selecting whole chunks would end every watch that is slightly behind. */
 uint64_t store_history_due(const struct store_history *history, uint64_t bytes_over,
-                           uint64_t time_ms_min);
+                           uint64_t time_ms_min, uint64_t last);
 
 #endif

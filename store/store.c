@@ -14,9 +14,11 @@
 #include "store/hash.h"
 #include "store/streams/tree.h"
 #include "store/usage.h"
+#include "store/write_rate.h"
 
 enum {
     HISTORY_BYTES_MAX = 64 << 20,
+    HISTORY_BURST_BYTES_MAX = 256 << 20, /* while the changes are recent */
     HISTORY_MS_MAX = 300000,
     HISTORY_MS_KEEP = 290000,
     DECODER_SIZE_MAX = 8 << 20 /* a command of 2 MiB and its message structs */
@@ -25,8 +27,9 @@ enum chain_tag { CHAIN_DELETE = 4, CHAIN_COMPACT = 5, CHAIN_LEVEL = 6, CHAIN_LEA
 
 static void state_init(struct tt_store *store)
 {
-    store->state =
-        (struct store_state){.usage = store->usage, .feature_level = STORE_FEATURE_LEVEL_FIRST};
+    store->state = (struct store_state){.usage = store->usage,
+                                        .write_rate = store->write_rate,
+                                        .feature_level = STORE_FEATURE_LEVEL_FIRST};
     store_usage_clear(store->usage);
 }
 
@@ -34,6 +37,7 @@ struct tt_store *tt_store_new(void)
 {
     struct tt_store *store = TT_NEW(struct tt_store);
     store->usage = store_usage_new();
+    store->write_rate = store_write_rate_new();
     state_init(store);
     tt_list_init(&store->listeners);
     store->once = store_once_new();
@@ -54,6 +58,7 @@ void tt_store_free(struct tt_store *store)
     store_once_free(store->once);
     store_dedup_free(store->dedup);
     store_usage_free(store->usage);
+    store_write_rate_free(store->write_rate);
     store_decoder_fini(&store->decoder);
     tt_free(store);
 }
@@ -478,7 +483,15 @@ uint32_t tt_store_feature_level(const struct tt_store *store)
     return store->state.feature_level;
 }
 
-uint64_t tt_store_compaction_due(const struct tt_store *store)
+/* Returns how many bytes of history to drop for a limit of `bytes_max`, or 0 if it is within it. */
+static uint64_t history_excess(const struct tt_store *store, uint64_t bytes_max)
+{
+    uint64_t limit = store_usage_limit(store->usage), bytes = store->state.history_bytes;
+    bytes_max = limit > 0 ? tt_u64_min(limit / 2, bytes_max) : bytes_max;
+    return bytes > bytes_max ? bytes - bytes_max / 8 * 7 : 0; /* not due again at once */
+}
+
+uint64_t tt_store_compaction_due(const struct tt_store *store, uint64_t recent_after)
 {
     const struct store_state *state = &store->state;
     const struct store_history *history = &state->history;
@@ -486,15 +499,13 @@ uint64_t tt_store_compaction_due(const struct tt_store *store)
         return 0;
     }
     uint64_t oldest_ms = store_history_chunk(history, history->compacted + 1)->time_ms;
-    uint64_t over = 0;
-    uint64_t limit = store_usage_limit(store->usage);
-    uint64_t bytes_max = limit > 0 ? tt_u64_min(limit / 2, HISTORY_BYTES_MAX) : HISTORY_BYTES_MAX;
-    if (state->history_bytes > bytes_max) {
-        over = state->history_bytes - bytes_max / 8 * 7; /* so that it is not due again at once */
-    } else if (oldest_ms + HISTORY_MS_MAX > state->time_ms) {
+    uint64_t over = history_excess(store, HISTORY_BYTES_MAX);
+    if (over == 0 && oldest_ms + HISTORY_MS_MAX > state->time_ms) {
         return 0;
     }
     uint64_t time_ms_min = state->time_ms > HISTORY_MS_KEEP ? state->time_ms - HISTORY_MS_KEEP : 0;
-    uint64_t due = store_history_due(history, over, time_ms_min);
+    uint64_t burst_over = history_excess(store, HISTORY_BURST_BYTES_MAX);
+    uint64_t due = tt_u64_max(store_history_due(history, over, time_ms_min, recent_after),
+                              store_history_due(history, burst_over, 0, history->revision));
     return due > history->compacted ? due : 0;
 }

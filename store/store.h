@@ -108,8 +108,10 @@ int tt_command_stamp(uint8_t *command, size_t size, uint64_t wall_ms,
 /* Returns the revision to compact to if the history exceeds 64 MiB or half of the store's total
  * limit (usage.h), or if its oldest block of changes is at least 5 minutes old, otherwise 0. Age is
  * measured against the timestamp of the latest applied command, so it does not grow while the store
- * is idle. The leader proposes the compaction. */
-uint64_t tt_store_compaction_due(const struct tt_store *store);
+ * is idle. The changes after the revision `recent_after`, which watches may not have sent yet, stay
+ * until the history exceeds 256 MiB or half of the total limit. The leader proposes the
+ * compaction. */
+uint64_t tt_store_compaction_due(const struct tt_store *store, uint64_t recent_after);
 
 /* Streamed snapshots: a writer encodes a pinned version on a pool thread, and a reader restores it
  * incrementally into an empty store. */

@@ -15,6 +15,8 @@ enum {
     RESERVE_DIVISOR = 10,
     RESERVE_MIN = 2 * MIB, /* the largest transaction */
     NAMESPACE_KEY_SIZE = 96,
+    SHARE_REWRITE_SECONDS = 32,
+    WRITE_RATE_MIN = 4 * MIB,
     EDIT_GROWTH_MAX = 1024, /* enough to suspend something, with an entry of managedFields */
 };
 
@@ -56,6 +58,12 @@ uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
     }
     bool is_system = tt_str_eq_c(ns, "kube-system") || tt_str_eq_c(ns, "kube-node-lease");
     return is_system ? 0 : tt_usage_limits(version).per_namespace;
+}
+
+uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns)
+{
+    uint64_t share = tt_capacity_share(version, ns);
+    return share > 0 ? tt_u64_max(share / SHARE_REWRITE_SECONDS, WRITE_RATE_MIN) : 0;
 }
 
 static bool fits(uint64_t used, uint64_t limit, const struct tt_capacity_request *request)

@@ -119,6 +119,6 @@ void api_metrics_write(struct tt_buf *buf, const struct api_metrics *metrics)
     write_one(buf, "tutti_api_denied_total", "counter", "Requests denied by the authorizer.",
               metrics->denied);
     write_one(buf, "tutti_api_throttled_total", "counter",
-              "Requests rejected because the client exceeded its share of CPU time.",
+              "Requests rejected because the client exceeded its share of CPU time or write rate.",
               metrics->throttled);
 }

@@ -22,7 +22,7 @@ struct api_metrics {
     uint64_t watches;    /* currently open */
     uint64_t events;     /* watch events sent */
     uint64_t denied;     /* authorization failures */
-    uint64_t throttled;  /* requests rejected for their client's CPU time */
+    uint64_t throttled;  /* requests rejected for their client's CPU time or write rate */
 };
 void api_metrics_count(struct api_metrics *metrics, unsigned verb, int http_status,
                        uint64_t duration_us);

@@ -3,12 +3,14 @@
 
 #include <inttypes.h>
 
+#include "api/admission/capacity.h"
 #include "api/serve/audit/event.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "lib/http/retained.h"
 #include "lib/http/tenant.h"
 #include "model/object/strategy.h"
+#include "store/write_rate.h"
 
 /* A request that was admitted may overdraw the bucket, or its own first step could stop it. */
 enum { OVERDRAFT_MS = 2000 };
@@ -222,6 +224,47 @@ int api_throttle_retry(struct api_request *rq, struct tt_err *err)
     }
     rq->has_proposed = false;
     return api_throttle_resume(rq, err);
+}
+
+/* Reports whether `txn` deletes the objects of its first operation's kind, and puts none. */
+static bool only_deletes(const struct tt_txn *txn)
+{
+    struct tt_object_ref first, ref;
+    bool is_deletion = tt_key_parse(txn->ops[0].key, &first);
+    for (size_t i = 0; is_deletion && i < txn->op_count; i++) {
+        is_deletion = txn->ops[i].kind == TT_OP_DELETE || !tt_key_parse(txn->ops[i].key, &ref) ||
+                      !tt_str_eq(ref.resource, first.resource);
+    }
+    return is_deletion;
+}
+
+int api_throttle_write(struct api_request *rq, const struct tt_version *version,
+                       const struct tt_txn *txn, struct tt_err *err)
+{
+    if (rq->account == TT_CPU_EXEMPT) {
+        return TT_OK;
+    }
+    /* Each namespace has its own account, or a tenant could exhaust that of a shared operator. */
+    struct tt_str ns = tt_usage_namespace_of(txn->ops[0].key, &txn->ops[0].value);
+    struct tt_write_charge charge = {.account = rq->account + tt_cpu_account(ns),
+                                     .now_ms = api_now_ms(rq->worker)};
+    uint64_t wait_ms = tt_write_rate_wait_ms(version, charge.account, charge.now_ms);
+    if (wait_ms > 0 && !rq->has_proposed && !only_deletes(txn)) {
+        rq->worker->metrics.throttled++;
+        rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);
+        return TT_FAIL(err, TT_EBUSY,
+                       "Too many requests: this client exceeded its write rate of %" PRIu64
+                       " MiB/s in namespace %.*s; try again in %" PRIu32
+                       " s, or ask an administrator to raise the annotation %s",
+                       tt_capacity_write_rate(version, ns) >> 20, TT_STR_ARG(ns), rq->retry_after_s,
+                       TT_STORE_LIMIT_ANNOTATION);
+    }
+    for (size_t i = 0; i < txn->op_count; i++) {
+        charge.bytes += tt_write_rate_replaced(version, txn->ops[i].key);
+    }
+    charge.bytes_per_second = charge.bytes > 0 ? tt_capacity_write_rate(version, ns) : 0;
+    tt_write_rate_charge(version, charge);
+    return TT_OK;
 }
 
 /* Returns the account name of an impersonated user site:HUB/USER, or "" for any other request. */

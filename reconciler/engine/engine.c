@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "reconciler/engine/admission/waitlist.h"
+#include "reconciler/engine/backpressure/backpressure.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/engine_internal.h"
@@ -41,10 +42,6 @@ enum {
     REVIEW_MS_MAX = 60000, /* deadline for all webhook calls of one key */
     WAITING_KEYS_MAX = 48, /* per controller, waiting for webhooks; divided among namespaces */
     CPU_QUIET_FACTOR = 1,  /* covers the commit between two passes of another namespace */
-    /* A namespace waits while this many bytes of its appends to streams are in flight. An append
-     * takes little CPU time here, but every later write waits for it in the log. */
-    APPENDING_SIZE_MAX = 256 << 10,
-    APPENDING_WAIT_MS = 100, /* the end of a commit ends the wait earlier */
     /* After this many consecutive versions that caused no write, the engine assumes that the
      * traffic belongs to other engines, and reads new versions only once per interval. */
     IDLE_SYNCS_MIN = 64,
@@ -93,38 +90,6 @@ struct waiting {
 static void dispatch(struct tt_engine *engine);
 
 /* Running. */
-
-/* Counts the appends of a pass that has been proposed as in flight. */
-static void begin_appends(struct run *run, const struct tt_pass *pass)
-{
-    struct tt_str ns = tt_key_queue_namespace(tt_str(run->key, run->key_size));
-    for (size_t i = 0; i < pass->write_count && ns.len > 0; i++) {
-        run->append_size += pass->writes[i].kind == TT_OP_APPEND ? pass->writes[i].json.len : 0;
-    }
-    if (run->append_size == 0) {
-        return;
-    }
-    size_t *size = tt_map_get(run->engine->appending, ns);
-    if (size == NULL) {
-        size = TT_NEW(size_t);
-        int r = tt_map_set(run->engine->appending, ns, size, NULL);
-        TT_ASSERT(r == TT_OK); /* there are far fewer runs than KEYS_MAX */
-    }
-    *size += run->append_size;
-}
-
-static void end_appends(const struct run *run)
-{
-    if (run->append_size == 0) {
-        return;
-    }
-    struct tt_str ns = tt_key_queue_namespace(tt_str(run->key, run->key_size));
-    size_t *size = tt_map_get(run->engine->appending, ns);
-    *size -= run->append_size;
-    if (*size == 0) {
-        (void)tt_map_remove(run->engine->appending, ns); /* it exists */
-    }
-}
 
 static void run_free(struct run *run)
 {
@@ -177,7 +142,7 @@ static void committed(struct tt_propose_op *op)
     struct run *run = op->ctx;
     struct tt_engine *engine = run->engine;
     int code = op->code;
-    end_appends(run);
+    backpressure_release(engine, tt_str(run->key, run->key_size), run->append_size);
     if (code != TT_OK && code != TT_ECONFLICT && code != TT_ENOTLEADER) {
         struct tt_err err;
         tt_err_init(&err);
@@ -241,7 +206,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
     engine->idle_sync_count = 0;
-    begin_appends(run, pass);
+    run->append_size = backpressure_charge(engine, key, pass);
     if (pass->event_count > 0) {
         run->event_pass = TT_TAKE(*pass_ref); /* done runs later, on this loop */
         tt_pass_keep_events(run->event_pass);
@@ -432,19 +397,6 @@ static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str 
     }
     tt_crash_leave();
     waiting_free(waiting);
-}
-
-static uint64_t namespace_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
-{
-    const struct lane *lane = ctx;
-    const struct tt_engine *engine = lane->engine;
-    uint64_t account = tt_controller_account(lane->controller, key);
-    const size_t *size = tt_map_count(engine->appending) > 0
-                             ? tt_map_get(engine->appending, tt_key_queue_namespace(key))
-                             : NULL;
-    return size != NULL && *size >= APPENDING_SIZE_MAX
-               ? APPENDING_WAIT_MS
-               : tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms);
 }
 
 /* Calls run_pass and charges its CPU time to the key's account. */
@@ -727,7 +679,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
     struct tt_key_queue_limits limits = {.key_count_max = KEYS_MAX,
                                          .backoff_ms_min = BACKOFF_MS_MIN,
                                          .backoff_ms_max = BACKOFF_MS_MAX,
-                                         .wait_ms = namespace_wait_ms,
+                                         .wait_ms = backpressure_wait_ms,
                                          .has_shares = true,
                                          .budget = config->queue_budget};
     engine->lanes = tt_xcalloc(config->controller_count + 1, sizeof *engine->lanes);

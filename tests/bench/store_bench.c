@@ -69,7 +69,7 @@ static void put(struct bench *b, uint64_t number, size_t value_size)
     tt_bytes_unref(command);
     if (b->index % b->batch == 0) {
         tt_store_publish(b->store);
-        uint64_t due = b->index % 1024 == 0 ? tt_store_compaction_due(b->store) : 0;
+        uint64_t due = b->index % 1024 == 0 ? tt_store_compaction_due(b->store, UINT64_MAX) : 0;
         if (due > 0) {
             command = tt_command_compact(due);
             r = tt_store_apply(b->store, ++b->index,
@@ -141,7 +141,7 @@ static double apply_rate(struct bench *b, uint64_t count, size_t value_size)
         for (size_t i = 0; i < WINDOW; i++) {
             tt_bytes_unref(commands[i]);
         }
-        uint64_t due = tt_store_compaction_due(b->store);
+        uint64_t due = tt_store_compaction_due(b->store, UINT64_MAX);
         if (due > 0) {
             struct tt_bytes *command = tt_command_compact(due);
             struct tt_apply_result result;

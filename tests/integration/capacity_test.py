@@ -7,6 +7,7 @@ import http.server
 import json
 import re
 import threading
+import time
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -271,6 +272,40 @@ class Capacity(unittest.TestCase):
                 self.cluster.call("GET", f"{default}/events")))
             self.cluster.call("DELETE", f"{default}/configmaps")
             wait_for("the pod exists", lambda: self.cluster.call("GET", f"{default}/pods")["items"])
+
+    def test_write_rate_limits_a_client_in_one_namespace_but_not_its_deletions(self):
+        rbac = "rbac.authorization.k8s.io"
+        cluster = self.cluster = self.enterContext(
+            Cluster(1, options=["--namespace-store-limit", "128Mi"]))
+        maps, others = f"{NAMESPACES}/shop/configmaps", f"{NAMESPACES}/default/configmaps"
+        self.create(NAMESPACES, "shop")
+        self.create(f"/apis/{rbac}/v1/clusterrolebindings", "operator",
+                    roleRef={"kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"kind": "User", "name": "operator"}])
+        cluster.issue("user", "operator")
+        for i in range(110):
+            self.create(maps, f"m{i}", data={"a": "x" * 1_000_000},
+                        metadata={"labels": {"is": "last" if i >= 108 else "first"}})
+        self.create(others, "m")
+        patch = {"data": {"b": "c"}}
+        with cluster.client(user="operator") as client:
+            self.assertEqual(client.call("PATCH", f"{maps}/m0", patch, MERGE).code, 200)
+            self.assertEqual(client.call("DELETE", f"{maps}?labelSelector=is%3Dfirst").code, 200)
+            for response in (client.call("PATCH", f"{maps}/m108", patch, MERGE),
+                             client.call("POST", maps, {"metadata": {"name": "new"}})):
+                self.assertEqual(response.code, 429)
+                self.assertIn("write rate of 4 MiB/s in namespace shop", response.text)
+            self.assertEqual(client.call("DELETE", f"{maps}/m109").code, 200)
+            self.assertEqual(client.call("PATCH", f"{others}/m", patch, MERGE).code, 200)
+        cluster.call("PATCH", f"{maps}/m108", patch, MERGE)
+
+    def test_write_rate_paces_the_controllers_of_a_namespace(self):
+        self.cluster = self.enterContext(Cluster(1, options=["--namespace-store-limit", "128Mi"]))
+        sets = "/apis/apps/v1/namespaces/default/replicasets"
+        began = time.monotonic()
+        self.create(sets, "large", spec=replica_set(460, "x" * 200_000))
+        wait_for("the pods", lambda: usage_of(self.cluster.servers["s1"], "default") > 86 * MIB)
+        self.assertGreater(time.monotonic() - began, 4)  # 22 MiB beyond the burst, at 4 MiB/s
 
     def test_default_quota_keeps_room_on_the_nodes_for_other_namespaces(self):
         rbac = "rbac.authorization.k8s.io"

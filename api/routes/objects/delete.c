@@ -488,7 +488,8 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
                          .impersonator = rq->subject.impersonator,
                          .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
     struct tt_bytes *command = NULL;
-    r = api_audit_encode(rq, &txn, NULL, &command, err);
+    r = api_throttle_write(rq, version, &txn, err);
+    r = r ? r : api_audit_encode(rq, &txn, NULL, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, collection_proposed);
     }

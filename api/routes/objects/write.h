@@ -142,5 +142,10 @@ void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
 /* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
  * and returns its error code. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);
+/* Checks the puts and deletes in `changes` against the store's limits. Sets *ret_is_essential to
+ * whether the write must also succeed when disk space is low. */
+int api_write_check_capacity(const struct api_request *rq, struct tt_version *version,
+                             struct tt_txn_op *changes, bool *ret_is_essential,
+                             struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -3,6 +3,7 @@
 #include "tests/unit/store/store_support.h"
 
 #include "store/once.h"
+#include "store/usage.h"
 
 struct fixture {
     struct tt_store *store;
@@ -313,33 +314,48 @@ static void compaction_is_due_by_age(void **state)
 {
     struct fixture *f = *state;
     (void)put_once(f, "me", "", "1", 1000);
-    assert_int_equal(tt_store_compaction_due(f->store), 0);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 0);
     for (unsigned i = 0; i < 300; i++) {
         (void)put_once(f, "me", "", "1", 200000);
     }
     (void)put_once(f, "me", "", "1", 499999);
-    assert_int_equal(tt_store_compaction_due(f->store), 0);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 0);
     (void)put_once(f, "me", "", "1", 500001);
-    assert_int_equal(tt_store_compaction_due(f->store), 255);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 255);
     (void)test_apply(f->store, &f->index, tt_command_compact(255), 0);
-    assert_int_equal(tt_store_compaction_due(f->store), 0);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 0);
 }
 
-static void compaction_is_due_by_size(void **state)
+static void put_mebibytes(struct fixture *f, unsigned count)
 {
-    struct fixture *f = *state;
     size_t size = 1 << 20;
     char *text = tt_xmalloc(size);
     memset(text, 'x', size);
-    for (unsigned i = 0; i < 64; i++) {
+    for (unsigned i = 0; i < count; i++) {
         (void)test_put(f->store, &f->index, TT_STR("a"), tt_str(text, size));
     }
-    uint64_t before = tt_store_compaction_due(f->store);
-    (void)test_put(f->store, &f->index, TT_STR("a"), tt_str(text, size));
-    uint64_t after = tt_store_compaction_due(f->store);
     tt_free(text);
-    assert_int_equal(before, 0);
-    assert_int_equal(after, 65); /* all in one chunk */
+}
+
+static void compaction_by_size_keeps_the_newest_changes(void **state)
+{
+    struct fixture *f = *state;
+    put_mebibytes(f, 64);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 0);
+    put_mebibytes(f, 1);
+    assert_int_equal(tt_store_compaction_due(f->store, UINT64_MAX), 10); /* 55 MiB remain */
+}
+
+static void recent_changes_stay_until_the_burst_limit(void **state)
+{
+    struct fixture *f = *state;
+    tt_store_set_limits(f->store, (struct tt_store_limits){.total = 160 << 20});
+    put_mebibytes(f, 80);
+    assert_int_equal(tt_store_compaction_due(f->store, 0), 0);
+    assert_int_equal(tt_store_compaction_due(f->store, 3), 3);
+    put_mebibytes(f, 1);
+    assert_int_equal(tt_store_compaction_due(f->store, 3), 12); /* 69 of 80 MiB remain */
+    assert_int_equal(tt_store_compaction_due(f->store, 81), 26);
 }
 
 static void check_accepts_only_transactions(void **state)
@@ -473,7 +489,8 @@ int main(void)
         T(compaction_expires_older_revisions),
         T(revision_leap_expires_history_and_drops_a_prefix),
         T(compaction_is_due_by_age),
-        T(compaction_is_due_by_size),
+        T(compaction_by_size_keeps_the_newest_changes),
+        T(recent_changes_stay_until_the_burst_limit),
         T(check_accepts_only_transactions),
         T(unknown_commands_stop_the_member),
         T(encode_rejects_oversized_transactions),

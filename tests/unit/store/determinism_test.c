@@ -82,7 +82,8 @@ static void same_commands_give_the_same_state(void **state)
     tt_store_publish(restored);
     assert_same_store(one, batched);
     assert_same_store(one, restored);
-    assert_int_equal(tt_store_compaction_due(one), tt_store_compaction_due(batched));
+    assert_int_equal(tt_store_compaction_due(one, UINT64_MAX),
+                     tt_store_compaction_due(batched, UINT64_MAX));
     tt_store_free(one);
     tt_store_free(batched);
     tt_store_free(restored);

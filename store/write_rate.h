@@ -1,0 +1,37 @@
+/* Token buckets that limit how fast a writer displaces the history, which the watches of all
+ * namespaces share (ADR 0568). Writers check and charge their account before they propose. The
+ * buckets are local to this server and never influence the replicated state.
+ *
+ * The functions take a version only to reach its store, which must still exist.
+ *
+ * Ownership: the store owns the buckets.
+ * Thread: any.
+ * Errors: none. If too many accounts have charges, further ones are not charged. */
+#ifndef STORE_WRITE_RATE_H
+#define STORE_WRITE_RATE_H
+
+#include "store/version.h"
+
+enum {
+    TT_WRITE_BURST_MS = 16000,    /* a bucket holds the bytes of this long at its rate */
+    TT_WRITE_WAIT_MS_MAX = 30000, /* further debt is discarded */
+};
+
+struct tt_write_charge {
+    uint64_t account;
+    uint64_t bytes;
+    uint64_t bytes_per_second; /* the account's rate; 0: unlimited */
+    uint64_t now_ms;           /* monotonic */
+};
+/* Takes the bytes from the account's bucket, which may go into debt. */
+void tt_write_rate_charge(const struct tt_version *version, struct tt_write_charge charge);
+/* Returns how long the account must wait until its debt is repaid, or 0. */
+uint64_t tt_write_rate_wait_ms(const struct tt_version *version, uint64_t account, uint64_t now_ms);
+/* Returns the usage (usage.h) of the row that a write of `key` moves to the history, or 0. */
+uint64_t tt_write_rate_replaced(const struct tt_version *version, struct tt_str key);
+
+struct store_write_rate;
+struct store_write_rate *store_write_rate_new(void);
+void store_write_rate_free(struct store_write_rate *rate);
+
+#endif
