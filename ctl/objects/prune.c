@@ -119,9 +119,7 @@ static int collect(struct ctl_prune *prune, const struct ctl_resource *resource,
     key_of(resource, ns, name, &key);
     if (tt_map_get(prune->kept, tt_buf_view(&key)) != NULL ||
         tt_json_get(item, "metadata.deletionTimestamp") != NULL ||
-        yyjson_obj_get(annotations, TT_LAST_APPLIED) == NULL ||
-        yyjson_obj_get(annotations, TT_PLACED_BY) != NULL ||
-        yyjson_obj_get(annotations, TT_PLACED_BY_FORMER) != NULL ||
+        yyjson_obj_get(annotations, TT_LAST_APPLIED) == NULL || tt_is_placed(item) ||
         yyjson_obj_get(annotations, TT_STACK_ANNOTATION) != NULL) { /* Stacks write both */
         return TT_OK;
     }
