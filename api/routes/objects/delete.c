@@ -17,6 +17,7 @@
 #include "store/usage.h"
 
 enum { BATCH_OPS = 32, COLLECTION_ATTEMPTS = 64, BATCH_SIZE_MAX = 512 << 10 };
+enum { BATCH_ARENA_CHUNK = 16 << 10, BATCH_ARENA_MAX = 16 << 20 };
 
 /* Query parameters apply to the options that the body does not set. */
 static int merge_query(const struct api_request *rq, struct tt_delete_options *options,
@@ -263,6 +264,7 @@ struct batch {
     struct tt_txn_op ops[BATCH_OPS]; /* deletes, and puts of marked objects */
     size_t op_count;
     size_t size;                /* bytes of the puts */
+    struct tt_arena *arena;     /* borrowed; holds the batch and its ops */
     struct tt_version *version; /* borrowed; the version used for admission */
     struct tt_reviews *reviews; /* borrowed; NULL if no webhook is registered */
     size_t pending_count;       /* objects waiting for webhooks */
@@ -296,17 +298,23 @@ static void next_batch(struct api_request *rq)
     }
 }
 
-static int put_marked(struct api_request *rq, const struct tt_object *object, struct tt_txn_op *op,
-                      struct tt_err *err)
+static int put_marked(struct api_request *rq, struct tt_arena *arena,
+                      const struct tt_object *object, struct tt_txn_op *op, struct tt_err *err)
 {
-    struct api_write scratch = {0};
-    int r = api_write_encode(rq, &scratch, object, err);
+    struct tt_buf *buf = &rq->worker->text;
+    uint32_t splice;
+    tt_buf_reset(buf);
+    int r = tt_object_encode(object, buf, &splice, err);
     if (r) {
         return r;
     }
+    char *text = tt_buf_ok(buf) ? tt_arena_strndup(arena, buf->ptr, buf->len) : NULL;
+    if (!text) {
+        return api_no_memory(err);
+    }
     op->kind = TT_OP_PUT;
-    op->value = (struct tt_value){TT_CODEC_JSON, scratch.splice, TT_STR(""), scratch.text};
-    return tt_value_seal(rq->worker->api->config.sealer, rq->arena, op->key, &op->value, err);
+    op->value = (struct tt_value){TT_CODEC_JSON, splice, TT_STR(""), tt_str(text, buf->len)};
+    return tt_value_seal(rq->worker->api->config.sealer, arena, op->key, &op->value, err);
 }
 
 /* Adds the admission's compares to the batch without duplicates. Most objects depend on the same
@@ -374,7 +382,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
         return r;
     }
     api_write_warn_placed(rq, &object);
-    char *key = tt_arena_strndup(rq->arena, item->key.ptr, item->key.len);
+    char *key = tt_arena_strndup(batch->arena, item->key.ptr, item->key.len);
     if (!key) {
         return api_no_memory(err);
     }
@@ -382,7 +390,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     *change = (struct tt_txn_op){.kind = TT_OP_DELETE, .key = tt_str(key, item->key.len)};
     batch->compares[batch->compare_count++] = (struct tt_compare){change->key, item->mod_revision};
     if (outcome == TT_DELETION_MARK) {
-        r = put_marked(rq, &object, change, err);
+        r = put_marked(rq, batch->arena, &object, change, err);
         batch->size += change->value.bytes.len;
     }
     batch->op_count++;
@@ -456,7 +464,9 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
 static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct collection_op *op = rq->op;
-    struct batch *batch = tt_arena_alloc(rq->arena, sizeof *batch);
+    /* The request's arena cannot hold all batches of a large collection. */
+    TT_AUTO(tt_arena) arena = tt_arena_new(BATCH_ARENA_CHUNK, BATCH_ARENA_MAX);
+    struct batch *batch = tt_arena_alloc(arena, sizeof *batch);
     if (!batch) {
         return api_no_memory(err);
     }
@@ -464,6 +474,7 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
     int r = api_authorize(rq, version, err); /* each batch compares the rows that authorize it */
     batch->compare_count = r ? 0 : api_rbac_rows(rq, batch->compares);
     batch->version = version;
+    batch->arena = arena;
     r = r ? r : api_reviews_begin(rq, version, &batch->reviews, err);
     if (batch->reviews != NULL) {
         batch->reviews->is_dry_run = op->options.dry_run;
