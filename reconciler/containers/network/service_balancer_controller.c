@@ -12,11 +12,11 @@
 #include "base/share.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/service_range.h"
-#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/service_cache.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/deputy.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
 #define KEY "*/all"
@@ -171,18 +171,13 @@ static uint64_t pool_size(const struct pool *pool)
  * namespace, so the result is kept until another one is passed. */
 static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
 {
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
-    struct tt_view view;
     struct tt_str key;
     void *holder;
     if (tt_str_eq(ns, rec->checked)) {
         return rec->tenant.len > 0;
     }
     rec->checked = rec->tenant = ns;
-    if (tt_pass_get(rec->pass, &ref, &view, NULL) == TT_OK &&
-        !yyjson_equals_str(
-            yyjson_obj_get(tt_json_get(view.root, "metadata.annotations"), TT_TENANTS_ANNOTATION),
-            "true")) {
+    if (!tt_pass_has_tenants(rec->pass, ns)) {
         rec->tenant = TT_STR("");
         return false;
     }
