@@ -7,7 +7,6 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "store/lineage.h"
-#include "store/usage.h"
 
 enum { BUCKETS_MAX = 4096, US_PER_MS = 1000, US_PER_SECOND = 1000000 };
 
@@ -110,10 +109,4 @@ uint64_t tt_write_rate_wait_ms(const struct tt_version *version, uint64_t accoun
     uint64_t repaid_ms = repaid_ms_of(tt_map_get(rate->buckets, key_of(&account)));
     unlock(rate);
     return repaid_ms > now_ms ? repaid_ms - now_ms : 0;
-}
-
-uint64_t tt_write_rate_replaced(const struct tt_version *version, struct tt_str key)
-{
-    const struct tt_item *item = tt_version_get(version, key);
-    return item != NULL ? tt_usage_of_item(item) : 0;
 }

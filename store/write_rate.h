@@ -1,5 +1,5 @@
-/* Token buckets that limit how fast a writer displaces the history, which the watches of all
- * namespaces share (ADR 0568). Writers check and charge their account before they propose. The
+/* Token buckets that limit the bytes that a writer stores, because the watches of all namespaces
+ * share one history (ADR 0568). Writers check and charge their account before they propose. The
  * buckets are local to this server and never influence the replicated state.
  *
  * The functions take a version only to reach its store, which must still exist.
@@ -27,8 +27,6 @@ struct tt_write_charge {
 void tt_write_rate_charge(const struct tt_version *version, struct tt_write_charge charge);
 /* Returns how long the account must wait until its debt is repaid, or 0. */
 uint64_t tt_write_rate_wait_ms(const struct tt_version *version, uint64_t account, uint64_t now_ms);
-/* Returns the usage (usage.h) of the row that a write of `key` moves to the history, or 0. */
-uint64_t tt_write_rate_replaced(const struct tt_version *version, struct tt_str key);
 
 struct store_write_rate;
 struct store_write_rate *store_write_rate_new(void);

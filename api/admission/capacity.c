@@ -8,6 +8,7 @@
 #include "lib/json/find.h"
 #include "model/execution/journal.h"
 #include "model/kinds/core/pod_slots.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -32,7 +33,8 @@ bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
     return true;
 }
 
-static struct tt_str annotation_of(const struct tt_version *version, struct tt_str ns)
+static struct tt_str annotation_of(const struct tt_version *version, struct tt_str ns,
+                                   struct tt_str name)
 {
     const struct tt_str prefix = TT_STR("o/core/namespaces//");
     char key[NAMESPACE_KEY_SIZE];
@@ -42,7 +44,6 @@ static struct tt_str annotation_of(const struct tt_version *version, struct tt_s
     memcpy(key, prefix.ptr, prefix.len);
     memcpy(key + prefix.len, ns.ptr, ns.len);
     const struct tt_item *item = tt_version_get(version, tt_str(key, prefix.len + ns.len));
-    const struct tt_str name = TT_STR(TT_STORE_LIMIT_ANNOTATION);
     if (item == NULL || tt_str_find_str(item->value.bytes, name) < 0) {
         return TT_STR("");
     }
@@ -53,7 +54,8 @@ static struct tt_str annotation_of(const struct tt_version *version, struct tt_s
 uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
 {
     uint64_t bytes = 0;
-    if (ns.len == 0 || tt_capacity_parse(annotation_of(version, ns), &bytes)) {
+    if (ns.len == 0 ||
+        tt_capacity_parse(annotation_of(version, ns, TT_STR(TT_STORE_LIMIT_ANNOTATION)), &bytes)) {
         return bytes;
     }
     bool is_system = tt_str_eq_c(ns, "kube-system") || tt_str_eq_c(ns, "kube-node-lease");
@@ -62,8 +64,9 @@ uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
 
 uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns)
 {
-    uint64_t share = tt_capacity_share(version, ns);
-    return share > 0 ? tt_u64_max(share / SHARE_REWRITE_SECONDS, WRITE_RATE_MIN) : 0;
+    return tt_str_eq_c(annotation_of(version, ns, TT_STR(TT_TENANTS_ANNOTATION)), "true")
+               ? tt_u64_max(tt_capacity_share(version, ns) / SHARE_REWRITE_SECONDS, WRITE_RATE_MIN)
+               : 0;
 }
 
 static bool fits(uint64_t used, uint64_t limit, const struct tt_capacity_request *request)

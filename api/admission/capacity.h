@@ -57,7 +57,7 @@ int64_t tt_capacity_charge(const struct tt_version *version, struct tt_txn_op *o
  * Returns 0 if only the store's limit applies, as it does for an empty `ns`. */
 uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns);
 /* Returns the rate for the writers of the namespace `ns` (store/write_rate.h), in bytes per second.
- * It grows with the namespace's share, and is 0, unlimited, if the namespace has none. */
+ * It grows with the namespace's share, and is 0, unlimited, if the namespace has no tenants. */
 uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns);
 /* Parses a size such as "512Mi". Returns false unless it is a quantity of at least 1Mi. */
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes);

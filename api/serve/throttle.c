@@ -226,43 +226,62 @@ int api_throttle_retry(struct api_request *rq, struct tt_err *err)
     return api_throttle_resume(rq, err);
 }
 
-/* Reports whether `txn` deletes the objects of its first operation's kind, and puts none. */
-static bool only_deletes(const struct tt_txn *txn)
+/* Reports whether `txn` puts no object of the kind of `first`. A deletion can also update a
+ * quota. */
+static bool only_deletes(const struct tt_txn *txn, const struct tt_object_ref *first)
 {
-    struct tt_object_ref first, ref;
-    bool is_deletion = tt_key_parse(txn->ops[0].key, &first);
+    struct tt_object_ref ref;
+    bool is_deletion = true;
     for (size_t i = 0; is_deletion && i < txn->op_count; i++) {
         is_deletion = txn->ops[i].kind == TT_OP_DELETE || !tt_key_parse(txn->ops[i].key, &ref) ||
-                      !tt_str_eq(ref.resource, first.resource);
+                      !tt_str_eq(ref.resource, first->resource);
     }
     return is_deletion;
+}
+
+/* Reports whether the caller may make this request in all namespaces. Such a client is usually an
+ * operator, whose workers would wait for a tenant's large objects while other namespaces queue. */
+static bool serves_all_namespaces(struct api_request *rq, const struct tt_object_ref *ref)
+{
+    const struct tt_rbac_request request = {.verb = tt_str_c(tt_verb_name(rq->verb)),
+                                            .group = ref->group,
+                                            .resource = ref->resource,
+                                            .subresource = rq->path.subresource,
+                                            .every_name = true};
+    const struct tt_auth_basis basis = {.rbac = api_rbac_index(rq->worker)};
+    struct tt_rbac_grant rows;
+    return tt_auth_uses_rbac(&rq->subject) && tt_auth_allows(&rq->subject, &request, &basis, &rows);
 }
 
 int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        const struct tt_txn *txn, struct tt_err *err)
 {
-    if (rq->account == TT_CPU_EXEMPT) {
+    struct tt_object_ref ref;
+    if (rq->account == TT_CPU_EXEMPT || !tt_key_parse(txn->ops[0].key, &ref) ||
+        only_deletes(txn, &ref)) {
         return TT_OK;
     }
-    /* Each namespace has its own account, or a tenant could exhaust that of a shared operator. */
+    /* Each namespace has its own account, or a tenant could exhaust that of a shared client. */
     struct tt_str ns = tt_usage_namespace_of(txn->ops[0].key, &txn->ops[0].value);
     struct tt_write_charge charge = {.account = rq->account + tt_cpu_account(ns),
+                                     .bytes_per_second = tt_capacity_write_rate(version, ns),
                                      .now_ms = api_now_ms(rq->worker)};
-    uint64_t wait_ms = tt_write_rate_wait_ms(version, charge.account, charge.now_ms);
-    if (wait_ms > 0 && !rq->has_proposed && !only_deletes(txn)) {
+    uint64_t wait_ms = charge.bytes_per_second > 0
+                           ? tt_write_rate_wait_ms(version, charge.account, charge.now_ms)
+                           : 0;
+    if (wait_ms > 0 && !rq->has_proposed && !serves_all_namespaces(rq, &ref)) {
         rq->worker->metrics.throttled++;
         rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);
         return TT_FAIL(err, TT_EBUSY,
                        "Too many requests: this client exceeded its write rate of %" PRIu64
                        " MiB/s in namespace %.*s; try again in %" PRIu32
                        " s, or ask an administrator to raise the annotation %s",
-                       tt_capacity_write_rate(version, ns) >> 20, TT_STR_ARG(ns), rq->retry_after_s,
+                       charge.bytes_per_second >> 20, TT_STR_ARG(ns), rq->retry_after_s,
                        TT_STORE_LIMIT_ANNOTATION);
     }
     for (size_t i = 0; i < txn->op_count; i++) {
-        charge.bytes += tt_write_rate_replaced(version, txn->ops[i].key);
+        charge.bytes += txn->ops[i].kind == TT_OP_PUT ? txn->ops[i].value.bytes.len : 0;
     }
-    charge.bytes_per_second = charge.bytes > 0 ? tt_capacity_write_rate(version, ns) : 0;
     tt_write_rate_charge(version, charge);
     return TT_OK;
 }

@@ -45,9 +45,10 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
  * therefore changed nothing. Each round of N competing writes admits all of them again, so their
  * cost is quadratic. Does nothing for a dialect's request, which can consist of several writes. */
 int api_throttle_retry(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Charges the rows that `txn` replaces or deletes to the write rate of the request's account in the
- * namespace of its first operation (ADR 0568). Returns TT_EBUSY instead if that account has
- * exceeded its rate, unless the request only deletes objects or has already proposed a write. */
+/* Charges the puts of `txn`, which must not be shortened to edits yet, to the write rate of the
+ * request's account in the namespace of its first operation (ADR 0568). Returns TT_EBUSY instead if
+ * that account has exceeded its rate, unless the request only removes objects, has already proposed
+ * a write, or is permitted in all namespaces. */
 int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        const struct tt_txn *txn, struct tt_err *err) TT_MUST_USE;
 /* Returns the name of the account to which another server must charge the request if this server

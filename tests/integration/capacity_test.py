@@ -273,38 +273,45 @@ class Capacity(unittest.TestCase):
             self.cluster.call("DELETE", f"{default}/configmaps")
             wait_for("the pod exists", lambda: self.cluster.call("GET", f"{default}/pods")["items"])
 
-    def test_write_rate_limits_a_client_in_one_namespace_but_not_its_deletions(self):
-        rbac = "rbac.authorization.k8s.io"
-        cluster = self.cluster = self.enterContext(
-            Cluster(1, options=["--namespace-store-limit", "128Mi"]))
-        maps, others = f"{NAMESPACES}/shop/configmaps", f"{NAMESPACES}/default/configmaps"
-        self.create(NAMESPACES, "shop")
-        self.create(f"/apis/{rbac}/v1/clusterrolebindings", "operator",
-                    roleRef={"kind": "ClusterRole", "name": "edit"},
-                    subjects=[{"kind": "User", "name": "operator"}])
-        cluster.issue("user", "operator")
-        for i in range(110):
-            self.create(maps, f"m{i}", data={"a": "x" * 1_000_000},
-                        metadata={"labels": {"is": "last" if i >= 108 else "first"}})
-        self.create(others, "m")
-        patch = {"data": {"b": "c"}}
-        with cluster.client(user="operator") as client:
-            self.assertEqual(client.call("PATCH", f"{maps}/m0", patch, MERGE).code, 200)
-            self.assertEqual(client.call("DELETE", f"{maps}?labelSelector=is%3Dfirst").code, 200)
-            for response in (client.call("PATCH", f"{maps}/m108", patch, MERGE),
-                             client.call("POST", maps, {"metadata": {"name": "new"}})):
+    def start_with_tenants(self):
+        self.cluster = self.enterContext(Cluster(1, options=["--namespace-store-limit", "128Mi"]))
+        for name in ("shop", "other"):
+            self.create(NAMESPACES, name, metadata={"annotations": {"tutti.dev/tenants": "true"}})
+
+    def test_write_rate_limits_a_tenant_in_one_namespace_but_not_its_deletions(self):
+        self.start_with_tenants()
+        rbac, maps = "/apis/rbac.authorization.k8s.io/v1", f"{NAMESPACES}/shop/configmaps"
+        grant = {"roleRef": {"kind": "ClusterRole", "name": "edit"},
+                 "subjects": [{"kind": "User", "name": "dev"}]}
+        for namespace in ("shop", "other"):
+            self.create(f"{rbac}/namespaces/{namespace}/rolebindings", "dev", **grant)
+        self.cluster.issue("user", "dev")
+        large = {"metadata": {"generateName": "m", "labels": {"is": "held"},
+                              "finalizers": ["a.dev/b"]}, "data": {"a": "x" * 1_000_000}}
+        for _ in range(65):
+            self.cluster.call("POST", maps, large, codes=(201,))
+        self.create(maps, "small")
+        new = {"metadata": {"name": "new"}}
+        with self.cluster.client(user="dev") as client:
+            for _ in range(60):
+                self.assertEqual(client.call("POST", maps, large).code, 201)
+            # Marking all of them leaves the client in debt for over 20 seconds.
+            self.assertEqual(client.call("DELETE", f"{maps}?labelSelector=is%3Dheld").code, 200)
+            for response in (client.call("PATCH", f"{maps}/small", {"data": {"b": "c"}}, MERGE),
+                             client.call("POST", maps, new)):
                 self.assertEqual(response.code, 429)
                 self.assertIn("write rate of 4 MiB/s in namespace shop", response.text)
-            self.assertEqual(client.call("DELETE", f"{maps}/m109").code, 200)
-            self.assertEqual(client.call("PATCH", f"{others}/m", patch, MERGE).code, 200)
-        cluster.call("PATCH", f"{maps}/m108", patch, MERGE)
+            self.assertEqual(client.call("DELETE", f"{maps}/small").code, 200)
+            self.assertEqual(client.call("POST", f"{NAMESPACES}/other/configmaps", new).code, 201)
+            self.create(f"{rbac}/clusterrolebindings", "dev", **grant)
+            self.assertEqual(client.call("POST", maps, new).code, 201)
 
     def test_write_rate_paces_the_controllers_of_a_namespace(self):
-        self.cluster = self.enterContext(Cluster(1, options=["--namespace-store-limit", "128Mi"]))
-        sets = "/apis/apps/v1/namespaces/default/replicasets"
+        self.start_with_tenants()
         began = time.monotonic()
-        self.create(sets, "large", spec=replica_set(460, "x" * 200_000))
-        wait_for("the pods", lambda: usage_of(self.cluster.servers["s1"], "default") > 86 * MIB)
+        self.create("/apis/apps/v1/namespaces/shop/replicasets", "large",
+                    spec=replica_set(460, "x" * 200_000))
+        wait_for("the pods", lambda: usage_of(self.cluster.servers["s1"], "shop") > 86 * MIB)
         self.assertGreater(time.monotonic() - began, 4)  # 22 MiB beyond the burst, at 4 MiB/s
 
     def test_default_quota_keeps_room_on_the_nodes_for_other_namespaces(self):

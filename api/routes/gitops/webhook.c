@@ -113,8 +113,8 @@ static int on_committed(struct api_request *rq, const struct api_outcome *outcom
                : TT_FAIL(err, TT_EUNAVAILABLE, "the notification could not be stored: retry it");
 }
 
-static int propose(struct api_request *rq, const struct tt_item *item,
-                   const struct tt_object *object, struct tt_err *err)
+static int propose(struct api_request *rq, const struct tt_version *version,
+                   const struct tt_item *item, const struct tt_object *object, struct tt_err *err)
 {
     struct tt_txn_op op = {.kind = TT_OP_PUT, .key = item->key, .value.codec = TT_CODEC_JSON};
     const struct tt_compare compare = {.key = item->key, .mod_revision = item->mod_revision};
@@ -132,7 +132,8 @@ static int propose(struct api_request *rq, const struct tt_item *item,
         return r;
     }
     op.value.bytes = tt_buf_view(&rq->worker->text);
-    r = api_audit_encode(rq, &txn, &event, &command, err);
+    r = api_throttle_write(rq, version, &txn, err);
+    r = r ? r : api_audit_encode(rq, &txn, &event, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, on_committed);
     }
@@ -174,7 +175,7 @@ static int request_fetch(struct api_request *rq, struct tt_version *version, str
     }
     return tt_json_put_str(object.doc, annotations, TT_STR(TT_GITOPS_REQUESTED_AT),
                            tt_str(text, size))
-               ? propose(rq, item, &object, err)
+               ? propose(rq, version, item, &object, err)
                : api_no_memory(err);
 }
 

@@ -342,8 +342,7 @@ static int submit(struct api_request *rq, const struct api_write *op,
     const struct tt_audit_event event = {
         .key = op->key, .diff = tt_buf_view(changes), .code = (uint32_t)op->http_status};
     rq->returned_key = op->returns_status || op->response_text.len > 0 ? TT_STR("") : op->key;
-    int r = api_throttle_write(rq, version, txn, err);
-    r = r ? r : api_audit_encode(rq, txn, &event, &command, err);
+    int r = api_audit_encode(rq, txn, &event, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, proposed);
     }
@@ -382,7 +381,6 @@ static int propose(struct api_request *rq, struct api_write *op, struct tt_versi
     if (r != TT_OK) {
         return on_rejected(rq, op, r, err);
     }
-    compact_put(&changes[0], &op->admission, version);
     struct tt_txn txn = {
         .compares = op->admission.compares,
         .compare_count = op->admission.compare_count,
@@ -392,6 +390,11 @@ static int propose(struct api_request *rq, struct api_write *op, struct tt_versi
         .impersonator = rq->subject.impersonator,
         .verb = tt_str_c(is_essential ? TT_TXN_VERB_ESSENTIAL : tt_verb_name(rq->verb)),
     };
+    r = api_throttle_write(rq, version, &txn, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    compact_put(&changes[0], &op->admission, version);
     uint8_t id[API_REQUEST_ID_SIZE];
     set_request_id(rq, &txn, id);
     op->attempts++;

@@ -12,43 +12,48 @@ enum {
      * takes little CPU time here, but every later write waits for it in the log. */
     APPENDING_SIZE_MAX = 256 << 10,
     APPENDING_WAIT_MS = 100, /* the end of a commit ends the wait earlier */
-    /* Smaller rows are free, so that the write rate does not limit ordinary workflows. */
-    CHARGED_SIZE_MIN = 16 << 10,
+    /* Workflows rewrite their state at each transition, and few clients watch all of them. */
+    WORKFLOW_DIVISOR = 4,
 };
 
-static uint64_t charged_size(uint64_t size)
+/* Charges a put to the namespace that stores the row, whichever key the pass has. */
+static void charge_put(const struct tt_pass *pass, struct tt_str key, size_t size, uint64_t at_ms)
 {
-    return size >= CHARGED_SIZE_MIN ? size : 0;
+    const struct tt_value value = {.codec = TT_CODEC_JSON, .key_id = pass->ns};
+    struct tt_str ns = tt_usage_namespace_of(key, &value);
+    struct tt_write_charge charge = {.bytes_per_second = tt_capacity_write_rate(pass->version, ns),
+                                     .now_ms = at_ms};
+    if (charge.bytes_per_second == 0) {
+        return;
+    }
+    bool is_discounted =
+        !tt_str_starts(key, TT_STR("o/")) || tt_str_starts(key, TT_STR("o/workflow.tutti.dev/"));
+    charge.account = tt_cpu_account(ns);
+    charge.bytes = is_discounted ? size / WORKFLOW_DIVISOR : size;
+    tt_write_rate_charge(pass->version, charge);
 }
 
-/* Charges a new object too, because a client's deletion of it is never rejected. */
-static void charge_rate(const struct tt_engine *engine, struct tt_str ns,
-                        const struct tt_pass *pass)
+static void charge_puts(const struct tt_pass *pass, uint64_t at_ms)
 {
-    struct tt_write_charge charge = {.account = tt_cpu_account(ns), .now_ms = now_ms(engine)};
     for (size_t i = 0; i < pass->write_count; i++) {
-        const struct tt_pass_write *write = &pass->writes[i];
-        if (write->mod_revision > 0) {
-            charge.bytes += charged_size(tt_write_rate_replaced(pass->version, write->key));
-        } else if (tt_str_starts(write->key, TT_STR("o/"))) {
-            charge.bytes += charged_size(write->json.len);
+        if (pass->writes[i].kind == TT_OP_PUT) {
+            charge_put(pass, pass->writes[i].key, pass->writes[i].json.len, at_ms);
         }
     }
-    if (charge.bytes > 0) {
-        charge.bytes_per_second = tt_capacity_write_rate(pass->version, ns);
-        tt_write_rate_charge(pass->version, charge);
+    for (size_t i = 0; i < pass->side_write_count; i++) {
+        const struct tt_txn_op *op = &pass->side_writes[i];
+        if (op->kind == TT_OP_PUT) {
+            charge_put(pass, op->key, op->value.bytes.len, at_ms);
+        }
     }
 }
 
 size_t backpressure_charge(struct tt_engine *engine, struct tt_str key, const struct tt_pass *pass)
 {
+    charge_puts(pass, now_ms(engine));
     struct tt_str ns = tt_key_queue_namespace(key);
-    if (ns.len == 0) {
-        return 0;
-    }
-    charge_rate(engine, ns, pass);
     size_t append_size = 0;
-    for (size_t i = 0; i < pass->write_count; i++) {
+    for (size_t i = 0; i < pass->write_count && ns.len > 0; i++) {
         append_size += pass->writes[i].kind == TT_OP_APPEND ? pass->writes[i].json.len : 0;
     }
     if (append_size == 0) {
