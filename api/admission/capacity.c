@@ -62,9 +62,14 @@ uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
     return is_system ? 0 : tt_usage_limits(version).per_namespace;
 }
 
+bool tt_capacity_has_tenants(const struct tt_version *version, struct tt_str ns)
+{
+    return tt_str_eq_c(annotation_of(version, ns, TT_STR(TT_TENANTS_ANNOTATION)), "true");
+}
+
 uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns)
 {
-    return tt_str_eq_c(annotation_of(version, ns, TT_STR(TT_TENANTS_ANNOTATION)), "true")
+    return tt_capacity_has_tenants(version, ns)
                ? tt_u64_max(tt_capacity_share(version, ns) / SHARE_REWRITE_SECONDS, WRITE_RATE_MIN)
                : 0;
 }

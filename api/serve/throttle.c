@@ -269,7 +269,9 @@ int api_throttle_write(struct api_request *rq, const struct tt_version *version,
     uint64_t wait_ms = charge.bytes_per_second > 0
                            ? tt_write_rate_wait_ms(version, charge.account, charge.now_ms)
                            : 0;
-    if (wait_ms > 0 && !rq->has_proposed && !serves_all_namespaces(rq, &ref)) {
+    /* A repeated deletion of a collection continues where this one stops. */
+    bool may_fail = !rq->has_proposed || rq->verb == TT_VERB_DELETECOLLECTION;
+    if (wait_ms > 0 && may_fail && !serves_all_namespaces(rq, &ref)) {
         rq->worker->metrics.throttled++;
         rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);
         return TT_FAIL(err, TT_EBUSY,

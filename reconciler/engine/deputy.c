@@ -11,7 +11,6 @@
 #include "base/service_account.h"
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
-#include "model/kinds/core/system_namespace.h"
 #include "model/patch/three_way.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
@@ -422,16 +421,6 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
         TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)));
     tt_pass_requeue_after(pass, TT_PAUSED_POLL_MS);
     return tt_str_c(message != NULL ? message : "paused because its identity is not authorized");
-}
-
-bool tt_pass_has_tenants(struct tt_pass *pass, struct tt_str ns)
-{
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = ns};
-    struct tt_view view;
-    return tt_pass_peek_object(pass, &ref, &view, NULL) != TT_OK ||
-           yyjson_equals_str(yyjson_obj_get(tt_json_get(view.root, "metadata.annotations"),
-                                            TT_TENANTS_ANNOTATION),
-                             "true");
 }
 
 bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,

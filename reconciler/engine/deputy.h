@@ -69,9 +69,6 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
         .delay_ms = TT_PAUSED_POLL_MS / 2, .predicate = tt_predicate_account_deleted               \
     }
 
-/* Reports whether the Namespace `ns` is annotated as having tenants. Returns false if it is
- * missing, and true if it cannot be read. Ends the validity of peeked views. */
-bool tt_pass_has_tenants(struct tt_pass *pass, struct tt_str ns);
 /* Returns the cache for tt_protection_check, which the pass owns. */
 struct tt_map *tt_pass_protection_cache(struct tt_pass *pass);
 /* Returns TT_ECONFLICT and the reason if deleting the object would delete a protected object

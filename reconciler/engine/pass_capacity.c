@@ -4,6 +4,8 @@
 #include "reconciler/engine/pass_capacity.h"
 
 #include "api/admission/capacity.h"
+#include "base/cpu_share.h"
+#include "store/write_rate.h"
 
 enum { DELETION_GROWTH_MAX = 1024 }; /* bytes per write, for a deletion mark or a condition */
 enum { ARENA_CHUNK = 64 << 10 };
@@ -167,6 +169,13 @@ void tt_pass_discard(struct tt_pass *pass)
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)
 {
     return tt_capacity_share(pass->version, ns);
+}
+
+bool tt_pass_defer_writes(struct tt_pass *pass, struct tt_str ns)
+{
+    uint64_t wait_ms = tt_write_rate_wait_ms(pass->version, tt_cpu_account(ns), pass->monotonic_ms);
+    tt_pass_requeue_after(pass, wait_ms);
+    return wait_ms > 0;
 }
 
 bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size_t parts)

@@ -142,6 +142,9 @@ int tt_recorder_add_write(struct tt_pass *pass, const struct tt_event_aggregator
     if (r == TT_OK) {
         r = tt_pass_get(pass, &ref, &existing, err);
     }
+    if (r == TT_OK && existing.item != NULL && existing.item->value.bytes.len > TEXT_MAX) {
+        return TT_OK; /* a tenant has enlarged it, and no write rate applies here */
+    }
     if (r == TT_OK) {
         r = existing.item == NULL ? create_event(pass, aggregator, event, err)
                                   : update_event(pass, &existing, event, err);

@@ -10,6 +10,7 @@
  * exception, because they can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
 #include "base/map.h"
@@ -84,7 +85,7 @@ static struct plan_namespace *find_isolated(struct planner *planner, struct tt_s
     struct plan_namespace *found = tt_map_get(planner->namespaces, ns);
     if (found == NULL) {
         found = TT_NEW(struct plan_namespace);
-        found->has_tenants = tt_pass_has_tenants(planner->sync->pass, ns);
+        found->has_tenants = tt_capacity_has_tenants(planner->sync->pass->version, ns);
         if (tt_map_set(planner->namespaces, ns, found, NULL) != TT_OK) {
             tt_free(found);
             return NULL;

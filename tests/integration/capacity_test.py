@@ -286,25 +286,34 @@ class Capacity(unittest.TestCase):
         for namespace in ("shop", "other"):
             self.create(f"{rbac}/namespaces/{namespace}/rolebindings", "dev", **grant)
         self.cluster.issue("user", "dev")
-        large = {"metadata": {"generateName": "m", "labels": {"is": "held"},
-                              "finalizers": ["a.dev/b"]}, "data": {"a": "x" * 1_000_000}}
-        for _ in range(65):
-            self.cluster.call("POST", maps, large, codes=(201,))
+        for i in range(70):
+            self.create(maps, f"m{i}", data={"a": "x" * 1_000_000},
+                        metadata={"labels": {"is": "held"}, "finalizers": ["a.dev/b"]})
         self.create(maps, "small")
-        new = {"metadata": {"name": "new"}}
         with self.cluster.client(user="dev") as client:
-            for _ in range(60):
-                self.assertEqual(client.call("POST", maps, large).code, 201)
-            # Marking all of them leaves the client in debt for over 20 seconds.
-            self.assertEqual(client.call("DELETE", f"{maps}?labelSelector=is%3Dheld").code, 200)
-            for response in (client.call("PATCH", f"{maps}/small", {"data": {"b": "c"}}, MERGE),
-                             client.call("POST", maps, new)):
-                self.assertEqual(response.code, 429)
-                self.assertIn("write rate of 4 MiB/s in namespace shop", response.text)
+            def patch():
+                body = {"data": {"b": str(time.monotonic_ns())}}
+                return client.call("PATCH", f"{maps}/m0", body, MERGE)
+
+            wait_for("a 429", lambda: "write rate of 4 MiB/s in namespace shop" in patch().text,
+                     step_s=0)
             self.assertEqual(client.call("DELETE", f"{maps}/small").code, 200)
+            new = {"metadata": {"name": "new"}}
             self.assertEqual(client.call("POST", f"{NAMESPACES}/other/configmaps", new).code, 201)
+            self.assertEqual(client.call("DELETE", f"{maps}?labelSelector=is%3Dheld").code, 429)
             self.create(f"{rbac}/clusterrolebindings", "dev", **grant)
-            self.assertEqual(client.call("POST", maps, new).code, 201)
+            self.assertEqual({patch().code for _ in range(20)}, {200})
+
+    def test_deletion_of_a_collection_marks_more_than_a_request_can_hold(self):
+        self.start_with_tenants()
+        maps = f"{NAMESPACES}/shop/configmaps"
+        for i in range(70):
+            self.create(maps, f"m{i:02}", data={"a": "x" * 1_000_000},
+                        metadata={"labels": {"is": "held"}, "finalizers": ["a.dev/b"]})
+        # A slow machine can exceed the request's deadline, and the next request continues.
+        wait_for("the deletion", lambda: self.cluster.call(
+            "DELETE", f"{maps}?labelSelector=is%3Dheld", codes=(200, 504)).get("code") != 504)
+        self.assertIn("deletionTimestamp", self.cluster.call("GET", f"{maps}/m69")["metadata"])
 
     def test_write_rate_paces_the_controllers_of_a_namespace(self):
         self.start_with_tenants()

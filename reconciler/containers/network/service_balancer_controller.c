@@ -8,6 +8,7 @@
  * more than its share. Failure: the condition TT_BALANCER_CONDITION is false. See ADR 0442. */
 #include <stdio.h>
 
+#include "api/admission/capacity.h"
 #include "base/map.h"
 #include "base/share.h"
 #include "lib/json/build.h"
@@ -16,7 +17,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/service_cache.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/deputy.h"
+#include "reconciler/engine/pass_capacity.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
 #define KEY "*/all"
@@ -177,7 +178,7 @@ static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
         return rec->tenant.len > 0;
     }
     rec->checked = rec->tenant = ns;
-    if (!tt_pass_has_tenants(rec->pass, ns)) {
+    if (!tt_capacity_has_tenants(rec->pass->version, ns)) {
         rec->tenant = TT_STR("");
         return false;
     }
@@ -617,6 +618,9 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
     struct tt_str prefix = tt_str_head(key, key.len - service->ref.name.len);
     int order = tt_str_cmp(prefix, tt_str_c(rec->self->turn));
     if (rec->pass->write_count == 0 && (order <= 0) != rec->has_wrapped) {
+        return TT_OK;
+    }
+    if (tt_pass_defer_writes(rec->pass, service->ref.ns)) {
         return TT_OK;
     }
     if (is_turn_over(rec->pass, order == 0)) {

@@ -196,9 +196,11 @@ static int mark_unschedulable(struct schedule_pass *rec, const struct tt_view *p
     message.len--; /* the last comma, or the colon if there are no nodes */
     yyjson_val *scheduled = tt_view_condition(pod, "PodScheduled");
     const char *nominee = rec->self->nominee != NULL ? rec->self->nominee->name : "";
-    if (same_reasons(tt_json_str_of(yyjson_obj_get(scheduled, "message")), message) &&
-        tt_str_eq_c(tt_view_str(pod, "status.nominatedNodeName"), nominee)) {
-        return TT_OK;
+    struct tt_str previous = tt_json_get_str(scheduled, "message");
+    if (tt_str_eq_c(tt_view_str(pod, "status.nominatedNodeName"), nominee) &&
+        (same_reasons(previous, message) ||
+         (previous.len > 0 && tt_pass_defer_writes(rec->pass, pod->ref.ns)))) {
+        return TT_OK; /* the next attempt updates a deferred message */
     }
     struct tt_object object;
     int r = tt_pass_edit(rec->pass, pod, &object, err);

@@ -1,6 +1,8 @@
 /* Tests the assignment of external addresses to Services of type LoadBalancer. */
+#include "base/cpu_share.h"
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
+#include "store/write_rate.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { LARGE_SIZE = 8 << 10 };
@@ -308,6 +310,24 @@ static void tenant_gets_a_limited_number_of_ports(void **state)
     expect(world, "b", "x", "NodeAddresses 192.0.2.1");
 }
 
+static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_write_charge charge = {.account = tt_cpu_account(TT_STR("a")),
+                                           .bytes = TT_WRITE_BURST_MS + 10000,
+                                           .bytes_per_second = 1000,
+                                           .now_ms = pass->monotonic_ms};
+    tt_write_rate_charge(pass->version, charge);
+    add_pool(world);
+    add_service(world, "a", "x", "");
+    add_service(world, "b", "x", "");
+    expect(world, "a", "x", " ");
+    expect(world, "b", "x", "NodeAddresses 192.0.2.1");
+    world->now_ms += 10000;
+    expect(world, "a", "x", "AddressPool 192.0.2.2");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -318,6 +338,7 @@ int main(void)
         TEST(tenant_gets_a_share_of_a_common_pool),
         TEST(tenant_can_use_all_of_its_own_pool),
         TEST(tenant_gets_a_limited_number_of_ports),
+        TEST(namespace_beyond_its_write_rate_waits_for_its_addresses),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
         TEST(large_endpoints_do_not_block_other_namespaces),
