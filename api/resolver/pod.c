@@ -1,6 +1,7 @@
 #include "api/resolver/pod.h"
 
 #include "base/rng.h"
+#include "lib/json/find.h"
 #include "model/object/keys.h"
 
 enum { HTTP_PORT = 80, ENDPOINTS_MAX = 1000 };
@@ -117,10 +118,6 @@ static void visit_slice(struct search *search, yyjson_val *slice)
 {
     size_t i, j, ports, endpoints;
     yyjson_val *port, *endpoint;
-    yyjson_val *labels = tt_json_get(slice, "metadata.labels");
-    if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(labels, SERVICE_LABEL)), search->name)) {
-        return;
-    }
     yyjson_arr_foreach(yyjson_obj_get(slice, "ports"), i, ports, port)
     {
         int64_t number = tt_json_get_i64(port, "port", 0);
@@ -154,8 +151,10 @@ static int scan_slices(struct search *search, struct tt_err *err)
     const struct tt_item *item;
     while (r == TT_OK && search->seen < ENDPOINTS_MAX && (item = tt_scan_next(scan))) {
         yyjson_doc *doc = NULL;
-        /* Most belong to other Services. */
-        if (tt_str_find_str(item->value.bytes, search->name) >= 0) {
+        /* Most belong to other Services, and are not parsed. */
+        struct tt_str metadata = tt_json_find_value(item->value.bytes, TT_STR("metadata"));
+        if (tt_str_eq(tt_json_find_str(metadata, TT_STR("labels"), TT_STR(SERVICE_LABEL)),
+                      search->name)) {
             r = tt_json_read(search->arena, item->value.bytes, &doc, err);
             visit_slice(search, r ? NULL : yyjson_doc_get_root(doc));
         }

@@ -18,8 +18,9 @@ enum {
 struct caller {
     struct tt_webhook_caller base; /* the public interface */
     struct tt_webhooks_config config;
-    struct tt_loop *loop;   /* owned */
-    struct tt_list running; /* struct running, linked by link */
+    struct tt_loop *loop;     /* owned */
+    struct tt_cpu_share *cpu; /* owned */
+    struct tt_list running;   /* struct running, linked by link */
     size_t count;
     size_t bodies_size;    /* total bytes of request bodies */
     size_t responses_size; /* total bytes of responses being read */
@@ -131,6 +132,7 @@ static void begin(struct tt_msg *msg)
     caller->bodies_size += running->size;
     const struct webhook_exchange_config config = {.loop = caller->loop,
                                                    .webhooks = &caller->config,
+                                                   .cpu = caller->cpu,
                                                    .call = call,
                                                    .reserve = reserve,
                                                    .ended = ended,
@@ -163,6 +165,7 @@ int tt_webhook_caller_new(const struct tt_webhooks_config *config,
         .name = "webhooks", .mailbox_max = MAILBOX_MAX, .on_stop = stopping, .ctx = caller};
     caller->base.call = submit;
     caller->config = *config;
+    caller->cpu = tt_cpu_share_new(tt_clock_real(), TT_CPU_ALWAYS_CONTENDED);
     tt_list_init(&caller->running);
     caller->loop = tt_loop_new(&loop, err);
     int r = caller->loop != NULL ? tt_loop_start(caller->loop, err) : TT_EINTERNAL;
@@ -186,6 +189,7 @@ void tt_webhook_caller_free(struct tt_webhook_caller *base)
     if (base != NULL) {
         struct caller *caller = TT_CONTAINER_OF(base, struct caller, base);
         tt_loop_free(caller->loop);
+        tt_cpu_share_free(caller->cpu);
         tt_free(caller);
     }
 }

@@ -327,6 +327,23 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     }
 }
 
+/* Calls tt_pod_port_find within the namespace's share of this thread, which also calls the admission
+ * webhooks of all namespaces. The namespace's objects determine how long the search takes. */
+static int find_pod(struct tt_cpu_share *cpu, const struct tt_pod_port_query *query,
+                    struct tt_pod_port *ret_port, struct tt_err *err)
+{
+    struct tt_cpu_step step = tt_cpu_share_begin(cpu, tt_cpu_account(query->ns));
+    if (tt_cpu_share_wait_ms(cpu, step.account, 0, step.began_ms) > 0) {
+        return TT_FAIL(err, TT_EUNAVAILABLE,
+                       "the search for endpoints in namespace %.*s exceeded its share of the "
+                       "server's CPU time; reduce the number or size of its Services",
+                       TT_STR_ARG(query->ns));
+    }
+    int r = tt_pod_port_find(query, ret_port, err);
+    tt_cpu_share_end(cpu, step);
+    return r;
+}
+
 /* Connects through the agent of a node that runs one of the Service's pods. */
 static void connect_to_service(struct webhook_exchange *exchange)
 {
@@ -345,7 +362,7 @@ static void connect_to_service(struct webhook_exchange *exchange)
                                             .name =
                                                 place->pod.len > 0 ? place->pod : place->service,
                                             .port = tt_str_c(port ? port : "0")};
-    int r = tt_pod_port_find(&query, &target, &err);
+    int r = find_pod(exchange->config.cpu, &query, &target, &err);
     r = r ? r : tt_agent_endpoint_identity(webhooks->cluster, &target.agent, uri, &err);
     const char *path = r ? NULL
                          : tt_arena_printf(arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(place->ns),

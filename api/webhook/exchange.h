@@ -9,13 +9,15 @@
 
 #include "api/admission/webhook_call.h"
 #include "api/webhook/caller.h"
+#include "base/cpu_share.h"
 #include "base/loop.h"
 
 struct webhook_exchange;
 struct webhook_exchange_config {
     struct tt_loop *loop;                      /* borrowed */
     const struct tt_webhooks_config *webhooks; /* borrowed */
-    struct tt_webhook_call *call;              /* borrowed until `ended`; receives the response */
+    struct tt_cpu_share *cpu;     /* borrowed; an account for each namespace of a Service or pod */
+    struct tt_webhook_call *call; /* borrowed until `ended`; receives the response */
     /* Reserves `size` more bytes of the response until `ended`. Returns false at the limit. */
     bool (*reserve)(void *ctx, size_t size);
     /* Called once, in a later loop iteration. */
