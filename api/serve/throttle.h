@@ -48,7 +48,8 @@ int api_throttle_retry(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Charges the puts of `txn`, which must not be shortened to edits yet, to the write rate of the
  * request's account in the namespace of its first operation (ADR 0568). Returns TT_EBUSY instead if
  * that account has exceeded its rate, unless the request only removes objects, has already proposed
- * a write, or is permitted in all namespaces. The deletion of a collection can fail at any batch. */
+ * a write, or is permitted in all namespaces. The deletion of a collection can fail at any
+ * batch. */
 int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        const struct tt_txn *txn, struct tt_err *err) TT_MUST_USE;
 /* Returns the name of the account to which another server must charge the request if this server

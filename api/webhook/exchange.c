@@ -327,8 +327,8 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     }
 }
 
-/* Calls tt_pod_port_find within the namespace's share of this thread, which also calls the admission
- * webhooks of all namespaces. The namespace's objects determine how long the search takes. */
+/* Calls tt_pod_port_find within the namespace's share of this thread, which also calls the
+ * admission webhooks of all namespaces. The namespace's objects determine how long that takes. */
 static int find_pod(struct tt_cpu_share *cpu, const struct tt_pod_port_query *query,
                     struct tt_pod_port *ret_port, struct tt_err *err)
 {

@@ -171,6 +171,11 @@ uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)
     return tt_capacity_share(pass->version, ns);
 }
 
+bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns)
+{
+    return tt_capacity_has_tenants(pass->version, ns);
+}
+
 bool tt_pass_defer_writes(struct tt_pass *pass, struct tt_str ns)
 {
     uint64_t wait_ms = tt_write_rate_wait_ms(pass->version, tt_cpu_account(ns), pass->monotonic_ms);

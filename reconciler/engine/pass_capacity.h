@@ -50,6 +50,9 @@ int tt_pass_check_memory(struct tt_pass *pass, int r, struct tt_err *err) TT_MUS
 void tt_pass_discard(struct tt_pass *pass);
 /* Returns how many bytes the namespace may store, or 0 if only the store's limit applies. */
 uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);
+/* Reports whether the Namespace `ns` exists and is annotated as having tenants. Peeked views stay
+ * valid. */
+bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the controllers have exceeded the write rate of `ns`, and then requeues the key
  * for when they may write again. The engine makes only the keys of that namespace wait, so a pass
  * that serves all namespaces must call this before a write that a tenant can cause repeatedly. */

@@ -10,12 +10,12 @@
  * exception, because they can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
 
-#include "api/admission/capacity.h"
 #include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/gitops/repository.h"
 
@@ -85,7 +85,7 @@ static struct plan_namespace *find_isolated(struct planner *planner, struct tt_s
     struct plan_namespace *found = tt_map_get(planner->namespaces, ns);
     if (found == NULL) {
         found = TT_NEW(struct plan_namespace);
-        found->has_tenants = tt_capacity_has_tenants(planner->sync->pass->version, ns);
+        found->has_tenants = tt_pass_has_tenants(planner->sync->pass, ns);
         if (tt_map_set(planner->namespaces, ns, found, NULL) != TT_OK) {
             tt_free(found);
             return NULL;

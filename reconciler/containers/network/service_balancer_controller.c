@@ -8,7 +8,6 @@
  * more than its share. Failure: the condition TT_BALANCER_CONDITION is false. See ADR 0442. */
 #include <stdio.h>
 
-#include "api/admission/capacity.h"
 #include "base/map.h"
 #include "base/share.h"
 #include "lib/json/build.h"
@@ -178,7 +177,7 @@ static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
         return rec->tenant.len > 0;
     }
     rec->checked = rec->tenant = ns;
-    if (!tt_capacity_has_tenants(rec->pass->version, ns)) {
+    if (!tt_pass_has_tenants(rec->pass, ns)) {
         rec->tenant = TT_STR("");
         return false;
     }
@@ -605,11 +604,16 @@ static bool is_turn_over(const struct tt_pass *pass, bool is_same_turn)
            (pass->write_count > 0 && !is_same_turn);
 }
 
+static bool is_own_balancer(const struct tt_view *service)
+{
+    return tt_str_eq_c(tt_view_str(service, "spec.type"), "LoadBalancer") &&
+           tt_json_get(service->root, "spec.loadBalancerClass") == NULL;
+}
+
 static int reconcile_service(void *ctx, const struct tt_view *service, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
-    bool is_balancer = tt_str_eq_c(tt_view_str(service, "spec.type"), "LoadBalancer") &&
-                       tt_json_get(service->root, "spec.loadBalancerClass") == NULL;
+    bool is_balancer = is_own_balancer(service);
     if (tt_view_condition(service, TT_BALANCER_CONDITION) == NULL &&
         (!is_balancer || yyjson_arr_size(ingress_of(service)) > 0)) {
         return TT_OK; /* another controller may have assigned it */

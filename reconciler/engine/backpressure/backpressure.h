@@ -9,8 +9,8 @@
 
 #include "reconciler/engine/engine_internal.h"
 
-/* Charges the writes of a pass that has been proposed. Returns the bytes of its appends, which count
- * as in flight for the namespace of `key` until backpressure_release. */
+/* Charges the writes of a pass that has been proposed. Returns the bytes of its appends, which
+ * count as in flight for the namespace of `key` until backpressure_release. */
 size_t backpressure_charge(struct tt_engine *engine, struct tt_str key, const struct tt_pass *pass);
 void backpressure_release(struct tt_engine *engine, struct tt_str key, size_t append_size);
 /* Returns how long `key` must wait at `at_ms`, or 0. `ctx` is its struct lane. */

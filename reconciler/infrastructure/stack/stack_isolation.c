@@ -9,9 +9,9 @@
  * Failure: the table of turns may be lost at any time, which only delays the turns. */
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 
-#include "api/admission/capacity.h"
 #include "base/hash.h"
 #include "model/stack/expand.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum {
@@ -50,7 +50,7 @@ static bool is_exposed(const struct stack_pass *stack, const struct tt_object_re
     struct stack_namespace *ns = stack_namespace_of(stack, ref->ns);
     if (!ns->is_searched) {
         ns->is_searched = true;
-        ns->has_tenants = tt_capacity_has_tenants(stack->pass->version, ref->ns);
+        ns->has_tenants = tt_pass_has_tenants(stack->pass, ref->ns);
     }
     return ns->has_tenants;
 }
