@@ -116,6 +116,8 @@ class PodLifecycleTest(unittest.TestCase):
 
         def line():
             for path in glob.glob(f"{self.node.dir}/var-log/containers/{name}_default_main-*.log"):
+                if not os.path.exists(path):
+                    continue  # the link precedes the file, which the runtime creates at the start
                 with open(path, encoding="utf-8") as handle:
                     return handle.readline().partition(" F ")[2].strip()
             return None
