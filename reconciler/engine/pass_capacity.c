@@ -4,7 +4,7 @@
 #include "reconciler/engine/pass_capacity.h"
 
 #include "api/admission/capacity.h"
-#include "base/cpu_share.h"
+#include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
 
 enum { DELETION_GROWTH_MAX = 1024 }; /* bytes per write, for a deletion mark or a condition */
@@ -178,7 +178,8 @@ bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns)
 
 bool tt_pass_defer_writes(struct tt_pass *pass, struct tt_str ns)
 {
-    uint64_t wait_ms = tt_write_rate_wait_ms(pass->version, tt_cpu_account(ns), pass->monotonic_ms);
+    uint64_t account = backpressure_shared_account(ns);
+    uint64_t wait_ms = tt_write_rate_wait_ms(pass->version, account, pass->monotonic_ms);
     tt_pass_requeue_after(pass, wait_ms);
     return wait_ms > 0;
 }

@@ -16,6 +16,11 @@ enum {
     WORKFLOW_DIVISOR = 4,
 };
 
+uint64_t backpressure_shared_account(struct tt_str ns)
+{
+    return tt_cpu_account(ns) + 2; /* stays odd, and so distinct from the clients' accounts */
+}
+
 /* Charges a put to the namespace that stores the row, whichever key the pass has. */
 static void charge_put(const struct tt_pass *pass, struct tt_str key, size_t size, uint64_t at_ms)
 {
@@ -28,7 +33,7 @@ static void charge_put(const struct tt_pass *pass, struct tt_str key, size_t siz
     }
     bool is_discounted =
         !tt_str_starts(key, TT_STR("o/")) || tt_str_starts(key, TT_STR("o/workflow.tutti.dev/"));
-    charge.account = tt_cpu_account(ns);
+    charge.account = pass->ns.len > 0 ? tt_cpu_account(ns) : backpressure_shared_account(ns);
     charge.bytes = is_discounted ? size / WORKFLOW_DIVISOR : size;
     tt_write_rate_charge(pass->version, charge);
 }

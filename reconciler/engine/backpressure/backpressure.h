@@ -9,6 +9,9 @@
 
 #include "reconciler/engine/engine_internal.h"
 
+/* Returns the write rate account in `ns` for the passes that serve all namespaces. It is separate,
+ * so that the scheduler's writes do not halve the rate at which pods are created. */
+uint64_t backpressure_shared_account(struct tt_str ns);
 /* Charges the writes of a pass that has been proposed. Returns the bytes of its appends, which
  * count as in flight for the namespace of `key` until backpressure_release. */
 size_t backpressure_charge(struct tt_engine *engine, struct tt_str key, const struct tt_pass *pass);

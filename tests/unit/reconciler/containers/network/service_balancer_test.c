@@ -1,7 +1,7 @@
 /* Tests the assignment of external addresses to Services of type LoadBalancer. */
-#include "base/cpu_share.h"
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -314,7 +314,7 @@ static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state
 {
     struct world *world = *state;
     TT_AUTO(tt_pass) pass = world_pass(world);
-    const struct tt_write_charge charge = {.account = tt_cpu_account(TT_STR("a")),
+    const struct tt_write_charge charge = {.account = backpressure_shared_account(TT_STR("a")),
                                            .bytes = TT_WRITE_BURST_MS + 10000,
                                            .bytes_per_second = 1000,
                                            .now_ms = pass->monotonic_ms};
