@@ -53,9 +53,9 @@ uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the Namespace `ns` exists and is annotated as having tenants. Peeked views stay
  * valid. */
 bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns);
-/* Reports whether the controllers have exceeded the write rate of `ns`, and then requeues the key
- * for when they may write again. The engine makes only the keys of that namespace wait, so a pass
- * that serves all namespaces must call this before a write that a tenant can cause repeatedly. */
+/* Reports whether the passes that serve all namespaces have exceeded their write rate in `ns`, and
+ * then requeues the key for when they may write again. The engine does not delay such a pass, so it
+ * must call this before a write that a tenant can cause repeatedly. */
 bool tt_pass_defer_writes(struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the namespace uses more than 75% of its share, or the store is more than 75% full
  * and the namespace uses more than the store's limit divided by 2 * `parts`. */

@@ -252,7 +252,7 @@ struct collection_op {
     struct api_range left;            /* keys still to process */
     struct tt_str next;               /* end of the current batch */
     bool last;                        /* the current batch is the last */
-    bool has_committed;               /* a batch was committed, so a 429 is no longer possible */
+    bool has_committed;               /* a batch was committed, so retries are not throttled */
     unsigned conflicts;               /* batch retries; at most COLLECTION_ATTEMPTS */
 };
 enum { DEPENDENCIES_MAX = 64 /* other rows that a batch may depend on */ };
