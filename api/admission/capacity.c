@@ -33,8 +33,8 @@ bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
     return true;
 }
 
-static struct tt_str annotation_of(const struct tt_version *version, struct tt_str ns,
-                                   struct tt_str name)
+struct tt_str tt_namespace_annotation(const struct tt_version *version, struct tt_str ns,
+                                      struct tt_str name)
 {
     const struct tt_str prefix = TT_STR("o/core/namespaces//");
     char key[NAMESPACE_KEY_SIZE];
@@ -55,7 +55,8 @@ uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
 {
     uint64_t bytes = 0;
     if (ns.len == 0 ||
-        tt_capacity_parse(annotation_of(version, ns, TT_STR(TT_STORE_LIMIT_ANNOTATION)), &bytes)) {
+        tt_capacity_parse(tt_namespace_annotation(version, ns, TT_STR(TT_STORE_LIMIT_ANNOTATION)),
+                          &bytes)) {
         return bytes;
     }
     bool is_system = tt_str_eq_c(ns, "kube-system") || tt_str_eq_c(ns, "kube-node-lease");
@@ -64,7 +65,7 @@ uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns)
 
 bool tt_capacity_has_tenants(const struct tt_version *version, struct tt_str ns)
 {
-    return tt_str_eq_c(annotation_of(version, ns, TT_STR(TT_TENANTS_ANNOTATION)), "true");
+    return tt_str_eq_c(tt_namespace_annotation(version, ns, TT_STR(TT_TENANTS_ANNOTATION)), "true");
 }
 
 uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns)

@@ -56,6 +56,10 @@ int64_t tt_capacity_charge(const struct tt_version *version, struct tt_txn_op *o
  * valid, or else the default per namespace, which kube-system and kube-node-lease are exempt from.
  * Returns 0 if only the store's limit applies, as it does for an empty `ns`. */
 uint64_t tt_capacity_share(const struct tt_version *version, struct tt_str ns);
+/* Returns the annotation `name` of the Namespace `ns` without unescaping it, or "" if either is
+ * missing. The result borrows from `version`. */
+struct tt_str tt_namespace_annotation(const struct tt_version *version, struct tt_str ns,
+                                      struct tt_str name);
 /* Reports whether the Namespace `ns` exists and is annotated as having tenants. */
 bool tt_capacity_has_tenants(const struct tt_version *version, struct tt_str ns);
 /* Returns the rate for the writers of the namespace `ns` (store/write_rate.h), in bytes per second.

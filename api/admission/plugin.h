@@ -52,6 +52,7 @@ struct tt_admission_plugin {
     X(admission_node_plugin)                                                                       \
     X(admission_service_account_plugin)                                                            \
     X(admission_runtime_class_plugin)                                                              \
+    X(admission_pod_node_selector_plugin)                                                          \
     X(admission_priority_plugin)                                                                   \
     X(admission_pod_affinity_plugin)                                                               \
     X(admission_template_priority_plugin)                                                          \

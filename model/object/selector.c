@@ -210,6 +210,32 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
     return TT_OK;
 }
 
+static bool add_label(yyjson_mut_doc *doc, yyjson_mut_val *labels, struct tt_str pair)
+{
+    struct tt_str key = TT_STR("");
+    if (!tt_str_cut(&pair, '=', &key) || pair.ptr == NULL) {
+        return false;
+    }
+    key = tt_str_trim(key);
+    struct tt_str value = tt_str_trim(pair);
+    return format_qualified_name(key) == NULL && format_label_value(value) == NULL &&
+           yyjson_mut_obj_size(labels) < TT_SELECTOR_TERMS_MAX &&
+           tt_json_member(labels, key) == NULL && tt_json_put_str(doc, labels, key, value);
+}
+
+yyjson_mut_val *tt_label_set_parse(yyjson_mut_doc *doc, struct tt_str text)
+{
+    yyjson_mut_val *labels = yyjson_mut_obj(doc);
+    bool is_valid = text.len > 0 && text.len <= TT_SELECTOR_SIZE_MAX;
+    for (size_t i = 0; is_valid && i < text.len; i++) {
+        is_valid = (unsigned char)text.ptr[i] >= ' ';
+    }
+    for (struct tt_str pair; is_valid && tt_str_cut(&text, ',', &pair);) {
+        is_valid = add_label(doc, labels, pair);
+    }
+    return is_valid ? labels : NULL;
+}
+
 static int from_expression(struct parser *p, yyjson_mut_val *item)
 {
     static const struct {

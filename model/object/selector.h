@@ -36,6 +36,10 @@ int tt_label_selector_from(struct tt_arena *arena, yyjson_mut_val *value,
 int tt_label_selector_ifrom(struct tt_arena *arena, yyjson_val *value,
                             const struct tt_label_selector **ret_selector,
                             struct tt_err *err) TT_MUST_USE;
+/* Parses a set of labels, such as "pool=shop,disk=ssd", into a new object of `doc`. Such a text is
+ * also a label selector, and needs no escaping in JSON. Returns NULL if it is empty or malformed,
+ * repeats a key, or exceeds the limits above or the memory of `doc`. */
+yyjson_mut_val *tt_label_set_parse(yyjson_mut_doc *doc, struct tt_str text);
 /* Reports whether the selector is empty and therefore matches everything. */
 bool tt_label_selector_empty(const struct tt_label_selector *selector);
 /* Reports whether `labels` (an object's metadata.labels, or NULL for none) match the selector. */

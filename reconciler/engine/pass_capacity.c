@@ -4,6 +4,7 @@
 #include "reconciler/engine/pass_capacity.h"
 
 #include "api/admission/capacity.h"
+#include "model/kinds/core/system_namespace.h"
 #include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
 
@@ -174,6 +175,11 @@ uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns)
 bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns)
 {
     return tt_capacity_has_tenants(pass->version, ns);
+}
+
+struct tt_str tt_pass_node_selector(const struct tt_pass *pass, struct tt_str ns)
+{
+    return tt_namespace_annotation(pass->version, ns, TT_STR(TT_NODE_SELECTOR_ANNOTATION));
 }
 
 bool tt_pass_defer_writes(struct tt_pass *pass, struct tt_str ns)

@@ -16,6 +16,9 @@
 /* On any other Namespace, "true" records that it has had tenants, and "false" that its users are
  * trusted (ADR 0566). */
 #define TT_TENANTS_ANNOTATION "tutti.dev/tenants"
+/* On a Namespace, lists the labels that the nodes of its new pods must have. Source: Kubernetes,
+ * "Admission Control", PodNodeSelector. */
+#define TT_NODE_SELECTOR_ANNOTATION "scheduler.alpha.kubernetes.io/node-selector"
 
 static inline bool tt_namespace_is_system(struct tt_str ns)
 {

@@ -4,17 +4,20 @@
  *   finished pod                        delete it after a short delay
  *   extra pod, or ineligible node       delete the pod
  *   untolerated NoSchedule taint        keep the node's pod, but create none
+ *   outside the namespace's selector    the same
  *   pod of an old revision              delete it, within maxUnavailable
  *
  * With maxSurge, the new pod is created first and the old one is deleted when the new one is
  * available. Daemon pods tolerate the node condition taints. */
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/workloads/revisions.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     CHANGES_MAX = 50, /* creations, and also deletions, per pass */
@@ -31,17 +34,18 @@ struct member {
     bool is_finished; /* Succeeded or Failed */
     bool is_ready;
     bool is_available;    /* Ready for minReadySeconds */
-    bool is_misscheduled; /* its node has an untolerated NoSchedule taint */
+    bool is_misscheduled; /* no pod may start on its node */
 };
 struct node {
     struct tt_str name; /* in the arena */
-    bool is_tainted;    /* it has an untolerated NoSchedule taint */
+    bool is_closed;     /* no pod may start on it */
 };
 struct daemonset_pass {
     struct tt_pass *pass; /* borrowed */
     struct tt_view set;
     struct tt_view template; /* the pod template, viewed as a pod */
     const struct tt_label_selector *selector;
+    const struct tt_label_selector *node_selector; /* of the namespace */
     struct revisions revisions;
     struct member *pods; /* sorted by node; in the arena */
     struct node *nodes;  /* on which a pod may keep running; in the arena */
@@ -148,9 +152,9 @@ static bool is_tolerated(struct tt_str key)
     return false;
 }
 
-/* Reports whether a pod may keep running on the node, and sets *is_tainted if none may start. */
+/* Reports whether a pod may keep running on the node, and sets *is_closed if none may start. */
 static bool may_run_on(const struct daemonset_pass *rec, const struct tt_view *node,
-                       bool *is_tainted)
+                       bool *is_closed)
 {
     struct tt_str only = tt_view_str(&rec->template, "spec.nodeName");
     struct affinity affinity = affinity_of(&rec->template);
@@ -162,6 +166,8 @@ static bool may_run_on(const struct daemonset_pass *rec, const struct tt_view *n
         !affinity_allows(&affinity, node->root)) {
         return false;
     }
+    *is_closed =
+        !tt_label_selector_imatch(rec->node_selector, tt_json_get(node->root, "metadata.labels"));
     yyjson_arr_foreach(tt_json_get(node->root, "spec.taints"), i, n, taint)
     {
         struct tt_str effect = tt_json_get_str(taint, "effect");
@@ -173,7 +179,7 @@ static bool may_run_on(const struct daemonset_pass *rec, const struct tt_view *n
         if (!tt_str_eq_c(effect, "NoSchedule")) {
             return false;
         }
-        *is_tainted = true;
+        *is_closed = true;
     }
     return true;
 }
@@ -181,16 +187,16 @@ static bool may_run_on(const struct daemonset_pass *rec, const struct tt_view *n
 static int collect_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 {
     struct daemonset_pass *rec = ctx;
-    bool is_tainted = false;
-    if (!may_run_on(rec, node, &is_tainted)) {
+    bool is_closed = false;
+    if (!may_run_on(rec, node, &is_closed)) {
         return TT_OK;
     }
     rec->nodes = grown(rec, rec->nodes, rec->node_count, sizeof *rec->nodes);
     if (rec->nodes == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "more than %zu nodes", rec->node_count);
     }
-    rec->nodes[rec->node_count++] = (struct node){copy_str(rec, node->ref.name), is_tainted};
-    rec->desired += !is_tainted;
+    rec->nodes[rec->node_count++] = (struct node){copy_str(rec, node->ref.name), is_closed};
+    rec->desired += !is_closed;
     return TT_OK;
 }
 
@@ -284,9 +290,9 @@ static int reconcile_node(struct daemonset_pass *rec, const struct node *node, s
                           size_t count, struct tt_err *err)
 {
     struct member *one = NULL, *other = NULL; /* the pods to keep */
-    int r = count == 0 && !node->is_tainted ? create(rec, node->name, err) : TT_OK;
+    int r = count == 0 && !node->is_closed ? create(rec, node->name, err) : TT_OK;
     for (size_t i = 0; r == TT_OK && i < count; i++) {
-        pods[i].is_misscheduled = node->is_tainted;
+        pods[i].is_misscheduled = node->is_closed;
         if (pods[i].is_finished) {
             r = delete_finished(rec, &pods[i], err);
         } else if (!pods[i].is_deleting && one == NULL) {
@@ -297,7 +303,7 @@ static int reconcile_node(struct daemonset_pass *rec, const struct node *node, s
             r = delete_pod(rec, &pods[i], err);
         }
     }
-    if (node->is_tainted) {
+    if (node->is_closed) {
         rec->misplaced += count > 0;
         return r;
     }
@@ -520,6 +526,10 @@ static int reconcile_set(struct tt_controller *self, struct tt_pass *pass,
     }
     int r = tt_label_selector_ifrom(pass->arena, tt_json_get(rec->set.root, "spec.selector"),
                                     &rec->selector, err);
+    if (r == TT_OK) {
+        r = tt_label_selector_parse(pass->arena, tt_pass_node_selector(pass, view->ref.ns),
+                                    &rec->node_selector, err);
+    }
     return r == TT_OK ? sync_set(self, rec, err) : r;
 }
 
@@ -545,13 +555,24 @@ static bool node_traits_changed(const struct tt_change *change, const struct tt_
     return node_traits(observer, change->prev) != node_traits(observer, change->item);
 }
 
+static bool has_node_selector(const struct tt_change *change, const struct tt_object_ref *ref,
+                              struct tt_observer *observer)
+{
+    (void)ref; /* the declaration selects the resource */
+    return tt_observe_contains(observer, change->prev, TT_NODE_SELECTOR_ANNOTATION) ||
+           tt_observe_contains(observer, change->item, TT_NODE_SELECTOR_ANNOTATION);
+}
+
 static const struct tt_controller declaration = {
     .name = "daemonset",
     .component = "daemonset-controller",
     .resource = {.group = "apps", .plural = "daemonsets", .kind = "DaemonSet"},
     .owns = {{.plural = "pods", .adopts = true},
              {.group = "apps", .plural = "controllerrevisions"}},
-    .watches = {{.plural = "nodes", .enqueue = TT_ENQUEUE_ALL, .predicate = node_traits_changed}},
+    .watches = {{.plural = "nodes", .enqueue = TT_ENQUEUE_ALL, .predicate = node_traits_changed},
+                {.plural = "namespaces",
+                 .enqueue = TT_ENQUEUE_ALL,
+                 .predicate = has_node_selector}},
     .reconcile_object = reconcile_set,
 };
 

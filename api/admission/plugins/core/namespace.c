@@ -5,6 +5,7 @@
 #include "api/admission/plugin.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/object/selector.h"
 #include "model/object/strategy.h"
 
 static bool set_name_label(struct tt_object *ns)
@@ -92,12 +93,30 @@ static int check_switch(const struct tt_object *ns, const char *name, const char
                    TT_STR_ARG(tt_object_name(ns)), name, on, off);
 }
 
+/* Checks a new or changed node selector, because an invalid one rejects every pod. */
+static int check_node_selector(const struct tt_object *ns, const struct tt_object *old,
+                               struct tt_err *err)
+{
+    struct tt_str text = tt_json_mut_str_of(annotation_of(ns, TT_NODE_SELECTOR_ANNOTATION));
+    if (text.len == 0 || tt_label_set_parse(ns->doc, text) != NULL ||
+        tt_str_eq(text, tt_json_mut_str_of(annotation_of(old, TT_NODE_SELECTOR_ANNOTATION)))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EINVALID,
+                   "Namespace \"%.*s\" is invalid: the annotation %s must be one line of labels "
+                   "with distinct keys, such as pool=shop,disk=ssd",
+                   TT_STR_ARG(tt_object_name(ns)), TT_NODE_SELECTOR_ANNOTATION);
+}
+
 static int check_annotations(struct tt_admission *admission, struct tt_object *ns,
                              const struct tt_object *old, struct tt_err *err)
 {
     int r = check_switch(ns, TT_DEFAULT_QUOTA_ANNOTATION, "enabled", "disabled", err);
     if (r == TT_OK) {
         r = check_switch(ns, TT_TENANTS_ANNOTATION, "true", "false", err);
+    }
+    if (r == TT_OK) {
+        r = check_node_selector(ns, old, err);
     }
     if (r == TT_OK) {
         r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE)
