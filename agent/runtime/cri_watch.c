@@ -108,8 +108,11 @@ static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusRespons
         (void)snprintf(driver->sandbox_image, sizeof driver->sandbox_image, "%.*s",
                        TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "sandboxImage")));
         yyjson_val *cni = tt_json_get(yyjson_doc_get_root(doc), "cni");
+        /* containerd 2.1 has replaced binDir with a list. */
+        yyjson_val *plugins = yyjson_arr_get_first(yyjson_obj_get(cni, "binDirs"));
+        plugins = plugins != NULL ? plugins : yyjson_obj_get(cni, "binDir");
         (void)snprintf(driver->network_dirs.plugins, sizeof driver->network_dirs.plugins, "%.*s",
-                       TT_STR_ARG(tt_json_get_str(cni, "binDir")));
+                       TT_STR_ARG(tt_json_str_of(plugins)));
         (void)snprintf(driver->network_dirs.configuration,
                        sizeof driver->network_dirs.configuration, "%.*s",
                        TT_STR_ARG(tt_json_get_str(cni, "confDir")));
