@@ -193,8 +193,12 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
 
 int api_throttle_resume(struct api_request *rq, struct tt_err *err)
 {
-    if (rq->has_proposed) {
-        return TT_OK;
+    if (rq->has_written) {
+        return rq->account == TT_CPU_EXEMPT || rq->ex == NULL || tt_http_may_allocate(rq->ex)
+                   ? TT_OK
+                   : TT_FAIL(err, TT_ETIMEOUT,
+                             "the request was stopped after its first "
+                             "write: " TT_HTTP_RETAINED_MESSAGE);
     }
     if (rq->ex != NULL && tt_http_is_backlogged(rq->ex)) {
         return TT_FAIL(err, TT_EBUSY, TT_HTTP_BACKLOGGED);
@@ -219,11 +223,7 @@ int api_throttle_dequeue(struct api_request *rq, struct tt_err *err)
 
 int api_throttle_retry(struct api_request *rq, struct tt_err *err)
 {
-    if (rq->dialect != NULL || rq->account == TT_CPU_EXEMPT) {
-        return TT_OK;
-    }
-    rq->has_proposed = false;
-    return api_throttle_resume(rq, err);
+    return rq->account == TT_CPU_EXEMPT ? TT_OK : api_throttle_resume(rq, err);
 }
 
 /* Reports whether `txn` puts no object of the kind of `first`. A deletion can also update a
@@ -270,7 +270,7 @@ int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                            ? tt_write_rate_wait_ms(version, charge.account, charge.now_ms)
                            : 0;
     /* A repeated deletion of a collection continues where this one stops. */
-    bool may_fail = !rq->has_proposed || rq->verb == TT_VERB_DELETECOLLECTION;
+    bool may_fail = !rq->has_written || rq->verb == TT_VERB_DELETECOLLECTION;
     if (wait_ms > 0 && may_fail && !serves_all_namespaces(rq, &ref)) {
         rq->worker->metrics.throttled++;
         rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);

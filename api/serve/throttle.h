@@ -38,17 +38,16 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
 /* Returns TT_EBUSY if a suspended request must not continue, because its account has exceeded its
  * CPU share or its client has too much unsent or retained data. Without this check, a client could
  * have many requests admitted before the first one is charged for its CPU time or its response. A
- * request that has proposed a write always continues, because clients assume that a 429 had no
- * effect. */
+ * request that has written is subject only to the limit on retained data, and then fails with
+ * TT_ETIMEOUT, because clients assume that a 429 had no effect. */
 int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
-/* Checks, as api_throttle_resume does, a write whose proposals have all failed a compare and have
- * therefore changed nothing. Each round of N competing writes admits all of them again, so their
- * cost is quadratic. Does nothing for a dialect's request, which can consist of several writes. */
+/* Checks, as api_throttle_resume does, a write that has failed a compare and is retried at once.
+ * Each round of N competing writes admits all of them again, so their cost is quadratic. */
 int api_throttle_retry(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Charges the puts of `txn`, which must not be shortened to edits yet, to the write rate of the
  * request's account in the namespace of its first operation (ADR 0568). Returns TT_EBUSY instead if
- * that account has exceeded its rate, unless the request only removes objects, has already proposed
- * a write, or is permitted in all namespaces. The deletion of a collection can fail at any
+ * that account has exceeded its rate, unless the request only removes objects, has already written,
+ * or is permitted in all namespaces. The deletion of a collection can fail at any
  * batch. */
 int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        const struct tt_txn *txn, struct tt_err *err) TT_MUST_USE;

@@ -8,6 +8,7 @@ tuttid and tuttictl are taken from $TUTTI_BUILD, build/ or build/dev, in that or
 the servers connect to each other through relay.py, which can partition them. Every wait has a
 condition and a timeout. Every process exits with the test, however the test ends.
 """
+import contextlib
 import ctypes
 import glob
 import http.client
@@ -458,6 +459,21 @@ class Cluster:
             raise AssertionError(f"{error}: {last[0]}") from None
         assert response.code in codes, response.text
         return response.json
+
+    def call_together(self, requests, user="admin", content_type="application/json"):
+        """Makes each (method, path, body) arrive at the leader at once, and returns the codes."""
+        server = self.leader()
+        with contextlib.ExitStack() as stack:
+            client = stack.enter_context(server.client(user))
+            connections = [stack.enter_context(contextlib.closing(client.open())) for _ in requests]
+            for connection in connections:
+                connection.request("GET", "/version")
+                connection.getresponse().read()
+            server.pause()
+            for connection, (method, path, body) in zip(connections, requests):
+                connection.request(method, path, json.dumps(body), {"Content-Type": content_type})
+            server.resume()
+            return [connection.getresponse().status for connection in connections]
 
     def allow_privileged_pods(self):
         """Turns the default Pod Security level off, for tests that use hostNetwork or hostPath."""

@@ -138,11 +138,9 @@ class CpuShare(unittest.TestCase):
 
     def test_writes_are_throttled_after_a_conflict(self):
         """Small patches are admitted together, and all conflict with one that grows the object."""
-        server, numbers = self.cluster.leader(), itertools.count()
+        numbers = itertools.count()
         bob = self.enterContext(self.cluster.client(user="bob"))
         wait_for("the permission", lambda: bob.call("GET", f"{NS}/secrets").code == 200)
-        connections = [self.enterContext(contextlib.closing(bob.open())) for _ in range(200)]
-        headers = {"Content-Type": "application/json-patch+json"}
         grow = [{"op": "copy", "from": "/data/a", "path": f"/data/b{i}"} for i in range(99)]
         small = [[{"op": "add", "path": "/data/c", "value": str(i)}] for i in range(199)]
 
@@ -150,21 +148,21 @@ class CpuShare(unittest.TestCase):
             name = f"c{next(numbers)}"
             config = {"metadata": {"name": name}, "data": {"a": "x" * 10000}}
             self.cluster.call("POST", f"{NS}/configmaps", config, codes=(201,))
-            for connection in connections:
-                connection.request("GET", "/version")
-                connection.getresponse().read()
-            server.pause()
-            for connection, patch in zip(connections, [grow, *small]):
-                connection.request("PATCH", f"{NS}/configmaps/{name}", json.dumps(patch), headers)
-            server.resume()
-            codes = set()
-            for connection in connections:
-                response = connection.getresponse()
-                response.read()
-                codes.add(response.status)
-            return 429 in codes
+            patches = [("PATCH", f"{NS}/configmaps/{name}", patch) for patch in (grow, *small)]
+            return 429 in self.cluster.call_together(patches, "bob", "application/json-patch+json")
 
         wait_for("a 429", is_any_throttled, HANG_S)
+
+    def test_conflicting_vault_writes_retain_limited_memory(self):
+        """Each attempt parses the large Secret again, which takes about 10 MiB."""
+        path, large = "/v1/secret/metadata/s", {"custom_metadata": {"a": [0] * 100000}}
+        bob = self.enterContext(self.cluster.client(user="bob"))
+        wait_for("the permission", lambda: bob.call("POST", path, large).code == 204)
+        writes = [("POST", path, {"max_versions": 1 + i}) for i in range(60)]
+        self.assertEqual(set(self.cluster.call_together(writes, "bob")), {204, 429})
+        with open(f"/proc/{self.cluster.leader().pid}/status", encoding="ascii") as status:
+            peak_kib = next(int(line.split()[1]) for line in status if line.startswith("VmHWM"))
+        self.assertLess(peak_kib >> 10, 400)
 
     def test_vault_logins_share_the_account_of_their_namespace(self):
         planner, bob = (self.enterContext(self.cluster.client(user=user)) for user in ("", "bob"))

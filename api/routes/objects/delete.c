@@ -252,7 +252,6 @@ struct collection_op {
     struct api_range left;            /* keys still to process */
     struct tt_str next;               /* end of the current batch */
     bool last;                        /* the current batch is the last */
-    bool has_committed;               /* a batch was committed, so retries are not throttled */
     unsigned conflicts;               /* batch retries; at most COLLECTION_ATTEMPTS */
 };
 enum { DEPENDENCIES_MAX = 64 /* other rows that a batch may depend on */ };
@@ -405,16 +404,12 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
         if (++op->conflicts > COLLECTION_ATTEMPTS) {
             return api_write_conflict(rq, err);
         }
-        if (!op->has_committed && api_throttle_retry(rq, err) != TT_OK) {
-            return TT_EBUSY;
-        }
         api_barrier(rq, collection_batch);
         return TT_OK;
     }
     if (outcome->code) {
         return TT_FAIL(err, outcome->code, "the collection was only partially deleted");
     }
-    op->has_committed = true;
     next_batch(rq);
     return TT_OK;
 }

@@ -289,7 +289,8 @@ static int proposed(struct api_request *rq, const struct api_outcome *outcome, s
 {
     struct api_write *op = rq->op;
     if (outcome->code == TT_ECONFLICT) {
-        return api_throttle_retry(rq, err) != TT_OK ? TT_EBUSY : retry_after_conflict(rq, op, err);
+        int r = api_throttle_retry(rq, err);
+        return r != TT_OK ? r : retry_after_conflict(rq, op, err);
     }
     if (outcome->code) {
         return outcome_error(outcome, err);
@@ -419,6 +420,7 @@ static int reserve(struct api_request *rq, const struct tt_txn_op *put, struct t
     int r = tt_txn_encode(&txn, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, reserved);
+        rq->is_bookkeeping = true;
     }
     return r;
 }

@@ -7,6 +7,7 @@
 
 #include "api/admission/policy/audit.h"
 #include "api/serve/audit/event.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "lib/http/uri.h"
 #include "model/object/object.h"
@@ -225,6 +226,11 @@ static int on_committed(struct api_request *rq, const struct api_outcome *outcom
         *err = *audit->failure;
         return err->code;
     }
+    /* A dialect parses the response and continues, and many records commit together. */
+    int r = rq->dialect != NULL ? api_throttle_resume(rq, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
     if (audit->next != NULL) {
         rq->is_recorded = rq->is_up_to_date = true;
         return audit->next(rq, err);
@@ -243,9 +249,8 @@ static int propose(struct api_request *rq, const struct tt_buf *events, struct t
     rq->audit->has_secret_reads = false;
     int r = tt_buf_ok(events) ? tt_txn_encode(&txn, &command, err) : api_no_memory(err);
     if (r == TT_OK) {
-        bool has_proposed = rq->has_proposed;
         api_propose(rq, command, on_committed);
-        rq->has_proposed = has_proposed; /* a record changes no object */
+        rq->is_bookkeeping = true;
         /* The wait starts now: a plan can spend minutes on its providers before it is recorded. */
         struct api_proposal *proposal = rq->proposal;
         proposal->op.deadline_ms += api_now_ms(rq->worker) - rq->start_ns / 1000000;
