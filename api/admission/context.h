@@ -16,6 +16,11 @@ struct tt_str admission_key(const struct tt_admission *admission, const struct t
  * namespaces share `limit` of them (base/share.h). Does not count concurrent writes. */
 bool admission_has_share(const struct tt_admission *admission, const struct tt_object *object,
                          uint64_t limit);
+/* Makes the write conflict with the concurrent writes in `ns` that call this function, so that they
+ * cannot all pass a limit that a scan checks. Does nothing if the transaction already does so for
+ * another namespace. */
+int admission_serialize(struct tt_admission *admission, struct tt_str ns,
+                        struct tt_err *err) TT_MUST_USE;
 /* Calls `each`, in key order, for every stored object of prefix->resource in prefix->ns ("" for all
  * namespaces). Stops at the first result other than TT_OK and returns it. Does not make the write
  * conditional on the objects. */

@@ -93,3 +93,21 @@ bool admission_has_share(const struct tt_admission *admission, const struct tt_o
     return tt_share_fits(count_objects(admission, object->kind, tt_object_namespace(object)) + 1,
                          count_objects(admission, object->kind, TT_STR("")) + 1, limit);
 }
+
+int admission_serialize(struct tt_admission *admission, struct tt_str ns, struct tt_err *err)
+{
+    const struct tt_str rows = TT_STR("t/share-growth/");
+    for (size_t i = 0; i < admission->extra_op_count; i++) {
+        if (tt_str_starts(admission->extra_ops[i].key, rows)) {
+            return TT_OK;
+        }
+    }
+    const char *key = tt_arena_printf(admission->arena, "%s%.*s", rows.ptr, TT_STR_ARG(ns));
+    if (key == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = tt_str_c(key),
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = TT_STR("1")}};
+    return tt_admission_add_op(admission, &put, err);
+}

@@ -251,10 +251,11 @@ static int write_status(struct namespace_pass *rec, const struct tt_view *ns, st
 static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
-    /* Admission of Roles, RoleBindings and StateMachineAliases writes these rows. */
-    int r = tt_pass_remove_row(rec->pass, TT_STR("rbac-growth"), rec->name, err);
-    if (r == TT_OK) {
-        r = tt_pass_remove_row(rec->pass, TT_STR("workflow-aliases"), rec->name, err);
+    /* Admission writes these rows to serialize the writes of a namespace. */
+    static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases"};
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < sizeof tables / sizeof tables[0]; i++) {
+        r = tt_pass_remove_row(rec->pass, tt_str_c(tables[i]), rec->name, err);
     }
     if (r == TT_OK) {
         r = tt_pass_edit(rec->pass, ns, &object, err);

@@ -175,6 +175,17 @@ class Terraform(unittest.TestCase):
         # unlocking is idempotent too
         self.expect(200, "UNLOCK", f"{BACKEND}/contended", {"ID": mine})
 
+    def test_concurrent_locks_cannot_exceed_the_limit_of_a_namespace(self):
+        metadata = {"name": "burst", "annotations": {"tutti.dev/store-limit": "128Mi"}}
+        self.expect(201, "POST", "/api/v1/namespaces", {"metadata": metadata})
+        states = OBJECTS.replace("default", "burst")
+        locks = [("POST", f"{states}/s{i}/lock", {"ID": "a"}) for i in range(120)]
+        self.cluster.call_together(locks)
+        self.assertLessEqual(len(self.expect(200, "GET", states)["items"]), 67)
+        self.assertEqual(sum(self.call(*lock).code == 200 for lock in locks), 67)
+        for _, path, _ in locks:
+            self.call("DELETE", path)
+
     def test_large_states_and_their_history_within_limits(self):
         path = f"{BACKEND}/large"
         self.expect(404, "GET", path)

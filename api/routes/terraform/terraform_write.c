@@ -108,9 +108,8 @@ static int own_size(struct api_request *rq, const struct api_write *op,
 }
 
 /* Checks that the state may grow to `size`. A lock holder was already checked when locking. */
-static int check_quota(struct api_request *rq, const struct api_write *op,
-                       const struct tt_object *state, uint64_t size,
-                       struct terraform_usage *ret_usage, struct tt_err *err)
+static int check_quota(struct api_request *rq, struct api_write *op, const struct tt_object *state,
+                       uint64_t size, struct terraform_usage *ret_usage, struct tt_err *err)
 {
     uint64_t own = 0;
     int r = terraform_usage_read(&op->admission, rq->path.ns, ret_usage, err);
@@ -118,6 +117,9 @@ static int check_quota(struct api_request *rq, const struct api_write *op,
         return r;
     }
     r = own_size(rq, op, state, &own, err);
+    if (r == TT_OK) {
+        r = admission_serialize(&op->admission, rq->path.ns, err);
+    }
     return r ? r : terraform_usage_check(ret_usage, own == 0, size - tt_u64_min(size, own), err);
 }
 

@@ -53,7 +53,8 @@ static int source_create(struct tt_admission *admission, struct tt_object *sourc
                        "ObjectSources; delete those that are no longer needed",
                        TT_STR_ARG(tt_object_namespace(source)));
     }
-    return admission_authorize_author(admission, source, authorize, err);
+    int r = admission_serialize(admission, tt_object_namespace(source), err);
+    return r != TT_OK ? r : admission_authorize_author(admission, source, authorize, err);
 }
 
 static int source_update(struct tt_admission *admission, struct tt_object *source,
