@@ -17,5 +17,10 @@
 #define CONTAINERD_IMAGES     CONTAINERD_SERVICES "images.v1.Images/"
 #define CONTAINERD_LEASES     CONTAINERD_SERVICES "leases.v1.Leases/"
 #define CONTAINERD_SNAPSHOTS  CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
+/* containerd's default snapshotter, and the directories of its plugins below its root. */
+#define CONTAINERD_OVERLAY         "overlayfs"
+#define CONTAINERD_SNAPSHOTTER_DIR "/io.containerd.snapshotter.v1."
+#define CONTAINERD_OVERLAY_DIR     CONTAINERD_SNAPSHOTTER_DIR CONTAINERD_OVERLAY
+#define CONTAINERD_CRI_DIR         "io.containerd.grpc.v1.cri"
 
 #endif

@@ -27,10 +27,10 @@ static yyjson_mut_val *deny(yyjson_mut_doc *doc, const char *name, int code, int
                          TT_IN("SCMP_ACT_ERRNO"), TT_IN(code), TT_IN(args));
 }
 
-/* Makes the profile allow everything except user namespaces, in which a container could create
- * further network namespaces. A filter cannot read the flags of clone3, so the C library must fall
- * back to clone. A container with CAP_SYS_ADMIN needs no user namespace to create the others, and
- * is not restricted. Returns false if memory runs out. */
+/* Makes the profile allow everything except keyrings, which all processes with the same user ID
+ * share, and user namespaces, in which a container could create further network namespaces. A
+ * filter cannot read the flags of clone3, so the C library must fall back to clone. A container
+ * with CAP_SYS_ADMIN is not restricted. Returns false if memory runs out. */
 static bool minimize(yyjson_mut_doc *doc, yyjson_mut_val *profile)
 {
     yyjson_mut_arr_iter names = yyjson_mut_arr_iter_with(
@@ -39,12 +39,15 @@ static bool minimize(yyjson_mut_doc *doc, yyjson_mut_val *profile)
     for (yyjson_mut_val *name; (name = yyjson_mut_arr_iter_next(&names)) != NULL;) {
         is_admin |= yyjson_mut_equals_str(name, "CAP_SYS_ADMIN");
     }
-    yyjson_mut_val *rules =
-        is_admin
-            ? yyjson_mut_arr(doc)
-            : TT_JSON_BUILD(doc, "[%, %, %]", TT_IN(deny(doc, "unshare", EPERM, CLONE_NEWUSER)),
-                            TT_IN(deny(doc, "clone", EPERM, CLONE_NEWUSER)),
-                            TT_IN(deny(doc, "clone3", ENOSYS, 0)));
+    yyjson_mut_val *rules = is_admin
+                                ? yyjson_mut_arr(doc)
+                                : TT_JSON_BUILD(doc, "[%, %, %, %, %, %]",
+                                                TT_IN(deny(doc, "unshare", EPERM, CLONE_NEWUSER)),
+                                                TT_IN(deny(doc, "clone", EPERM, CLONE_NEWUSER)),
+                                                TT_IN(deny(doc, "clone3", ENOSYS, 0)),
+                                                TT_IN(deny(doc, "add_key", ENOSYS, 0)),
+                                                TT_IN(deny(doc, "keyctl", ENOSYS, 0)),
+                                                TT_IN(deny(doc, "request_key", ENOSYS, 0)));
     (void)tt_json_remove(profile, TT_STR("defaultErrnoRet")); /* may be absent */
     return rules != NULL && tt_json_put(doc, profile, TT_STR("syscalls"), rules) &&
            tt_json_put_str(doc, profile, TT_STR("defaultAction"), TT_STR("SCMP_ACT_ALLOW"));
@@ -101,7 +104,7 @@ static void mounts_read(struct cri_op *op, const struct tt_err *err)
         return;
     }
     if (err == NULL) {
-        own_layers_add(cri_writable_path(op));
+        own_layers_add(cri_mounted_path(op, "upperdir="));
     }
     cri_start_created(op);
 }

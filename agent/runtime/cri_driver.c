@@ -3,7 +3,7 @@
  *   start    device plugins -> CreateContainer -> StartContainer
  *   resize   UpdateContainerResources
  *   stop     StopContainer
- *   remove   RemoveContainer, or StopPodSandbox -> RemovePodSandbox
+ *   remove   see cri_remove.c
  *   exec     ExecSync
  * Recover is in cri_recover.c, pulls are in cri_image.c and sessions are in cri_session.c. Stop and
  * remove treat NOT_FOUND as success. A name that is still reserved yields TT_EEXISTS; the next
@@ -104,6 +104,28 @@ void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *re
     if (cri_op_first(op, path, request, reply_type, timeout_ms, &err) != TT_OK) {
         cri_op_end(op, &err);
     }
+}
+
+static void job_done(struct files_job *job, const struct tt_err *err)
+{
+    struct cri_op *op = job->ctx;
+    struct cri_driver *driver = op->driver;
+    struct tt_err cause = job->err; /* the continuation may free the job */
+    if (driver->closing) {
+        tt_err_init(&cause);
+        (void)TT_FAIL(&cause, TT_ECANCELED, "the runtime driver is closing");
+    }
+    op->next(op, err != NULL || driver->closing ? &cause : NULL);
+    cri_driver_part_closed(driver);
+}
+
+void cri_op_run(struct cri_op *op, int (*work)(struct files_job *job, struct tt_err *err))
+{
+    op->job = (struct files_job){.work = work, .done = job_done, .ctx = op};
+    (void)snprintf(op->job.pod, sizeof op->job.pod, "%.63s", op->id);
+    (void)snprintf(op->job.namespace, sizeof op->job.namespace, "%s", cri_op_namespace(op));
+    op->driver->parts_open++;
+    files_run(&op->driver->files, &op->job);
 }
 
 static bool is_missing(const struct cri_op *op, const struct tt_err *err)
@@ -276,7 +298,7 @@ static void created(struct cri_op *op, const struct tt_err *err)
     copy_id(op->call->new_id, reply->id);
     struct tt_str type =
         tt_json_get_str(pod_security(config->pod, container, "seccompProfile"), "type");
-    if (config->has_seccomp_default && strcmp(op->driver->base.name, "containerd") == 0 &&
+    if (config->has_seccomp_default && cri_is_containerd(op->driver) &&
         !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged")) &&
         (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"))) {
         cri_confine(op);
@@ -396,20 +418,6 @@ static int start_by_id(struct cri_op *op, const char *path, struct tt_err *err)
     return cri_op_first(op, path, &request.base, &tutti__cri__empty__descriptor, STEP_MS, err);
 }
 
-static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
-{
-    if (err != NULL && !is_missing(op, err)) {
-        cri_op_end(op, err);
-        return;
-    }
-    Tutti__Cri__SandboxId request;
-    tutti__cri__sandbox_id__init(&request);
-    request.id = op->id;
-    op->next = done_ignore_missing;
-    cri_op_send(op, CRI_RUNTIME "RemovePodSandbox", &request.base, &tutti__cri__empty__descriptor,
-                STEP_MS);
-}
-
 static void pod_finished(struct cri_op *op, const struct tt_err *err)
 {
     if (op->call->pod_uid != NULL) {
@@ -423,7 +431,7 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
     Tutti__Cri__SandboxId request;
     tutti__cri__sandbox_id__init(&request);
     request.id = op->id;
-    op->next = op->call->verb == RT_STOP_SANDBOX ? pod_finished : sandbox_stopped;
+    op->next = op->call->verb == RT_STOP_SANDBOX ? pod_finished : cri_remove_stopped_sandbox;
     return cri_op_first(op, CRI_RUNTIME "StopPodSandbox", &request.base,
                         &tutti__cri__empty__descriptor, STEP_MS, err);
 }
@@ -494,7 +502,7 @@ static int start_op(struct cri_op *op, struct tt_err *err)
     case RT_STOP:
         return start_stop(op, err);
     case RT_REMOVE_CONTAINER:
-        return start_by_id(op, CRI_RUNTIME "RemoveContainer", err);
+        return cri_remove_container_start(op, err);
     case RT_STOP_SANDBOX:
     case RT_REMOVE_SANDBOX:
         return start_stop_sandbox(op, err);
@@ -556,6 +564,7 @@ static void driver_free(struct cri_driver *driver)
     pull_records_free(driver->records);
     tt_map_free(driver->details);
     tt_map_free(driver->image_uses);
+    tt_map_free(driver->inspected);
     tt_map_free(driver->pull_pauses);
     tt_share_pool_free(driver->execs);
     tt_share_pool_free(driver->stops);
@@ -565,7 +574,7 @@ static void driver_free(struct cri_driver *driver)
 
 void cri_driver_part_closed(struct cri_driver *driver)
 {
-    if (--driver->parts_open == 0) {
+    if (--driver->parts_open == 0 && driver->closing) {
         void (*closed)(void *) = driver->closed;
         void *closed_ctx = driver->closed_ctx;
         driver_free(driver);
@@ -584,7 +593,7 @@ static void driver_close(struct rt_driver *base, void (*closed)(void *ctx), void
     driver->closing = true;
     driver->closed = closed;
     driver->closed_ctx = ctx;
-    driver->parts_open = 3;
+    driver->parts_open += 3;
     cri_watch_close(driver);
     tt_http_client_close(driver->event_client, client_closed, driver);
     tt_http_client_close(driver->long_client, client_closed, driver);
@@ -642,6 +651,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     struct cri_driver *driver = TT_NEW(struct cri_driver);
     driver->base.ops = &ops;
     driver->loop = loop;
+    files_init(&driver->files, loop, NULL);
     driver->devices = config->devices;
     driver->is_unified = pids_limit_is_unified();
     if (config->pids_limit > 0) {

@@ -14,6 +14,7 @@
 #include "agent/runtime/pids_limit.h"
 #include "agent/runtime/pod_cgroup.h"
 #include "agent/runtime/pull_records.h"
+#include "agent/volumes/files.h"
 #include "base/map.h"
 #include "base/share.h"
 
@@ -35,6 +36,8 @@ struct cri_driver {
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
     uint64_t round;                              /* recover counter, for evicting details */
     struct tt_map *image_uses;                   /* by image ID (cri_storage.c) */
+    struct tt_map *inspected;                    /* IDs of images that passed the check, or NULL */
+    struct files files;                          /* runs the jobs of cri_op_run */
     uint64_t image_round;                        /* counts image collections */
     char sandbox_image[320];                     /* as last reported by the runtime, or "" */
     struct rt_events events;                     /* all NULL until watch is called */
@@ -50,7 +53,7 @@ struct cri_driver {
     bool has_reported;         /* the condition callback has been called */
     bool closing;              /* no new calls are started */
     bool poll_open;            /* the poll timer is open */
-    int parts_open;            /* clients and timer still closing */
+    int parts_open;            /* running jobs, and clients and timer still closing */
     void (*closed)(void *ctx); /* called once closing is complete */
     void *closed_ctx;
 };
@@ -64,14 +67,21 @@ struct cri_op {
     struct cri_pull *pull;      /* cri_pull_end is due unless NULL */
     bool has_intent;            /* pull_records_end is due */
     bool is_settled;            /* the pull has left no unrecorded image */
+    bool is_preloaded;          /* the agent did not pull the image */
+    struct files_job job;       /* see cri_op_run */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
-    size_t cursor;                                             /* in call->storage->layers */
+    size_t cursor;                                             /* layers or containers visited */
     struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
     char id[RT_ID_SIZE];              /* copy of call->id, or "" */
     char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
     char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
+
+static inline bool cri_is_containerd(const struct cri_driver *driver)
+{
+    return strcmp(driver->base.name, "containerd") == 0;
+}
 
 static inline const char *cri_op_namespace(const struct cri_op *op)
 {
@@ -91,6 +101,9 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
  * `op` with the error if the call cannot be sent. */
 void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *request,
                  const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms);
+/* Runs `work` on the thread pool with `op` as job->ctx, and passes its result to op->next. `work`
+ * may read op->id and the last response. */
+void cri_op_run(struct cri_op *op, int (*work)(struct files_job *job, struct tt_err *err));
 /* Frees `op` and calls the `done` callback of its rt_call with `err`, which is NULL on success. */
 void cri_op_end(struct cri_op *op, const struct tt_err *err);
 
@@ -120,8 +133,17 @@ void cri_reject_image(struct cri_op *op);
 void cri_pause_pulls(struct cri_driver *driver, const char *ns, uint64_t pause_ms);
 /* Returns TT_EBUSY while cri_pause_pulls has paused the pulls of op's namespace. */
 int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err) TT_MUST_USE;
-/* Returns the directory of the writable layer in op's response from Snapshots.Mounts, or "". */
-const char *cri_writable_path(const struct cri_op *op);
+/* Returns the value of the mount option that starts with `prefix`, such as "upperdir=", in op's
+ * response from Snapshots.Mounts or View. Returns the source of a bind mount instead, or "". */
+const char *cri_mounted_path(const struct cri_op *op, const char *prefix);
+/* Returns the directory in op's response from ImageFsInfo, or "". */
+const char *cri_image_fs(const struct cri_op *op);
+/* Checks that containerd can safely use the image op->call->found, and ends `op`. */
+void cri_inspect_image(struct cri_op *op);
+/* Starts the RT_REMOVE_CONTAINER operation `op`. */
+int cri_remove_container_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Continues the RT_REMOVE_SANDBOX operation `op` with the result of its last call. */
+void cri_remove_stopped_sandbox(struct cri_op *op, const struct tt_err *err);
 /* Adjusts the seccomp profile of containerd's container op->call->new_id, records its layer and
  * calls cri_start_created. Ends `op` on failure. */
 void cri_confine(struct cri_op *op);
@@ -135,8 +157,8 @@ void cri_prune_records(struct cri_driver *driver, const Tutti__Cri__ListImagesRe
  * Call at most once. */
 void cri_watch(struct rt_driver *base, const struct rt_events *events);
 void cri_watch_close(struct cri_driver *driver);
-/* Records that one of the closing driver's HTTP clients or its timer has closed. After the last
- * one, frees the driver and calls its `closed` callback. */
+/* Records that a job has ended, or that an HTTP client or the timer has closed. After the last one
+ * of a closing driver, frees the driver and calls its `closed` callback. */
 void cri_driver_part_closed(struct cri_driver *driver);
 
 #endif

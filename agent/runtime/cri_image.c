@@ -1,6 +1,6 @@
 /* Ensures that an image is present and that the pod may use it:
  *   ImageStatus -> ListImages -> Leases.Create (containerd) -> PullImage -> ImageStatus
- * cri_prune.c cleans up after each pull. */
+ * cri_inspect.c then checks the image, and cri_prune.c cleans up after each pull. */
 #include <stdio.h>
 
 #include "agent/runtime/cri_driver_internal.h"
@@ -29,7 +29,7 @@ static void image_status_done(struct cri_op *op, const struct tt_err *err)
     } else if (reply->image != NULL &&
                pull_records_allow(op->driver->records, reply->image, &op->call->auth)) {
         store_image(&op->call->found, reply->image);
-        cri_op_end(op, NULL);
+        cri_inspect_image(op);
     } else if (op->call->policy == RT_IMAGE_NEVER) {
         (void)TT_FAIL(&local_err, TT_ENOTFOUND,
                       "Container image \"%s\" is not present with pull policy of Never",
@@ -62,7 +62,11 @@ static void pulled_status_done(struct cri_op *op, const struct tt_err *err)
         op->is_settled = pull_records_add(op->driver->records, call->image, &image, &call->auth,
                                           &local_err) == TT_OK;
         store_image(&call->found, reply->image);
-        cri_op_end(op, op->is_settled ? NULL : &local_err);
+        if (op->is_settled) {
+            cri_inspect_image(op);
+        } else {
+            cri_op_end(op, &local_err);
+        }
     }
 }
 
@@ -139,8 +143,7 @@ static int begin_pull(struct cri_op *op, struct tt_err *err)
         op->call->pulling(op->call);
     }
     op->next = lease_created;
-    return strcmp(op->driver->base.name, "containerd") == 0 ? cri_pull_create_lease(op, err)
-                                                            : send_pull(op, err);
+    return cri_is_containerd(op->driver) ? cri_pull_create_lease(op, err) : send_pull(op, err);
 }
 
 static void images_listed(struct cri_op *op, const struct tt_err *err)

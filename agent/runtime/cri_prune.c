@@ -65,11 +65,6 @@ struct cri_pruner {
     uint64_t publish_due_ms; /* monotonic; see pull_records_publish */
 };
 
-static bool is_containerd(const struct cri_driver *driver)
-{
-    return strcmp(driver->base.name, "containerd") == 0;
-}
-
 static struct cri_pull *pull_new(char *path, uint64_t began_ms)
 {
     struct cri_pull *pull = TT_NEW(struct cri_pull);
@@ -263,7 +258,7 @@ void cri_pruner_run(struct cri_pruner *pruner)
     if (pruner->is_running || !driver->ready || driver->closing) {
         return;
     }
-    while (!is_containerd(driver) && !tt_list_empty(&pruner->queue)) {
+    while (!cri_is_containerd(driver) && !tt_list_empty(&pruner->queue)) {
         pull_remove(first_pull(pruner));
     }
     if (tt_list_empty(&pruner->queue)) {
@@ -340,7 +335,7 @@ int cri_pull_begin(struct cri_op *op, const Tutti__Cri__ListImagesResponse *pres
     struct cri_pruner *pruner = op->driver->pruner;
     uint64_t now_ms = tt_clock_ms(tt_clock_real()), wall_ms = tt_clock_wall_ms(tt_clock_real());
     /* Other runtimes may store a running pull in a repository that has no intent. */
-    if (present != NULL && is_containerd(op->driver) && now_ms >= pruner->publish_due_ms) {
+    if (present != NULL && cri_is_containerd(op->driver) && now_ms >= pruner->publish_due_ms) {
         pruner->publish_due_ms = now_ms + PUBLISH_MS;
         pull_records_publish(op->driver->records, present);
     }
@@ -401,7 +396,7 @@ bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
             add_candidate(pull, name);
         }
     }
-    return has_name || !is_containerd(op->driver);
+    return has_name || !cri_is_containerd(op->driver);
 }
 
 /* Queues the cleanup of the timed-out pulls that began before the Unix time `before_ms`. */

@@ -13,8 +13,6 @@
 #include "base/intmath.h"
 #include "proto/containerd.pb-c.h"
 
-#define SNAPSHOTTER "/io.containerd.snapshotter.v1."
-
 enum { LIST_MS = 20000, REMOVE_MS = 120000, USER_SIZE_MAX = 256, PULL_PAUSE_MS = 60000 };
 
 struct image_use {       /* monotonic times */
@@ -106,18 +104,17 @@ static void set_directory(struct rt_layer *layer, const char *image_fs, const ch
     }
 }
 
-const char *cri_writable_path(const struct cri_op *op)
+const char *cri_mounted_path(const struct cri_op *op, const char *prefix)
 {
-    static const char upper[] = "upperdir=";
     const Tutti__Containerd__MountsResponse *reply = (const void *)op->cri.reply;
     for (size_t i = 0; reply->n_mounts == 1 && i < reply->mounts[0]->n_options; i++) {
         const char *option = reply->mounts[0]->options[i];
-        if (strncmp(option, upper, strlen(upper)) == 0) {
-            return option + strlen(upper);
+        if (strncmp(option, prefix, strlen(prefix)) == 0) {
+            return option + strlen(prefix);
         }
         if (strcmp(option, "rbind") == 0 &&
-            strstr(reply->mounts[0]->source, SNAPSHOTTER "overlayfs") != NULL) {
-            return reply->mounts[0]->source; /* the image has no layers */
+            strstr(reply->mounts[0]->source, CONTAINERD_OVERLAY_DIR) != NULL) {
+            return reply->mounts[0]->source; /* a single directory needs no overlay */
         }
     }
     return "";
@@ -126,7 +123,7 @@ const char *cri_writable_path(const struct cri_op *op)
 static void mounts_read(struct cri_op *op, const struct tt_err *err)
 {
     if (!has_failed(op, err)) {
-        set_directory(op->layer, op->call->storage->image_fs, cri_writable_path(op));
+        set_directory(op->layer, op->call->storage->image_fs, cri_mounted_path(op, "upperdir="));
         read_parent(op);
     }
 }
@@ -187,20 +184,27 @@ static void layers_listed(struct cri_op *op, const struct tt_err *err)
         }
     }
     const struct rt_storage *storage = op->call->storage;
-    if (err == NULL && storage->image_layers != NULL && strstr(storage->image_fs, SNAPSHOTTER)) {
+    if (err == NULL && storage->image_layers != NULL &&
+        strstr(storage->image_fs, CONTAINERD_SNAPSHOTTER_DIR)) {
         describe_next(op);
     } else {
         cri_op_end(op, err);
     }
 }
 
-static void image_fs_read(struct cri_op *op, const struct tt_err *err)
+const char *cri_image_fs(const struct cri_op *op)
 {
     const Tutti__Cri__ImageFsInfoResponse *reply = (const void *)op->cri.reply;
+    return reply->n_image_filesystems > 0 && reply->image_filesystems[0]->fs_id != NULL
+               ? reply->image_filesystems[0]->fs_id->mountpoint
+               : "";
+}
+
+static void image_fs_read(struct cri_op *op, const struct tt_err *err)
+{
     struct rt_storage *storage = op->call->storage;
-    if (err == NULL && reply->n_image_filesystems > 0 && reply->image_filesystems[0]->fs_id) {
-        (void)snprintf(storage->image_fs, sizeof storage->image_fs, "%s",
-                       reply->image_filesystems[0]->fs_id->mountpoint);
+    if (err == NULL && cri_image_fs(op)[0] != '\0') {
+        (void)snprintf(storage->image_fs, sizeof storage->image_fs, "%s", cri_image_fs(op));
     }
     if (err != NULL || storage->layers == NULL) {
         cri_op_end(op, err);
@@ -252,7 +256,7 @@ void cri_prune_records(struct cri_driver *driver, const Tutti__Cri__ListImagesRe
 {
     /* Only the end of the event stream reliably shows that the runtime has restarted. containerd
      * lists images from memory, but other runtimes may omit those on unavailable storage. */
-    if (driver->events_running && strcmp(driver->base.name, "containerd") == 0 && present != NULL) {
+    if (driver->events_running && cri_is_containerd(driver) && present != NULL) {
         pull_records_prune(driver->records, present, now_ms());
     }
 }

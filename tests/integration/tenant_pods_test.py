@@ -166,7 +166,7 @@ class TenantPodsTest(unittest.TestCase):
         pid = cls.nodes[found["spec"]["nodeName"]].tasks()[container]
         return lan.Place(name, found["status"]["podIP"], ["nsenter", f"--net=/proc/{pid}/ns/net"])
 
-    def test_pod_cannot_create_user_namespaces_or_landlock_rules(self):
+    def test_pod_cannot_use_user_namespaces_landlock_or_keyrings(self):
         source = """
             #define _GNU_SOURCE
             #include <errno.h>
@@ -182,6 +182,9 @@ class TenantPodsTest(unittest.TestCase):
                 SHOW(SYS_clone, CLONE_NEWUSER | CLONE_FS | SIGCHLD, 0); /* otherwise EINVAL */
                 SHOW(SYS_unshare, CLONE_NEWUSER | CLONE_NEWNET);
                 SHOW(SYS_personality, 0x0040000); /* only RuntimeDefault denies it */
+                SHOW(SYS_add_key, 0, 0, 0, 0, 0); /* otherwise EFAULT */
+                SHOW(SYS_request_key, 0, 0, 0, 0);
+                SHOW(SYS_keyctl, -1); /* otherwise EOPNOTSUPP */
             }"""
         explicit = {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}
         for name, more, other in (("unset", {}, 0), ("explicit", explicit, errno.EPERM)):
@@ -194,7 +197,8 @@ class TenantPodsTest(unittest.TestCase):
                            input=source, text=True, check=True)  # fmt: skip
             shutil.copy(f"{self.cluster.dir}/calls", program)
             self.assertEqual(self.nodes["n1"].execute(container, "/tmp/calls"),
-                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} {other} ")
+                             f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} {other} "
+                             + f"{other or errno.ENOSYS} " * 3)
         with self.assertRaisesRegex(AssertionError, "Unconfined"):
             self.create("tenant", pod("unconfined", "n1", SLEEP, securityContext={
                 "seccompProfile": {"type": "Unconfined"}}))  # fmt: skip

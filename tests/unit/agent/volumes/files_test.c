@@ -231,7 +231,7 @@ static void one_namespace_cannot_occupy_all_threads(void **state)
 }
 
 /* Two queues, the lane and three scans, all of which a tenant can keep busy. */
-enum { POOL_USERS = 2 * FILES_THREADS + 4 };
+enum { POOL_USERS = 3 * FILES_THREADS + 6 };
 
 static void meet(uv_work_t *work)
 {

@@ -1,0 +1,123 @@
+"""Tests that an image or a container's files cannot take over or exhaust containerd."""
+import glob
+import gzip
+import io
+import json
+import os
+import resource
+import socketserver
+import sys
+import tarfile
+import threading
+import unittest
+
+import lan
+from cluster import SKIP, Cluster, run_tests, wait_for
+from network_test import pod
+from nodes import Nodes, skip_reason
+from tenant_pods_test import LOGIN, SLEEP, PrivateRegistry, digest_of, private_blobs
+
+PODS = "/api/v1/namespaces/default/pods"
+DESCRIPTORS = 256  # containerd needs one for each level of a tree that it deletes
+
+
+def entry(name, **fields):
+    member = tarfile.TarInfo(name)
+    for field, value in fields.items():
+        setattr(member, field, value)
+    return member
+
+
+def image_blobs(tag, members, settings):
+    """Returns the blobs of BusyBox with one more layer, and with `settings` in its `config`."""
+    blobs, layer = private_blobs(), io.BytesIO()
+    with tarfile.open(fileobj=layer, mode="w") as archive:
+        for member in (entry(tag), *members):
+            archive.addfile(member, io.BytesIO(b"\n" * member.size))
+    manifest, packed = json.loads(blobs["copy"]), gzip.compress(layer.getvalue(), 1)
+    config = json.loads(blobs[manifest["config"]["digest"]])
+    config["rootfs"]["diff_ids"].append(digest_of(layer.getvalue()))
+    config["config"].update(settings)
+    config = json.dumps(config).encode()
+    manifest["config"].update(digest=digest_of(config), size=len(config))
+    manifest["layers"].append({**manifest["layers"][0], "digest": digest_of(packed),
+                               "size": len(packed)})  # fmt: skip
+    own = json.dumps(manifest).encode()
+    return {**blobs, tag: own, **{digest_of(blob): blob for blob in (own, config, packed)}}
+
+
+def nest_directories(path, depth):
+    directory = os.open(path, os.O_PATH)
+    for _ in range(depth):
+        os.mkdir("d", dir_fd=directory)
+        directory, parent = os.open("d", os.O_PATH, dir_fd=directory), directory
+        os.close(parent)
+    os.close(directory)
+
+
+class HostileImages(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        network = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
+        cls.node = cls.enterClassContext(Nodes(cls.cluster, 1, network))["n1"]
+        with cls.node.place.inside():  # containerd accepts plain HTTP on loopback
+            cls.registry = socketserver.ThreadingTCPServer(("127.0.0.1", 0), PrivateRegistry)
+        cls.enterClassContext(cls.registry)
+        cls.registry.daemon_threads, cls.registry.blobs = True, {}
+        threading.Thread(target=cls.registry.serve_forever, daemon=True).start()
+        cls.addClassCleanup(cls.registry.shutdown)
+        cls.host = f"127.0.0.1:{cls.registry.server_address[1]}"
+        cls.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
+            "metadata": {"name": "login"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {cls.host: {"auth": LOGIN}}})},
+        }, codes=(201,))  # fmt: skip
+
+    def start(self, name, tag):
+        """Creates a pod, and returns its container's status once it runs or its image failed."""
+
+        def decided():
+            status = self.cluster.call("GET", f"{PODS}/{name}")["status"]
+            is_decided = status["phase"] == "Running" or "check the image" in json.dumps(status)
+            return is_decided and status["containerStatuses"][0]
+
+        manifest = pod(name, "n1", SLEEP, image=f"{self.host}/app:{tag}",
+                       imagePullPolicy="IfNotPresent")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.cluster.call("POST", PODS, manifest, codes=(201,))
+        return wait_for(f"{name} runs or is rejected", decided)
+
+    def assert_rejected(self, message, tag, *members, **settings):
+        self.registry.blobs.update(image_blobs(tag, members, settings))
+        for name in (f"{tag}-pulled", f"{tag}-cached"):
+            self.assertIn(message, json.dumps(self.start(name, tag)["state"]))
+
+    def test_image_cannot_configure_the_restart_monitor(self):
+        labels = {"containerd.io/restart.loguri": "binary:///bin/true"}
+        self.assert_rejected("is reserved", "label", labels=labels)  # Go ignores a key's case
+
+    def test_large_group_file_is_rejected(self):
+        link = entry("etc/group", type=tarfile.SYMTYPE, linkname="../groups")
+        self.assert_rejected("/etc/group must be", "large", link, entry("groups", size=2 << 20))
+
+    def test_deep_trees_of_a_container_are_deleted(self):
+        members = [entry("etc/.wh.group")]  # a whiteout passes the check
+        self.registry.blobs.update(image_blobs("deep", members, {"Volumes": {"/data": {}}}))
+        container = self.start("deep", "deep")["containerID"].split("//")[1]
+        resource.prlimit(self.node.containerd_pid(), resource.RLIMIT_NOFILE, (DESCRIPTORS,) * 2)
+        for path in ("/", "/data"):
+            nest_directories(f"/proc/{self.node.tasks()[container]}/root{path}", 2 * DESCRIPTORS)
+        trees = [tree for pattern in ("snapshots/*/fs", "containers/*/volumes/*")
+                 for tree in glob.glob(f"{self.node.runtime_dir}/root/*/{pattern}/d")]  # fmt: skip
+        self.assertEqual(len(trees), 2)
+        self.cluster.ctl("delete", "pod", "deep", "--grace-period", "1")
+        wait_for("the trees are deleted", lambda: not any(map(os.path.exists, trees)))
+
+
+if __name__ == "__main__":
+    reason = skip_reason() or lan.skip_reason()
+    if reason:
+        print(f"skipped: {reason}")
+        sys.exit(SKIP)
+    lan.enter()
+    run_tests(__doc__)
