@@ -27,7 +27,6 @@
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
-#include "model/kinds/core/system_namespace.h"
 
 enum {
     TICK_MS = 1000,
@@ -43,7 +42,6 @@ enum {
     FREEZE_PAUSE_FACTOR = 20, /* between freezes, as a multiple of the last one's duration */
     LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
     IMAGE_LAYERS_MAX = 65536,
-    IMAGES_DIVISOR = 4, /* the images and volumes of a namespace are free up to this fraction */
 };
 
 static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
@@ -51,11 +49,6 @@ static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
     TT_PRESSURE_DISK,   TT_PRESSURE_DISK, TT_PRESSURE_DISK};
 static const char *const resource_of[EVICTION_SIGNALS] = {
     "memory", "pids", "ephemeral-storage", "inodes", "ephemeral-storage", "inodes"};
-
-static int64_t without(int64_t amount, int64_t part)
-{
-    return amount > part ? amount - part : 0;
-}
 
 struct sync_limits eviction_allocatable(const struct eviction_options *options,
                                         struct sync_limits capacity)
@@ -234,28 +227,6 @@ static bool must_reclaim(struct eviction *eviction, struct pressure *pressure)
     return now >= pressure->resume_ms;
 }
 
-struct neighbors {
-    const char *namespace;
-    bool exist;
-};
-
-static void find_neighbor(void *ctx, struct pod *pod, const struct rt_pod *observed)
-{
-    struct neighbors *neighbors = ctx;
-    (void)observed;
-    neighbors->exist |= !pod->is_finished && !usage_is_critical(pod) &&
-                        strcmp(pod->namespace, neighbors->namespace) != 0 &&
-                        strcmp(pod->namespace, TT_SYSTEM_NAMESPACE) != 0;
-}
-
-/* Reports whether `ns` shares the node with another namespace, apart from system pods. */
-static bool is_shared(const struct eviction *eviction, const char *ns)
-{
-    struct neighbors neighbors = {ns, false};
-    sync_each_present(eviction->config.sync, find_neighbor, &neighbors);
-    return neighbors.exist;
-}
-
 /* Replaces the transition period with a backoff of `ns`, and returns its entry. Returns NULL, and
  * applies the whole transition period, if the node is not shared. */
 static struct backoff *back_off(struct eviction *eviction, enum eviction_signal signal,
@@ -264,7 +235,7 @@ static struct backoff *back_off(struct eviction *eviction, enum eviction_signal 
     struct pressure *pressure = &eviction->pressures[pressure_of[signal]];
     uint64_t now = now_ms(eviction), max_ms = eviction->config.options->transition_ms;
     struct backoff *backoff =
-        is_shared(eviction, ns) ? backoff_get(&eviction->backoffs, ns, now, max_ms) : NULL;
+        eviction_is_shared(eviction, ns) ? backoff_get(&eviction->backoffs, ns, now, max_ms) : NULL;
     pressure->hold_ms = backoff != NULL ? 0 : max_ms;
     pressure->until_ms = now + pressure->hold_ms;
     /* A namespace's first period of memory pressure must not delay the replacement pods. */
@@ -479,6 +450,7 @@ static void reclaim_disk(struct eviction *eviction)
     } else if (chosen != NULL && (!awaits_layers || usage_of(chosen, query) >=
                                                         threshold_of(eviction, query.signal))) {
         count_disk_period(eviction, evict(eviction, chosen, query), *chosen, query);
+        eviction_evict_image_users(eviction, chosen, query);
     }
 }
 
@@ -593,37 +565,6 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
     }
 }
 
-/* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
- * allowance first, because they could otherwise leave less free space than that. */
-static void charge_images(struct eviction *eviction)
-{
-    const struct usages *all = &eviction->scanned;
-    for (size_t index = 0; index < all->count; index++) {
-        const char *ns = all->items[index].pod->namespace;
-        size_t first = 0;
-        while (strcmp(all->items[first].pod->namespace, ns) != 0) {
-            first++;
-        }
-        if (first < index) {
-            continue;
-        }
-        struct disk_usage allowance = {
-            eviction->observed[EVICTION_IMAGEFS].capacity / IMAGES_DIVISOR,
-            eviction->observed[EVICTION_IMAGEFS_INODES].capacity / IMAGES_DIVISOR};
-        size_t count =
-            eviction_is_one_fs(eviction) && eviction->reserved > 0 ? eviction->volumes.count : 0;
-        for (size_t i = 0; i < count; i++) {
-            const struct local_volume *volume = &eviction->volumes.items[i];
-            if (strcmp(volume->namespace, ns) == 0) {
-                allowance.bytes = without(allowance.bytes, volume->capacity);
-            }
-        }
-        usage_charge_images(all->items, all->count, ns,
-                            is_shared(eviction, ns) ? allowance
-                                                    : (struct disk_usage){INT64_MAX, INT64_MAX});
-    }
-}
-
 static void clear_storage(struct rt_storage *storage)
 {
     tt_map_free(TT_TAKE(storage->layers));
@@ -641,13 +582,14 @@ static void storage_read(struct rt_call *call, const struct tt_err *err)
     eviction->layers_ms = UINT64_MAX;
     if (!eviction->is_stopped && eviction->storage.layers != NULL) {
         sync_each_present(eviction->config.sync, list_scanned, eviction);
+        usage_finish_images(eviction->scanned.items, eviction->scanned.count, &eviction->storage);
     }
     clear_storage(&eviction->storage);
     eviction->scan_began_ms = now_ms(eviction);
     eviction->is_busy = eviction->scanned.count > 0;
     if (eviction->is_busy && eviction->scans_all) {
         local_volumes_list(&eviction->volumes, eviction->config.claims, eviction->baseline);
-        charge_images(eviction);
+        eviction_charge_images(eviction);
     }
     if (eviction->is_busy) {
         int r =

@@ -1,4 +1,4 @@
-/* The state of the eviction manager, which eviction.c and baseline.c share.
+/* The state of the eviction manager, which the files of this folder share.
  *
  * Ownership: as in eviction.h.
  * Thread: the loop thread.
@@ -67,6 +67,11 @@ struct eviction {
     uint64_t baseline_began_ms, baseline_due_ms; /* monotonic; never due while it is measured */
 };
 
+static inline int64_t without(int64_t amount, int64_t part)
+{
+    return amount > part ? amount - part : 0;
+}
+
 static inline uint64_t now_ms(const struct eviction *eviction)
 {
     return tt_clock_ms(eviction->config.clock);
@@ -85,5 +90,14 @@ bool eviction_is_one_fs(const struct eviction *eviction);
 /* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
  * ample space, measures only the images, which may be the reason. */
 void eviction_refresh_baseline(struct eviction *eviction);
+/* Reports whether `ns` shares the node with another namespace, apart from system pods. */
+bool eviction_is_shared(const struct eviction *eviction, const char *ns);
+/* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
+ * allowance first, because they could otherwise leave less free space than that. */
+void eviction_charge_images(struct eviction *eviction);
+/* Evicts the pods that share the largest image layer of `evicted`, if images are most of its usage.
+ * Spares pods with a higher priority. */
+void eviction_evict_image_users(struct eviction *eviction, const struct pod_usage *evicted,
+                                struct usage_query query);
 
 #endif

@@ -21,6 +21,7 @@
 
 enum {
     DEPTH_MAX = 256,
+    IMAGE_DEPTH_MAX = 500, /* layers; the limit of overlayfs */
     BLOCK_BYTES = 512,
     BYTES_MIN = 1 << 20,
     INODES_MIN = 100,
@@ -245,23 +246,57 @@ void usage_measure(struct pod_usage *usages, size_t count, const struct usage_sc
 
 /* ---- images ---- */
 
+/* Records that the last of `usages` uses `layer`. A layer's mark is the position of the pod that is
+ * charged for it, or SIZE_MAX for none. */
+static void charge_layer(struct pod_usage *usages, size_t count, struct rt_layer *layer,
+                         bool is_chargeable)
+{
+    struct pod_usage *user = &usages[count - 1];
+    if (layer->mark == SIZE_MAX) {
+        return;
+    }
+    if (layer->mark != 0) {
+        struct pod_usage *charged = &usages[layer->mark - 1];
+        is_chargeable &= strcmp(charged->pod->namespace, user->pod->namespace) == 0;
+        if (is_chargeable && !charged->pod->is_finished) {
+            return;
+        }
+        usage_add(&charged->images, (struct disk_usage){-layer->bytes, -layer->inodes});
+    }
+    layer->mark = is_chargeable ? count : SIZE_MAX;
+    if (is_chargeable) {
+        usage_add(&user->images, (struct disk_usage){layer->bytes, layer->inodes});
+    }
+}
+
 void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
                      const struct rt_storage *storage, bool is_removable)
 {
-    struct rt_layer *below;
-    /* A layer's mark is the position of the pod that is charged for it, or SIZE_MAX for none. */
-    for (; (below = tt_map_get(storage->image_layers, tt_str_c(layer->parent))) != NULL;
-         layer = below) {
-        if (below->mark == SIZE_MAX || (below->mark == count && is_removable)) {
+    struct pod_usage *user = &usages[count - 1];
+    const struct rt_layer *largest =
+        tt_map_get(storage->image_layers, tt_str_c(user->largest_layer));
+    bool is_chargeable = is_removable && !usage_is_critical(user->pod);
+    for (size_t depth = 0; depth < IMAGE_DEPTH_MAX; depth++) {
+        struct rt_layer *below = tt_map_get(storage->image_layers, tt_str_c(layer->parent));
+        if (below == NULL) {
             return;
         }
-        if (below->mark != 0) {
-            usage_add(&usages[below->mark - 1].images,
-                      (struct disk_usage){-below->bytes, -below->inodes});
+        charge_layer(usages, count, below, is_chargeable);
+        if (largest == NULL || below->bytes > largest->bytes) {
+            largest = below;
+            memcpy(user->largest_layer, layer->parent, sizeof user->largest_layer);
         }
-        below->mark = below->mark == 0 && is_removable ? count : SIZE_MAX;
-        if (below->mark == count) {
-            usage_add(&usages[count - 1].images, (struct disk_usage){below->bytes, below->inodes});
+        layer = below;
+    }
+}
+
+void usage_finish_images(struct pod_usage *usages, size_t count, const struct rt_storage *storage)
+{
+    for (size_t i = 0; storage->image_layers != NULL && i < count; i++) {
+        const struct rt_layer *layer =
+            tt_map_get(storage->image_layers, tt_str_c(usages[i].largest_layer));
+        if (layer != NULL && layer->mark == SIZE_MAX) {
+            usages[i].largest_layer[0] = '\0';
         }
     }
 }

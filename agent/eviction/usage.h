@@ -35,7 +35,8 @@ struct pod_usage {
     struct disk_usage images;                    /* see usage_charge_images */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
-    int64_t deleted_bytes; /* the part of `files` and `layers` that is in deleted files */
+    int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */
+    char largest_layer[RT_ID_SIZE]; /* of its images; "" = none that is charged */
     int64_t memory, pids;
     char (*running)[RT_ID_SIZE]; /* owned; IDs of the containers to search for deleted files */
     size_t running_count;
@@ -53,11 +54,13 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
                           const struct tt_map *layers);
 /* Formats the path of the runtime directory `name`, or "" if `image_fs` is unknown. */
 void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MAX]);
-/* Accounts for the image below `layer`, a writable layer of the last of `usages`. A pod's `images`
- * are the layers that its eviction would free: those that no other pod uses, and whose image
- * `is_removable`. */
+/* Accounts for the image below `layer`, a writable layer of the last of `usages`. A layer counts
+ * toward the `images` of one of its users if all of them are in one namespace, none is critical,
+ * and each image `is_removable`. */
 void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
                      const struct rt_storage *storage, bool is_removable);
+/* Clears each `largest_layer` for which no pod is charged. Call it after all images are added. */
+void usage_finish_images(struct pod_usage *usages, size_t count, const struct rt_storage *storage);
 /* Reduces the `images` of the pods of `ns` to the part of their sum that exceeds `allowance`. */
 void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
                          struct disk_usage allowance);

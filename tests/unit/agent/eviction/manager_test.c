@@ -28,6 +28,7 @@
 #include <uv.h>
 #define uv_queue_work(loop, work, run, done) ((run)(work), (done)(work, 0), 0)
 
+#include "agent/eviction/attribution.c"     // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/baseline.c"        // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/consistent_scan.c" // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/eviction.c"        // NOLINT(bugprone-suspicious-include)
@@ -336,8 +337,6 @@ static void only_an_image_that_an_eviction_frees_is_charged(void **state)
     sim.image_size = CAPACITY / 3;
     sim.disk = THRESHOLD - MI;
     add_pod("a", "0")->image = "imported";
-    add_pod("b", "0")->image = "replicated";
-    add_pod("b", "0")->image = "replicated";
     add_pod("c", "0")->image = "common";
     add_pod("d", "0")->image = "common";
     run(60);
@@ -522,6 +521,22 @@ static void long_pause_between_freezes_does_not_delay_evictions(void **state)
     assert_int_equal(sim.evictions, 1);
 }
 
+/* ---- attribution to namespaces ---- */
+
+static void users_of_a_large_image_are_evicted_together(void **state)
+{
+    (void)state;
+    struct sim_pod *first = add_pod("a", "0"), *second = add_pod("a", "0");
+    first->image = second->image = "replicated";
+    add_pod("a", "0")->files = 3 * MI;
+    add_pod("b", "0")->files = 3 * MI;
+    sim.image_size = CAPACITY / 3;
+    sim.disk = THRESHOLD;
+    run_until_eviction();
+    assert_true(first->is_evicted && second->is_evicted);
+    assert_int_equal(sim.evictions, 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -539,6 +554,7 @@ int main(void)
         TEST(pod_is_frozen_for_a_small_fraction_of_the_time),
         TEST(pods_are_not_frozen_once_the_pressure_has_ended),
         TEST(long_pause_between_freezes_does_not_delay_evictions),
+        TEST(users_of_a_large_image_are_evicted_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
