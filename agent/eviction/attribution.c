@@ -6,6 +6,12 @@
 
 enum { ALLOWANCE_DIVISOR = 4 }; /* a namespace's allowance, as a fraction of the file system */
 
+bool eviction_is_workload(const struct pod *pod)
+{
+    return !pod->is_finished && !usage_is_critical(pod) &&
+           strcmp(pod->namespace, TT_SYSTEM_NAMESPACE) != 0;
+}
+
 struct neighbors {
     const char *namespace;
     bool exist;
@@ -15,9 +21,8 @@ static void find_neighbor(void *ctx, struct pod *pod, const struct rt_pod *obser
 {
     struct neighbors *neighbors = ctx;
     (void)observed;
-    neighbors->exist |= !pod->is_finished && !usage_is_critical(pod) &&
-                        strcmp(pod->namespace, neighbors->namespace) != 0 &&
-                        strcmp(pod->namespace, TT_SYSTEM_NAMESPACE) != 0;
+    neighbors->exist |=
+        eviction_is_workload(pod) && strcmp(pod->namespace, neighbors->namespace) != 0;
 }
 
 bool eviction_is_shared(const struct eviction *eviction, const char *ns)

@@ -1,4 +1,4 @@
-/* Every second, the manager reads the signals and updates the node's conditions. While a threshold
+/* About every second, the manager reads the signals and updates the conditions. While a threshold
  * is met, it reclaims the resource in this order, and reads the signals again after each step:
  *
  *   1. stop the containers of force-deleted pods
@@ -27,6 +27,7 @@
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "base/rng.h"
 
 enum {
     TICK_MS = 1000,
@@ -155,6 +156,9 @@ static void update_pressure(struct eviction *eviction, enum tt_pressure kind)
            (pressure_of[signal] != kind ||
             !thresholds_is_met(&options->hard[signal], eviction->observed[signal]))) {
         signal++;
+    }
+    if (signal < EVICTION_SIGNALS && kind == TT_PRESSURE_DISK) {
+        eviction_track_recurrence(eviction, signal);
     }
     if (signal < EVICTION_SIGNALS && pressure->signal == EVICTION_SIGNALS) {
         pressure->onset_ms = tt_clock_wall_ms(eviction->config.clock);
@@ -471,15 +475,22 @@ static void measure(uv_work_t *work)
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
     struct usages *all = &eviction->scanned;
-    eviction->is_complete = true;
-    if (eviction->freezes) {
-        eviction->is_complete = consistent_scan_measure(all->items, all->count, &scan, &query,
-                                                        &eviction->config, &eviction->frozen_ms);
+    eviction->result = SCAN_COMPLETE;
+    if (eviction->differential.wait_ms > 0) {
+        struct differential_scan differential = eviction->differential;
+        differential.files = &scan;
+        differential.deleted = &query;
+        eviction->result =
+            consistent_scan_compare(all->items, all->count, &differential, &eviction->frozen_ms);
+    } else if (eviction->freezes) {
+        bool is_complete = consistent_scan_measure(all->items, all->count, &scan, &query,
+                                                   &eviction->config, &eviction->frozen_ms);
+        eviction->result = is_complete ? SCAN_COMPLETE : SCAN_INCOMPLETE;
     } else {
         usage_measure(all->items, all->count, &scan);
         deleted_files_measure(all->items, all->count, &query);
     }
-    if (!eviction->is_complete) {
+    if (eviction->result == SCAN_INCOMPLETE) {
         return;
     }
     if (eviction->scans_all) {
@@ -500,6 +511,16 @@ static void enforce_limits(struct eviction *eviction)
     }
 }
 
+/* Restores the last observation of disk pressure until the next tick, so that a pod cannot void a
+ * differential scan by releasing its space. */
+static void restore_pressure(struct eviction *eviction)
+{
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
+    pressure->signal = eviction->recurrence.signal;
+    pressure->has_purged |= eviction->result == SCAN_RELEASED;
+    eviction->observed[pressure->signal] = eviction->recurrence.observed;
+}
+
 static void measured(uv_work_t *work, int status)
 {
     struct eviction *eviction = TT_CONTAINER_OF(work, struct eviction, work);
@@ -512,9 +533,12 @@ static void measured(uv_work_t *work, int status)
         eviction->freeze_due_ms =
             now + tt_u64_max(SETTLE_MS, FREEZE_PAUSE_FACTOR * eviction->frozen_ms);
     }
-    if (!eviction->is_stopped && eviction->is_complete) {
+    if (!eviction->is_stopped && eviction->result != SCAN_INCOMPLETE) {
         enforce_limits(eviction);
         eviction_observe(eviction);
+        if (eviction->differential.wait_ms > 0) {
+            restore_pressure(eviction);
+        }
         if (eviction->scans_all && must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK])) {
             /* A scan reads the inode tables, so it must not repeat at once if nothing helps. */
             uint64_t pause_ms = SCAN_PAUSE_FACTOR * (now - eviction->scan_began_ms);
@@ -653,6 +677,8 @@ static void image_removed(struct rt_call *call, const struct tt_err *err)
         now_ms(eviction) + (err->code == TT_ENOTFOUND ? IMAGES_MS : SETTLE_MS);
     if (err->code != TT_ENOTFOUND) {
         TT_LOG(TT_LOG_WARN, "eviction", "failed to remove an unused image", TT_F_ERR(err));
+    } else if (eviction->recurrence.needs_scan) {
+        tt_timer_start(&eviction->tick, 1, TICK_MS); /* the pressure may be brief */
     }
 }
 
@@ -683,6 +709,8 @@ static bool collect_image(struct eviction *eviction)
 static void tick_fired(struct tt_timer *timer)
 {
     struct eviction *eviction = TT_CONTAINER_OF(timer, struct eviction, tick);
+    /* The jitter keeps a pod from releasing a resource just before each observation. */
+    tt_timer_start(timer, TICK_MS / 2 + tt_random_u64() % TICK_MS, TICK_MS);
     eviction_observe(eviction);
     reclaim_from_running(eviction, TT_PRESSURE_MEMORY);
     reclaim_from_running(eviction, TT_PRESSURE_PID);
@@ -697,7 +725,10 @@ static void tick_fired(struct tt_timer *timer)
         return;
     }
     bool lacks_disk = must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK]);
-    if (lacks_disk || now_ms(eviction) >= eviction->scan_due_ms) {
+    if (eviction_prepare_differential(eviction)) {
+        eviction->pressures[TT_PRESSURE_DISK].needs_freeze = true;
+        start_scan(eviction, true);
+    } else if (lacks_disk || now_ms(eviction) >= eviction->scan_due_ms) {
         start_scan(eviction, lacks_disk);
     }
 }

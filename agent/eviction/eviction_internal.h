@@ -7,6 +7,7 @@
 #define AGENT_EVICTION_EVICTION_INTERNAL_H
 
 #include "agent/eviction/backoff.h"
+#include "agent/eviction/consistent_scan.h"
 #include "agent/eviction/eviction.h"
 #include "agent/eviction/local_volumes.h"
 #include "agent/metrics/meter.h"
@@ -29,6 +30,14 @@ struct pressure {
     bool is_counted;             /* in the disk_periods of a backoff */
     uint64_t hold_ms; /* how long the condition outlasts it; UINT64_MAX = by its own duration */
 };
+/* Disk pressure that repeatedly ends without an eviction. */
+struct recurrence {
+    unsigned count;              /* of such recent periods */
+    bool needs_scan;             /* a differential scan is due */
+    uint64_t met_ms;             /* monotonic; when a threshold was last met */
+    enum eviction_signal signal; /* at that time */
+    struct observation observed; /* at that time */
+};
 struct eviction {
     struct eviction_config config;
     struct counters_host host;
@@ -37,6 +46,7 @@ struct eviction {
     struct observation observed[EVICTION_SIGNALS];
     struct pressure pressures[TT_PRESSURES];
     struct backoffs backoffs;
+    struct recurrence recurrence;
     int64_t before_pulls[EVICTION_SIGNALS]; /* the most available since no pull ran */
     int64_t pull_growth[EVICTION_SIGNALS];  /* since then, when the scan began */
     bool is_busy;                           /* `call` or `work` is running */
@@ -47,13 +57,14 @@ struct eviction {
     uint64_t images_due_ms; /* monotonic */
     /* The scan: */
     uv_work_t work;
-    struct usages scanned;        /* the pool thread's while `work` runs */
-    struct local_volumes volumes; /* the pool thread's while `work` runs */
-    bool scans_all;               /* it began under disk pressure */
-    bool freezes;                 /* it is a consistent scan */
-    bool is_complete;             /* the pool thread's while `work` runs */
-    uint64_t frozen_ms;           /* see consistent_scan_measure; like is_complete */
-    uint64_t freeze_due_ms;       /* monotonic; no pod is frozen until then */
+    struct usages scanned;                 /* the pool thread's while `work` runs */
+    struct local_volumes volumes;          /* the pool thread's while `work` runs */
+    bool scans_all;                        /* it began under disk pressure */
+    bool freezes;                          /* it is a consistent scan */
+    struct differential_scan differential; /* wait_ms is 0 for other scans */
+    enum scan_result result;               /* the pool thread's while `work` runs */
+    uint64_t frozen_ms;                    /* see consistent_scan_measure; like result */
+    uint64_t freeze_due_ms;                /* monotonic; no pod is frozen until then */
     uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */
     /* The usage of the volumes when the disk last had ample space: */
@@ -90,6 +101,8 @@ bool eviction_is_one_fs(const struct eviction *eviction);
 /* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
  * ample space, measures only the images, which may be the reason. */
 void eviction_refresh_baseline(struct eviction *eviction);
+/* Reports whether the pod is neither finished nor a system pod. */
+bool eviction_is_workload(const struct pod *pod);
 /* Reports whether `ns` shares the node with another namespace, apart from system pods. */
 bool eviction_is_shared(const struct eviction *eviction, const char *ns);
 /* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
@@ -104,5 +117,10 @@ void eviction_evict_image_users(struct eviction *eviction, const struct pod_usag
 const struct pod_usage *eviction_prefer_dominant(struct eviction *eviction,
                                                  const struct pod_usage *chosen,
                                                  struct usage_query query);
+/* Records that the disk threshold of `signal` is met, and requests a differential scan if pressure
+ * recurs on a shared node. Call it before the state of the pressure is updated. */
+void eviction_track_recurrence(struct eviction *eviction, enum eviction_signal signal);
+/* Sets `differential` for the next scan. Returns true if that scan is a differential one. */
+bool eviction_prepare_differential(struct eviction *eviction);
 
 #endif

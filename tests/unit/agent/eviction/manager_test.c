@@ -26,6 +26,8 @@
 #define sync_set_pressure     fake_set_pressure
 #define thresholds_observe    fake_observe
 #define usage_measure         fake_measure
+#define tt_timer_start        fake_start_timer
+#define usleep                fake_sleep
 #include <uv.h>
 #define uv_queue_work(loop, work, run, done) ((run)(work), (done)(work, 0), 0)
 
@@ -33,6 +35,7 @@
 #include "agent/eviction/baseline.c"        // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/consistent_scan.c" // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/eviction.c"        // NOLINT(bugprone-suspicious-include)
+#include "agent/eviction/recurrence.c"      // NOLINT(bugprone-suspicious-include)
 
 #define MI        (INT64_C(1) << 20)
 #define CAPACITY  (10000 * MI)
@@ -45,6 +48,9 @@ struct sim_pod {
     const char *image; /* has one layer; "imported" is not removable */
     int64_t files, memory;
     uint64_t scan_ms, frozen_ms, frozen_since_ms;
+    uint64_t release_ms; /* for how long it releases its files when it notices a scan */
+    uint64_t refill_ms;
+    bool is_frozen;
     bool is_evicted;
 };
 static struct {
@@ -55,6 +61,7 @@ static struct {
     struct sim_pod pods[PODS_MAX];
     size_t count;
     uint64_t now_ms;
+    uint64_t tick_ms;     /* the last delay of the timer */
     int64_t disk, memory; /* available without the pods */
     int64_t image_size;
     int64_t volume_size; /* reserved by the namespace "a" */
@@ -71,13 +78,30 @@ static struct sim_pod *find(const char *uid)
     return &sim.pods[uid[0] - 'a'];
 }
 
+static int64_t files_of(const struct sim_pod *pod)
+{
+    return sim.now_ms < pod->refill_ms ? 0 : pod->files;
+}
+
+void fake_start_timer(struct tt_timer *timer, uint64_t delay_ms, uint64_t repeat_ms)
+{
+    (void)timer, (void)repeat_ms;
+    sim.tick_ms = delay_ms;
+}
+
+int fake_sleep(useconds_t duration_us)
+{
+    sim.now_ms += duration_us / 1000;
+    return 0;
+}
+
 void fake_observe(const char *node_fs, const char *image_fs,
                   struct observation ret_observed[EVICTION_SIGNALS])
 {
     (void)node_fs, (void)image_fs;
     int64_t disk = sim.disk, memory = sim.memory;
     for (size_t i = 0; i < sim.count; i++) {
-        disk -= sim.pods[i].is_evicted ? 0 : sim.pods[i].files;
+        disk -= sim.pods[i].is_evicted ? 0 : files_of(&sim.pods[i]);
         memory -= sim.pods[i].is_evicted ? 0 : sim.pods[i].memory;
     }
     bool is_relieved = sim.relief_ms != 0 && sim.now_ms >= sim.relief_ms;
@@ -121,8 +145,10 @@ void fake_measure(struct pod_usage *usages, size_t count, const struct usage_sca
 {
     (void)scan;
     for (size_t i = 0; i < count; i++) {
-        usages[i].files.bytes = find(usages[i].pod->uid)->files;
-        sim.now_ms += find(usages[i].pod->uid)->scan_ms;
+        struct sim_pod *pod = find(usages[i].pod->uid);
+        usages[i].files.bytes = pod->is_frozen || pod->release_ms == 0 ? files_of(pod) : 0;
+        pod->refill_ms = sim.now_ms + pod->release_ms;
+        sim.now_ms += pod->scan_ms;
     }
 }
 
@@ -132,6 +158,7 @@ void fake_freeze(const char *mount, const struct pod *pod, bool is_frozen)
     (void)mount;
     found->frozen_ms += is_frozen ? 0 : sim.now_ms - found->frozen_since_ms;
     found->frozen_since_ms = sim.now_ms;
+    found->is_frozen = is_frozen;
 }
 
 bool fake_read_cgroup(const struct counters_host *host, const char *cgroup,
@@ -513,7 +540,7 @@ static void pods_are_not_frozen_once_the_pressure_has_ended(void **state)
     sim.disk = MI;
     for (int i = 0; i < 10; i++) { /* each period has time for only one scan */
         sim.relief_ms = sim.now_ms + 1500;
-        run(20);
+        run(200);
     }
     assert_int_equal(first->frozen_ms, 0);
     sim.relief_ms = sim.now_ms + 2250; /* during the first freeze */
@@ -575,6 +602,50 @@ static void requests_protect_within_the_allowance_or_against_a_large_excess(void
     assert_false(large->is_evicted);
 }
 
+/* ---- recurring pressure ---- */
+
+static void pod_that_releases_its_files_during_each_scan_is_evicted(void **state)
+{
+    (void)state;
+    add_pod("a", "0")->files = 3 * MI;
+    add_pod("c", "0")->files = 3 * MI;
+    for (uint64_t release_ms = 150; release_ms <= 15000; release_ms *= 10) {
+        struct sim_pod *pod = add_pod("b", "0");
+        pod->files = sim.disk;
+        pod->release_ms = release_ms;
+        run(40);
+        assert_true(pod->is_evicted);
+        run(200);
+    }
+    assert_int_equal(sim.evictions, 3);
+}
+
+static void brief_pressure_from_the_host_evicts_no_pod(void **state)
+{
+    (void)state;
+    struct sim_pod *steady = add_pod("a", "0");
+    add_pod("b", "0")->files = 3 * MI;
+    steady->files = sim.disk;
+    steady->scan_ms = 100;
+    for (int i = 0; i < 10; i++) {
+        sim.relief_ms = sim.now_ms + 1500;
+        run(20);
+    }
+    assert_int_equal(sim.evictions, 0);
+}
+
+static void observations_have_jitter(void **state)
+{
+    (void)state;
+    bool varies = false;
+    for (int i = 0; i < 20; i++) {
+        run(1);
+        assert_in_range(sim.tick_ms, 500, 1500);
+        varies |= sim.tick_ms != TICK_MS;
+    }
+    assert_true(varies);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -595,6 +666,9 @@ int main(void)
         TEST(users_of_a_large_image_are_evicted_together),
         TEST(requests_do_not_protect_a_namespace_that_explains_the_pressure),
         TEST(requests_protect_within_the_allowance_or_against_a_large_excess),
+        TEST(pod_that_releases_its_files_during_each_scan_is_evicted),
+        TEST(brief_pressure_from_the_host_evicts_no_pod),
+        TEST(observations_have_jitter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
