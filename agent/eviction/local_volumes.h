@@ -55,8 +55,9 @@ struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_boo
  * has a baseline of 0. */
 void local_volumes_list(struct local_volumes *volumes, const struct claims *claims,
                         const struct tt_map *baseline);
-/* Sets `is_reserved` and `used` of each listed volume; `used` is 0 for a volume that is not on the file system of
- * scan->root. Limits the entries per namespace and returns early as usage_measure does. */
+/* Sets `is_reserved` and `used` of each listed volume; `used` is 0 for a volume that is not on
+ * the file system of scan->root. Limits the entries per namespace and returns early as
+ * usage_measure does. */
 void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan);
 /* Returns the namespace whose volumes have the largest charge. The charge is their total growth
  * since the baseline if there is one and that growth reaches `threshold`. Otherwise it is only the

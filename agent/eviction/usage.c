@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/runtime/cri.h"
 #include "agent/volumes/collect.h"
 #include "agent/volumes/volumes.h"
 #include "base/map.h"
@@ -16,8 +17,6 @@
 #include "model/schema/quantity.h"
 
 #define STORAGE "ephemeral-storage"
-/* The root of containerd's CRI plugin, which is a sibling of the snapshotter's directory. */
-#define CRI_PLUGIN "io.containerd.grpc.v1.cri"
 
 enum {
     DEPTH_MAX = 256,
@@ -208,8 +207,8 @@ void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MA
     } else if (tt_str_starts(tt_str_c(name), TT_STR(USAGE_SNAPSHOTS))) {
         (void)snprintf(out, PATH_MAX, "%s/%s", image_fs, name);
     } else {
-        (void)snprintf(out, PATH_MAX, "%.*s/" CRI_PLUGIN "/%s", (int)(slash - image_fs), image_fs,
-                       name);
+        (void)snprintf(out, PATH_MAX, "%.*s/" CONTAINERD_CRI_DIR "/%s", (int)(slash - image_fs),
+                       image_fs, name);
     }
 }
 
