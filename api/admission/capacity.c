@@ -5,10 +5,13 @@
 #include <inttypes.h>
 
 #include "api/admission/deputy.h"
+#include "api/admission/seal.h"
 #include "lib/json/find.h"
 #include "model/execution/journal.h"
 #include "model/kinds/core/pod_slots.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/object/pack.h"
+#include "model/object/storable.h"
 #include "model/schema/quantity.h"
 
 enum {
@@ -241,4 +244,31 @@ int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, s
                    "the pod leaves no room for the status of its containers; reduce its size by "
                    "%zu bytes",
                    size - TT_OBJECT_SIZE_MAX);
+}
+
+int tt_capacity_check_object(const struct tt_admission *writer, struct tt_str key,
+                             struct tt_str text, struct tt_err *err)
+{
+    if (text.len / 2 < TT_OBJECT_VALUES_MAX) { /* each value takes at least two bytes */
+        return TT_OK;
+    }
+    const struct tt_item *old = tt_version_get(writer->version, key);
+    /* A Secret may have 1 MiB of data and its metadata. */
+    bool is_packed = text.len > TT_OBJECT_SIZE_MAX && tt_str_starts(key, TT_STR("o/core/secrets/"));
+    size_t size = is_packed ? tt_pack_size(text) : text.len;
+    size_t size_max = is_packed ? TT_OBJECT_GROWN_MAX : TT_OBJECT_SIZE_MAX;
+    if (size > size_max && (old == NULL || size > old->value.bytes.len)) {
+        return TT_FAIL(err, TT_ETOOLARGE, "a client may not grow an object beyond %zu bytes",
+                       size_max);
+    }
+    size_t count = tt_json_find_count(text);
+    struct tt_str before;
+    if (count <= TT_OBJECT_VALUES_MAX ||
+        (old != NULL && tt_item_text(old, writer->sealer, writer->arena, &before, NULL) == TT_OK &&
+         tt_json_find_count(before) >= count)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ETOOLARGE,
+                   "a client may not grow an object beyond %d JSON values and keys",
+                   TT_OBJECT_VALUES_MAX);
 }

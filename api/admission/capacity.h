@@ -75,5 +75,10 @@ bool tt_capacity_is_deleting(struct tt_str json, uint32_t splice);
  * Returns TT_ETOOLARGE if it does not and leaves less room than the pod in `version`. */
 int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, struct tt_str text,
                           struct tt_err *err) TT_MUST_USE;
+/* Checks that the object `text`, which a user supplies, leaves room for what the control plane
+ * writes. Returns TT_ETOOLARGE if its size or its number of values exceeds both the clients' limit
+ * and that of the stored object. Uses the version, the sealer and the arena of `writer`. */
+int tt_capacity_check_object(const struct tt_admission *writer, struct tt_str key,
+                             struct tt_str text, struct tt_err *err) TT_MUST_USE;
 
 #endif

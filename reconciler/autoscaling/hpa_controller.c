@@ -10,6 +10,7 @@
 #include "model/object/autoscaled.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/hpa.h"
+#include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/index.h"
@@ -178,7 +179,7 @@ static int write_scale(struct hpa_pass *run, int64_t replicas, struct tt_err *er
         !tt_json_set(object.doc, object.root, path, yyjson_mut_sint(object.doc, replicas))) {
         return TT_TOO_LARGE(err, "the autoscaler's target");
     }
-    return tt_pass_update_admitted(run->pass, &run->target, &object, err);
+    return tt_pass_scale(run->pass, &run->target, &object, err);
 }
 
 struct release {

@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "lib/json/build.h"
 #include "model/schema/format.h"
+#include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/pass_capacity.h"
 
 #include <stdarg.h>
@@ -231,7 +232,7 @@ int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
     }
     yyjson_mut_val *spec = build_spec(pass, object.doc, slot, bound);
     return tt_json_put(object.doc, object.root, TT_STR("spec"), spec)
-               ? tt_pass_update_admitted(pass, &view, &object, err)
+               ? tt_pass_scale(pass, &view, &object, err)
                : TT_TOO_LARGE(err, "the pass");
 }
 

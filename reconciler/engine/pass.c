@@ -13,6 +13,7 @@
 #include "model/object/renames.h"
 #include "model/object/secret.h"
 #include "model/object/storable.h"
+#include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -519,26 +520,13 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_st
     return r != TT_OK ? r : add_put(pass, key, 0, &object, err);
 }
 
-/* The state of a pass before admission, which may add side writes. */
-struct checkpoint {
-    size_t write_count, side_write_count;
-    struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
-};
-
-static void checkpoint_init(struct checkpoint *before, const struct tt_pass *pass)
-{
-    before->write_count = pass->write_count;
-    before->side_write_count = pass->side_write_count;
-    memcpy(before->side_writes, pass->side_writes, sizeof pass->side_writes);
-}
-
 /* Checks an admitted write, whose result so far is `r`, against the store's limits. On failure,
  * discards its side writes, because the controller may still commit the rest of the pass. */
-static int finish_admitted(struct tt_pass *pass, const struct checkpoint *before, int r,
-                           struct tt_err *err)
+static int finish_admitted(struct tt_pass *pass, const struct tt_pass_savepoint *before,
+                           bool is_scaling, int r, struct tt_err *err)
 {
     if (r == TT_OK && pass->write_count > before->write_count) {
-        r = pass_capacity_check_last(pass, err);
+        r = pass_capacity_check_last(pass, pass->deputy != NULL && !is_scaling, err);
     }
     if (r != TT_OK) {
         pass->side_write_count = before->side_write_count;
@@ -550,9 +538,8 @@ static int finish_admitted(struct tt_pass *pass, const struct checkpoint *before
 int tt_pass_create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_str ns,
                    yyjson_mut_doc *doc, struct tt_err *err)
 {
-    struct checkpoint before;
-    checkpoint_init(&before, pass);
-    return finish_admitted(pass, &before, create(pass, kind, ns, doc, err), err);
+    const struct tt_pass_savepoint before = tt_pass_save(pass);
+    return finish_admitted(pass, &before, false, create(pass, kind, ns, doc, err), err);
 }
 
 /* Discards the write at index `at`, if any, if it stores the same text again. Encoding normalizes
@@ -601,11 +588,11 @@ int tt_pass_update(struct tt_pass *pass, const struct tt_view *view, struct tt_o
 }
 
 static int update_admitted(struct tt_pass *pass, const struct tt_view *view,
-                           struct tt_object *object, enum tt_object_part part, struct tt_err *err)
+                           struct tt_object *object, enum tt_object_part part, bool is_scaling,
+                           struct tt_err *err)
 {
     struct tt_object old;
-    struct checkpoint before;
-    checkpoint_init(&before, pass);
+    const struct tt_pass_savepoint before = tt_pass_save(pass);
     int r = tt_pass_edit_as(pass, view, object->kind, &old, err);
     if (r == TT_OK) {
         r = tt_object_prepare_update(object, &old, part, err);
@@ -615,19 +602,25 @@ static int update_admitted(struct tt_pass *pass, const struct tt_view *view,
     }
     r = r == TT_OK ? add_update(pass, view, object, &old, err)
                    : TT_WRAP(err, r, "change %.*s", TT_STR_ARG(view->item->key));
-    return finish_admitted(pass, &before, r, err);
+    return finish_admitted(pass, &before, is_scaling, r, err);
 }
 
 int tt_pass_update_admitted(struct tt_pass *pass, const struct tt_view *view,
                             struct tt_object *object, struct tt_err *err)
 {
-    return update_admitted(pass, view, object, TT_PART_MAIN, err);
+    return update_admitted(pass, view, object, TT_PART_MAIN, false, err);
+}
+
+int tt_pass_scale(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                  struct tt_err *err)
+{
+    return update_admitted(pass, view, object, TT_PART_MAIN, true, err);
 }
 
 int tt_pass_resize(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    struct tt_err *err)
 {
-    return update_admitted(pass, view, object, TT_PART_RESIZE, err);
+    return update_admitted(pass, view, object, TT_PART_RESIZE, true, err);
 }
 
 /* Relies on the object if the pass has `before` earlier writes but added no status write. `r` is

@@ -18,7 +18,7 @@ static struct tt_txn_op op_of(const struct tt_pass_write *write)
                               .value = {.codec = TT_CODEC_JSON, .bytes = write->json}};
 }
 
-int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
+int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content, struct tt_err *err)
 {
     struct tt_pass_write *write = &pass->writes[pass->write_count - 1];
     const struct tt_txn_op op = op_of(write);
@@ -26,7 +26,14 @@ int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
     struct tt_capacity_request request = {.ns = tt_usage_namespace_of(op.key, &op.value),
                                           .growth = tt_capacity_growth(pass->version, &op),
                                           .priority = is_report ? TT_WRITE_REPORT : TT_WRITE_NEW};
+    const struct tt_admission writer = {.version = pass->version,
+                                        .arena = pass->arena,
+                                        .deputy = pass->deputy,
+                                        .sealer = pass->seal != NULL ? pass->seal->sealer : NULL};
     int r = tt_capacity_check_pod(pass->version, op.key, write->json, err);
+    if (r == TT_OK && is_user_content) {
+        r = tt_capacity_check_object(&writer, op.key, write->json, err);
+    }
     if (r != TT_OK) {
         tt_pass_truncate(pass, pass->write_count - 1);
         return r;
@@ -40,7 +47,6 @@ int pass_capacity_check_last(struct tt_pass *pass, struct tt_err *err)
     }
     struct tt_err cause;
     tt_err_init(&cause);
-    const struct tt_admission writer = {.arena = pass->arena, .deputy = pass->deputy};
     if (tt_capacity_check_write(pass->version, &writer, op.key, false, request, &cause) == TT_OK) {
         return TT_OK;
     }

@@ -18,12 +18,9 @@
 #include "api/serve/convert.h"
 #include "api/serve/throttle.h"
 #include "base/egress.h"
-#include "lib/json/find.h"
 #include "model/audit/changes.h"
 #include "model/integration/unserved.h"
 #include "model/kinds/site/placed.h"
-#include "model/object/pack.h"
-#include "model/object/storable.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
@@ -511,47 +508,25 @@ static int check_growth(struct api_request *rq, const struct api_write *op,
                         struct tt_version *version, struct tt_err *err)
 {
     enum { NODE_MAX = 128 << 10, STATUS_MAX = 192 << 10 }; /* the latter fits 64 containers */
-    size_t agent_max = tt_str_starts(op->key, TT_STR("o/core/pods/")) ? STATUS_MAX : NODE_MAX;
-    bool is_agent = rq->subject.kind == TT_SUBJECT_AGENT;
-    size_t size_max = is_agent ? agent_max : TT_OBJECT_SIZE_MAX;
-    if (op->action != API_WRITE_PUT || op->is_system || op->text.len <= size_max) {
+    if (op->action != API_WRITE_PUT || op->is_system) {
+        return TT_OK;
+    }
+    if (rq->subject.kind != TT_SUBJECT_AGENT) {
+        const struct tt_admission writer = {
+            .version = version, .arena = rq->arena, .sealer = rq->worker->api->config.sealer};
+        int r = tt_capacity_check_object(&writer, op->key, op->text, err);
+        return r != TT_OK ? r : tt_capacity_check_pod(version, op->key, op->text, err);
+    }
+    size_t size_max = tt_str_starts(op->key, TT_STR("o/core/pods/")) ? STATUS_MAX : NODE_MAX;
+    if (op->text.len <= size_max) {
         return TT_OK;
     }
     const struct tt_item *old = tt_version_get(version, op->key);
-    bool is_secret = !is_agent && tt_str_starts(op->key, TT_STR("o/core/secrets/"));
-    size_t size = is_secret ? tt_pack_size(op->text) : op->text.len;
-    size_max = is_secret ? TT_OBJECT_GROWN_MAX : size_max; /* 1 MiB of data and its metadata */
-    if (size <= size_max || (old && old->value.bytes.len >= size) ||
-        (is_agent && written_size(rq, op->text) <= size_max)) {
+    if ((old && old->value.bytes.len >= op->text.len) || written_size(rq, op->text) <= size_max) {
         return TT_OK;
     }
-    return TT_FAIL(err, TT_ETOOLARGE, "%s may not grow an object beyond %zu bytes",
-                   is_agent ? "a node agent" : "a client", size_max);
-}
-
-/* Limits a client's pod, and the values of any client's object. Each takes at least two bytes. */
-static int check_content(struct api_request *rq, const struct api_write *op,
-                         struct tt_version *version, struct tt_err *err)
-{
-    if (op->action != API_WRITE_PUT || op->is_system || rq->subject.kind == TT_SUBJECT_AGENT) {
-        return TT_OK;
-    }
-    int r = tt_capacity_check_pod(version, op->key, op->text, err);
-    if (r != TT_OK || op->text.len / 2 < TT_OBJECT_VALUES_MAX) {
-        return r;
-    }
-    size_t count = tt_json_find_count(op->text);
-    const struct tt_item *old = tt_version_get(version, op->key);
-    struct tt_str before;
-    if (count <= TT_OBJECT_VALUES_MAX ||
-        (old != NULL &&
-         tt_item_text(old, rq->worker->api->config.sealer, rq->arena, &before, NULL) == TT_OK &&
-         tt_json_find_count(before) >= count)) {
-        return TT_OK;
-    }
-    return TT_FAIL(err, TT_ETOOLARGE,
-                   "a client may not grow an object beyond %d JSON values and keys",
-                   TT_OBJECT_VALUES_MAX);
+    return TT_FAIL(err, TT_ETOOLARGE, "a node agent may not grow an object beyond %zu bytes",
+                   size_max);
 }
 
 static int rely_on_rbac(const struct api_request *rq, struct api_write *op, struct tt_err *err)
@@ -595,9 +570,6 @@ static int run_admission(struct api_request *rq, struct api_write *op, struct tt
     }
     if (r == TT_OK) {
         r = check_growth(rq, op, version, err);
-    }
-    if (r == TT_OK) {
-        r = check_content(rq, op, version, err);
     }
     if (r == TT_OK && rq->query.planned_at > 0) {
         r = api_write_check_plan(rq, op, version, err);

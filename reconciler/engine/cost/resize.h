@@ -19,5 +19,10 @@ bool tt_pod_may_be_resized(const struct tt_item *pod);
  * quota, a LimitRange, a policy or the node's size prevents it. */
 int tt_pass_resize(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                    struct tt_err *err) TT_MUST_USE;
+/* Adds an update like tt_pass_update_admitted, but one that may use the room reserved for the
+ * control plane, so that a large object cannot evade a bound. Use it only for fields of bounded
+ * size, such as a replica count. */
+int tt_pass_scale(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                  struct tt_err *err) TT_MUST_USE;
 
 #endif

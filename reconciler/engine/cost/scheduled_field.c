@@ -3,6 +3,7 @@
 
 #include "api/admission/review.h"
 #include "model/cost/scaling.h"
+#include "reconciler/engine/cost/resize.h"
 
 struct search {
     struct tt_pass *pass;
@@ -77,7 +78,7 @@ static int dry_run_update(struct tt_pass *pass, const struct tt_deputy *deputy,
     if (pass->reviews != NULL) {
         pass->reviews->is_dry_run = true;
     }
-    int r = tt_pass_update_admitted(pass, resource, object, err);
+    int r = tt_pass_scale(pass, resource, object, err);
     if (pass->reviews != NULL) {
         pass->reviews->is_dry_run = false;
     }

@@ -4,6 +4,7 @@
 
 #include "api/admission/deputy.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/effects/effect.h"
 #include "store/audit.h"
 #include "tests/unit/store/store_support.h"
@@ -229,9 +230,51 @@ static void a_pass_fails_if_the_store_would_ignore_a_record(void **state)
     world_free(world);
 }
 
+/* Updates the ConfigMap with `update` on behalf of a user, so that it has a string of `size` bytes
+ * and `count` further keys. Returns the result. */
+static int pad(struct world *world, __typeof__(tt_pass_update_admitted) *update, size_t size,
+               size_t count)
+{
+    const struct tt_deputy deputy = {.subject.user = TT_STR("alice")};
+    const struct tt_object_ref ref = world_ref("", "configmaps", "default", "a");
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object object;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
+    yyjson_mut_val *data = yyjson_mut_obj(object.doc);
+    char *text = memset(tt_arena_alloc(pass->arena, size), 'x', size);
+    assert_true(yyjson_mut_obj_add_strn(object.doc, data, "a", text, size));
+    assert_true(tt_json_set(object.doc, object.root, "data", data));
+    for (size_t i = 0; i < count; i++) {
+        static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+        const char *key = tt_arena_printf(pass->arena, "%c%c%c", letters[i / 52 / 52],
+                                          letters[i / 52 % 52], letters[i % 52]);
+        assert_true(yyjson_mut_obj_add_str(object.doc, data, key, ""));
+    }
+    pass->deputy = &deputy;
+    int r = update(pass, &view, &object, NULL);
+    assert_int_equal(pass->write_count, r == TT_OK);
+    world_commit(world, pass);
+    return r;
+}
+
+static void writes_on_behalf_of_a_user_have_the_limits_of_clients(void **state)
+{
+    (void)state;
+    struct world *world = start();
+    assert_int_equal(pad(world, tt_pass_update_admitted, TT_OBJECT_SIZE_MAX - 10, 0), TT_ETOOLARGE);
+    assert_int_equal(pad(world, tt_pass_update_admitted, 1, 100000), TT_ETOOLARGE);
+    assert_int_equal(pad(world, tt_pass_update_admitted, 1, 99000), TT_OK);
+    assert_int_equal(pad(world, tt_pass_scale, TT_OBJECT_SIZE_MAX - 10, 0), TT_OK);
+    assert_int_equal(pad(world, tt_pass_update_admitted, TT_OBJECT_SIZE_MAX - 20, 0), TT_OK);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(writes_on_behalf_of_a_user_have_the_limits_of_clients),
         cmocka_unit_test(a_generated_name_that_the_pass_has_used_is_drawn_again),
         cmocka_unit_test(impossible_writes_fail),
         cmocka_unit_test(a_full_arena_does_not_make_an_encrypted_object_opaque),
