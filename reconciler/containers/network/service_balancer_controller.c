@@ -15,6 +15,7 @@
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/service_cache.h"
+#include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -586,6 +587,29 @@ static int write_status(struct tt_pass *pass, const struct tt_item *item,
     return tt_pass_update(pass, &service, &object, TT_PART_STATUS, err);
 }
 
+struct status_update {
+    struct tt_pass *pass;
+    const struct tt_item *service;
+    const struct assignment *desired;
+};
+
+/* Writes a Service's status and, if it is the first, the row that serializes the passes. */
+static int update_service(void *ctx, struct tt_err *err)
+{
+    const struct status_update *update = ctx;
+    struct tt_pass *pass = update->pass;
+    if (pass->write_count == 0) {
+        TT_AUTO_BUF struct tt_buf row;
+        tt_buf_init(&row, CLAIM_SIZE);
+        tt_buf_printf(&row, "{\"time\":%llu}", (unsigned long long)pass->now_ms);
+        int r = tt_pass_put_row(pass, TT_STR("network"), TT_STR("load-balancers"), &row, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return write_status(pass, update->service, update->desired, err);
+}
+
 static bool uses_pool(const struct balancer_pass *rec, const struct tt_view *service)
 {
     bool has_pool = false;
@@ -642,14 +666,12 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
     if (r != TT_OK || is_current(service, &desired)) {
         return r;
     }
-    if (rec->pass->write_count == 0) {
-        TT_AUTO_BUF struct tt_buf row;
+    struct status_update update = {rec->pass, service->item, &desired};
+    if (tt_pass_attempt_or_report(rec->pass, service->item, "SyncLoadBalancerFailed",
+                                  update_service, &update)) {
         (void)snprintf(rec->self->turn, TURN_SIZE, "%.*s", TT_STR_ARG(prefix)); /* it fits */
-        tt_buf_init(&row, CLAIM_SIZE);
-        tt_buf_printf(&row, "{\"time\":%llu}", (unsigned long long)rec->pass->now_ms);
-        r = tt_pass_put_row(rec->pass, TT_STR("network"), TT_STR("load-balancers"), &row, err);
     }
-    return r != TT_OK ? r : write_status(rec->pass, service->item, &desired, err);
+    return TT_OK;
 }
 
 /* ---- the controller ---- */

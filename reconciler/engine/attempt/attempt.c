@@ -6,7 +6,7 @@
 #include "api/admission/review.h"
 #include "reconciler/engine/audit/record.h"
 
-enum { ARENA_CHUNK = 16 << 10 };
+enum { ARENA_CHUNK = 16 << 10, RETRY_MS = 30000 };
 
 /* Moves *text to the arena. Returns false if the arena is full. */
 static bool keep(struct tt_arena *arena, struct tt_str *text)
@@ -105,4 +105,22 @@ int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *e
     }
     return TT_FAIL(err, TT_ETOOLARGE, "the pass exceeds its memory limit of %d MiB",
                    TT_PASS_ARENA_MAX >> 20);
+}
+
+bool tt_pass_attempt_or_report(struct tt_pass *pass, const struct tt_item *item, const char *reason,
+                               int (*run)(void *ctx, struct tt_err *err), void *ctx)
+{
+    const struct tt_pass_savepoint before = tt_pass_save(pass);
+    struct tt_view view;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (tt_pass_attempt(pass, run, ctx, &cause) == TT_OK) {
+        return true;
+    }
+    tt_pass_roll_back(pass, &before);
+    if (tt_pass_peek(pass, item, &view, NULL) == TT_OK) {
+        tt_pass_event(pass, &view, TT_EVENT_WARNING, reason, "%s", tt_err_cause(&cause));
+    }
+    tt_pass_requeue_after(pass, RETRY_MS);
+    return false;
 }

@@ -28,5 +28,11 @@ void tt_pass_roll_back(struct tt_pass *pass, const struct tt_pass_savepoint *bef
  * usual (tt_pass_check_memory). Attempts can be nested. */
 int tt_pass_attempt(struct tt_pass *pass, int (*run)(void *ctx, struct tt_err *err), void *ctx,
                     struct tt_err *err) TT_MUST_USE;
+/* Attempts the work for the object `item` in a pass that namespaces share, and reports whether it
+ * succeeded. Any error rolls the attempt back and becomes a warning Event with `reason`, because a
+ * failed pass would delay all namespaces by its backoff. The key is then requeued, and peeked views
+ * become invalid. The transaction must have room for the writes (tt_pass_is_full). */
+bool tt_pass_attempt_or_report(struct tt_pass *pass, const struct tt_item *item, const char *reason,
+                               int (*run)(void *ctx, struct tt_err *err), void *ctx);
 
 #endif

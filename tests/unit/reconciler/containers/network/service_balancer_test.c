@@ -3,6 +3,7 @@
 #include "reconciler/containers/containers.h"
 #include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
+#include "tests/unit/reconciler/large.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { LARGE_SIZE = 8 << 10 };
@@ -328,11 +329,23 @@ static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state
     expect(world, "a", "x", "AddressPool 192.0.2.2");
 }
 
+static void service_without_room_for_its_status_does_not_block_others(void **state)
+{
+    struct world *world = *state;
+    add_pool(world);
+    add_service(world, "a", "x", "");
+    world_edit(world, world_ref("", "services", "a", "x"), large_fill);
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "NodeAddresses 192.0.2.1");
+    assert_true(world_has_event(world, "Service/x Warning SyncLoadBalancerFailed"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(service_without_room_for_its_status_does_not_block_others),
         TEST(port_stays_with_its_service_while_no_node_is_ready),
         TEST(pool_serves_only_its_namespaces),
         TEST(tenant_gets_a_share_of_a_common_pool),
