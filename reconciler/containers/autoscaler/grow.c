@@ -13,9 +13,12 @@
 #include "base/hash.h"
 #include "model/cost/scaling.h"
 #include "model/kinds/core/normalize.h"
+#include "model/object/selector.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/ranking.h"
+#include "reconciler/engine/attempt/attempt.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     POOLS_MAX = 128,
@@ -28,6 +31,7 @@ enum {
     NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
     WORK_MAX = 4000000,       /* node evaluations per pass */
     CHOICES_MAX = 4,          /* pools from which a pass picks one to grow */
+    UNUSABLE_NODES_MAX = 2,   /* see is_displaced */
     /* The budget of a namespace whose nodes are not shared: */
     TENANT_DAEMONS_MAX = 32,
     TENANT_NEW_NODES_MAX = 128,  /* that are being created and are dedicated to it */
@@ -45,14 +49,26 @@ struct tenant {
     uint64_t cpu_ns;
 };
 
+struct daemon {
+    struct tt_view template;
+    const struct tt_label_selector *node_selector; /* of its namespace */
+    bool is_global; /* it also counts in the pools of other namespaces */
+};
+
+/* A member's Node, with the requests of the DaemonSet pods that are bound to it. */
+struct sample {
+    const struct node_info *node;
+    uint64_t create_revision;
+    struct resources overhead;
+};
+
 struct growth {
     const struct autoscaler *scaler; /* borrowed */
     struct node_pool pools[POOLS_MAX];
     size_t pool_count;
     struct movable pods[PODS_MAX];
     size_t pod_count;
-    struct tt_view daemons[DAEMONS_MAX]; /* the pod templates of DaemonSets */
-    bool has_pods[DAEMONS_MAX];
+    struct daemon daemons[DAEMONS_MAX];
     size_t daemon_count;
     struct node_info *nodes[NEW_NODES_MAX];            /* simulated, in order of addition */
     const struct node_pool *node_pools[NEW_NODES_MAX]; /* the pool of each */
@@ -188,11 +204,19 @@ static int add_daemon(void *ctx, const struct tt_view *peeked, struct tt_err *er
         return TT_OK;
     }
     tenant->daemon_count++;
-    growth->has_pods[growth->daemon_count] =
-        tt_view_i64(peeked, "status.currentNumberScheduled", 0) > 0;
-    struct tt_view *view = &growth->daemons[growth->daemon_count++];
-    int r = tt_pass_view(growth->scaler->pass, peeked->item, view, err);
-    return r == TT_OK ? use_template(growth->scaler->pass, view, err) : r;
+    struct tt_pass *pass = growth->scaler->pass;
+    struct daemon *daemon = &growth->daemons[growth->daemon_count];
+    if (tt_label_selector_parse(pass->arena, tt_pass_node_selector(pass, peeked->ref.ns),
+                                &daemon->node_selector, NULL) != TT_OK) {
+        return TT_OK; /* its controller creates no pods either */
+    }
+    /* A template has not passed the quota, so a tenant can request anything in it (ADR 0573). */
+    daemon->is_global =
+        tenant->is_trusted || (!tt_pass_has_tenants(pass, peeked->ref.ns) &&
+                               tt_view_i64(peeked, "status.currentNumberScheduled", 0) > 0);
+    growth->daemon_count++;
+    int r = tt_pass_view(pass, peeked->item, &daemon->template, err);
+    return r == TT_OK ? use_template(pass, &daemon->template, err) : r;
 }
 
 /* Checks that the pod's claims are usable, and sets *ret_is_pinned if they tie it to a node. Reads
@@ -299,12 +323,15 @@ static int load(struct growth *growth, struct tt_err *err)
 
 /* ---- simulated nodes ---- */
 
-static void add_daemon_pod(struct node_info *node, const struct tt_view *pod)
+static void add_daemon_pod(struct node_info *node, const struct daemon *daemon)
 {
+    const struct tt_view *pod = &daemon->template;
     const struct demand demand = {.pod = pod};
     struct resources requests;
     struct tt_str extra;
-    if (!ranking_allows(node, &demand)) {
+    if (!tt_label_selector_imatch(daemon->node_selector,
+                                  tt_json_get(node->view.root, "metadata.labels")) ||
+        !ranking_allows(node, &demand)) {
         return;
     }
     resources_of_pod(pod, &requests);
@@ -314,8 +341,7 @@ static void add_daemon_pod(struct node_info *node, const struct tt_view *pod)
     resources_fini(&requests);
 }
 
-/* Adds a node of the location, charged with the DaemonSet pods that it would run. Another tenant's
- * DaemonSet counts only if it has a pod, because its quota may admit none. */
+/* Adds a node of the location, charged with the DaemonSet pods that it would run. */
 static bool push_node(struct growth *growth, const struct node_pool *pool, int64_t location)
 {
     struct tenant *owner = tenant_of(growth, pool->view.ref.ns);
@@ -330,8 +356,8 @@ static bool push_node(struct growth *growth, const struct node_pool *pool, int64
     growth->node_pools[growth->node_count] = pool;
     growth->nodes[growth->node_count++] = node;
     for (size_t i = 0; i < growth->daemon_count; i++) {
-        struct tenant *tenant = tenant_of(growth, growth->daemons[i].ref.ns);
-        if ((tenant->is_trusted || tenant == owner || growth->has_pods[i]) && !is_spent(tenant)) {
+        struct tenant *tenant = tenant_of(growth, growth->daemons[i].template.ref.ns);
+        if ((tenant == owner || growth->daemons[i].is_global) && !is_spent(tenant)) {
             add_daemon_pod(node, &growth->daemons[i]);
             charge(growth, tenant);
         }
@@ -411,6 +437,64 @@ static int64_t headroom_of(const struct node_pool *pool, int64_t location, const
     return pool->active < pool->size ? 0 : most.count - pool->size;
 }
 
+static void sum_overhead(struct growth *growth, struct sample *sample)
+{
+    const struct node_info *node = sample->node;
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (!pod->is_daemon) {
+            continue;
+        }
+        struct tenant *tenant = tenant_of(growth, pod->ns);
+        if (is_spent(tenant)) {
+            resources_add_relevant(&sample->overhead, &pod->requests, 1, &node->allocatable);
+        } else {
+            resources_add(&sample->overhead, &pod->requests);
+            charge(growth, tenant);
+        }
+    }
+}
+
+/* Samples the Nodes of a location, and returns their number. The caller frees each overhead. */
+static size_t sample_nodes(struct growth *growth, const struct node_pool *pool, int64_t location,
+                           struct sample *ret_samples)
+{
+    size_t count = 0;
+    charge(growth, NULL);
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct node_info *node = pool->nodes[i].node;
+        if (node == NULL || pool->nodes[i].location != location || node->dedicated.len > 0) {
+            continue;
+        }
+        TT_AUTO_FREE char *key = tt_xasprintf("o/core/nodes//%s", node->name);
+        const struct tt_item *item = tt_version_get(growth->scaler->pass->version, tt_str_c(key));
+        if (item != NULL && node->is_ready) {
+            ret_samples[count] =
+                (struct sample){.node = node, .create_revision = item->create_revision};
+            sum_overhead(growth, &ret_samples[count++]);
+        }
+    }
+    return count;
+}
+
+/* Reports whether DaemonSet pods leave no room for the pod on most of the nodes that have joined
+ * while it waited. The simulation omits tenants' DaemonSets, so it would keep adding such nodes. */
+static bool is_displaced(struct growth *growth, const struct movable *pod,
+                         const struct sample *samples, size_t count)
+{
+    int excess = 0; /* of unusable nodes over usable ones */
+    for (const struct sample *at = samples; at < samples + count; at++) {
+        struct tt_str extra;
+        if (at->create_revision > pod->view.item->create_revision) {
+            enum resources_fit fit = resources_check(&at->node->allocatable, &at->overhead,
+                                                     &pod->info->requests, &extra);
+            excess += fit == RESOURCES_FIT || at->overhead.pods == 0 ? -1 : 1;
+        }
+    }
+    charge(growth, tenant_of(growth, pod->info->ns));
+    return excess >= UNUSABLE_NODES_MAX;
+}
+
 static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
                                  int64_t location, int64_t headroom)
 {
@@ -418,11 +502,18 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
         .rate = node_pool_rate(pool, location),
         .is_spot = tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)location))};
     size_t first = growth->node_count;
+    TT_AUTO_FREE struct sample *samples = tt_xcalloc(pool->count + 1, sizeof *samples);
+    size_t sample_count = sample_nodes(growth, pool, location, samples);
     bool has_spare = push_node(growth, pool, location); /* the last node is empty */
     option.cpu_milli = has_spare ? (int64_t)growth->nodes[first]->allocatable.cpu_milli : 0;
     for (size_t i = 0; i < growth->pod_count; i++) {
         const struct movable *pod = &growth->pods[i];
         if (!place(growth, pod, first)) {
+            continue;
+        }
+        if (is_displaced(growth, pod, samples, sample_count)) {
+            growth->obstacles[i] = "DaemonSet pods leave no room for the pod on new nodes";
+            sched_cache_move(growth->scaler->cache, pod->info, NULL);
             continue;
         }
         option.pods++;
@@ -431,6 +522,9 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
         }
     }
     pop_nodes(growth, first);
+    for (size_t i = 0; i < sample_count; i++) {
+        resources_fini(&samples[i].overhead);
+    }
     return option;
 }
 
@@ -608,8 +702,9 @@ static void spread(struct growth *growth, struct choice *choice)
     }
 }
 
-static int grow(struct growth *growth, const struct choice *choice, struct tt_err *err)
+static int grow(void *ctx, struct tt_err *err)
 {
+    const struct choice *choice = ctx;
     struct node_pool *pool = choice->pool;
     int64_t size = pool->size + choice->option.nodes;
     int r = node_pool_edit(pool, err);
@@ -619,7 +714,7 @@ static int grow(struct growth *growth, const struct choice *choice, struct tt_er
     yyjson_mut_doc *doc = pool->object.doc;
     bool has_location = choice->location >= 0;
     const char *where = has_location
-                            ? tt_arena_printf(growth->scaler->pass->arena, " at location %lld",
+                            ? tt_arena_printf(pool->scaler->pass->arena, " at location %lld",
                                               (long long)choice->location)
                             : "";
     node_pool_unset(pool, "location");
@@ -628,16 +723,16 @@ static int grow(struct growth *growth, const struct choice *choice, struct tt_er
          !node_pool_set(pool, "location", yyjson_mut_sint(doc, choice->location)))) {
         return TT_TOO_LARGE(err, "the pool status");
     }
-    tt_pass_event(growth->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledUp",
+    tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledUp",
                   "growing from %lld to %lld members%s for %lld unschedulable pods",
                   (long long)pool->size, (long long)size, where, (long long)choice->option.pods);
-    return tt_pass_update_status(growth->scaler->pass, &pool->view, &pool->object, err);
+    return tt_pass_update_status(pool->scaler->pass, &pool->view, &pool->object, err);
 }
 
 /* Chooses the best pool and, while that serves only one namespace, the best for the others. Grows
  * one of them at random, so that a pool that is always the cheapest, or that keeps changing and
  * fails the commit, does not keep the others from growing. The commit enqueues the next pass. */
-static int grow_best(struct growth *growth, struct tt_err *err)
+static void grow_best(struct growth *growth)
 {
     struct choice choices[CHOICES_MAX];
     size_t count = 0;
@@ -658,9 +753,15 @@ static int grow_best(struct growth *growth, struct tt_err *err)
     }
     if (count == 0) {
         explain(growth);
-        return TT_OK;
+        return;
     }
-    return grow(growth, &choices[tt_rng_below(&growth->scaler->pass->rng, count)], err);
+    struct tt_pass *pass = growth->scaler->pass;
+    size_t first = tt_rng_below(&pass->rng, count);
+    for (size_t i = 0; i < count && pass->write_count == 0; i++) {
+        struct choice *choice = &choices[(first + i) % count];
+        (void)tt_pass_attempt_or_report(pass, choice->pool->view.item, "FailedToScaleUpGroup", grow,
+                                        choice);
+    }
 }
 
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
@@ -679,7 +780,9 @@ int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
     int r = load(growth, err);
     if (r == TT_OK && growth->pool_count > 0) {
         tt_pass_requeue_after(scaler->pass, 5 * NODE_POOL_PERIOD_MS); /* members become overdue */
-        r = place_on_upcoming(growth) ? grow_best(growth, err) : TT_OK;
+        if (place_on_upcoming(growth)) {
+            grow_best(growth);
+        }
         pop_nodes(growth, 0);
     }
     tt_map_free(growth->tenants);

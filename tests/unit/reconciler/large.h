@@ -30,6 +30,12 @@ static inline void large_fill(struct tt_object *object)
     char *padding = memset(tt_arena_alloc(object->arena, size), 'x', size);
     assert_true(tt_json_set_str(object->doc, object->root, "metadata.annotations.a",
                                 tt_str(padding, size)));
+    /* The limit applies before renamed fields get their stored names, which may be shorter. */
+    for (tt_buf_reset(&text); tt_object_encode(object, &text, &splice, NULL) != TT_OK;
+         tt_buf_reset(&text)) {
+        yyjson_mut_set_strn(tt_json_mut_get(object->root, "metadata.annotations.a"), padding,
+                            --size);
+    }
 }
 
 /* Creates objects named "0", "1", ... in ref.ns that together take more than a pass's arena to

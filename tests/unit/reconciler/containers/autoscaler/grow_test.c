@@ -5,8 +5,10 @@
 #include <stdio.h>
 
 #include "lib/json/build.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/containers/pods.h"
 #include "tests/unit/reconciler/large.h"
 
 #define INFRA "infra.tutti.dev"
@@ -143,9 +145,134 @@ static void incomplete_matching_does_not_add_a_second_node(void **state)
     world_free(world);
 }
 
+#define TENANTS "\"tutti.dev/tenants\":\"true\""
+#define WHOLE_NODE                                                                                 \
+    "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"1\"}}" \
+    "}]"
+
+static void add_small_pool(struct world *world, const char *ns)
+{
+    world_create(world, INFRA "/v1", "ServerPool", ns,
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"replicas\":0,"
+                 "\"server\":{\"provider\":\"small\"},\"healthCheck\":{\"agent\":true},"
+                 "\"nodeAutoscaling\":{\"maxReplicas\":9,\"templates\":[" TEMPLATE(0, 1) "]}}}");
+}
+
+static void set_scheduled(struct tt_object *set)
+{
+    assert_true(tt_json_set(set->doc, set->root, "status.currentNumberScheduled",
+                            yyjson_mut_int(set->doc, 1)));
+}
+
+/* Returns a world with a shared pool, and a DaemonSet whose template requests a whole node in the
+ * namespace "b", which has these annotations. */
+static struct world *daemon_world(const char *annotations)
+{
+    struct world *world = world_new();
+    TT_AUTO_FREE char *ns =
+        tt_xasprintf("{\"metadata\":{\"name\":\"b\",\"annotations\":{%s}}}", annotations);
+    world_add(world, tt_scheduler_controller_new());
+    world_create(world, "v1", "Namespace", "", ns);
+    world_create(
+        world, "apps/v1", "DaemonSet", "b",
+        "{\"metadata\":{\"name\":\"d\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+        "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{" WHOLE_NODE "}}}}");
+    world_edit(world, world_ref("apps", "daemonsets", "b", "d"), set_scheduled);
+    add_pod(world, "web", "\"cpu\":\"500m\"", "");
+    world_run(world);
+    add_small_pool(world, "kube-system");
+    return world;
+}
+
+/* Reports whether one pass grows a pool. Frees the world. */
+static bool grows(struct world *world)
+{
+    reconcile_growth(world);
+    bool has_grown = world_has_event(world, "growing from");
+    world_free(world);
+    return has_grown;
+}
+
+static void template_of_a_tenants_daemon_set_does_not_prevent_growth(void **state)
+{
+    (void)state;
+    assert_false(grows(daemon_world("")));
+    assert_true(grows(daemon_world(TENANTS)));
+}
+
+static void daemon_set_counts_only_on_the_nodes_of_its_namespace(void **state)
+{
+    (void)state;
+    assert_false(grows(daemon_world("\"scheduler.alpha.kubernetes.io/node-selector\":"
+                                    "\"kubernetes.io/os=linux\"")));
+    assert_true(grows(daemon_world("\"scheduler.alpha.kubernetes.io/node-selector\":\"a=b\"")));
+}
+
+static void add_two_members(struct tt_object *pool)
+{
+    assert_true(tt_json_set(pool->doc, pool->root, "status",
+                            TT_JSON_BUILD(pool->doc,
+                                          "{nodeAutoscaling: {replicas: %}, members: [{name: %, "
+                                          "served: true}, {name: %, served: true}]}",
+                                          TT_IN((int64_t)2), TT_IN("n0"), TT_IN("n1"))));
+}
+
+static void adopt(struct tt_object *node)
+{
+    assert_true(put_metadata_entry(node->doc, "annotations", TT_NODE_SERVER_ANNOTATION,
+                                   TT_STR("kube-system/s")));
+}
+
+static void schedule(struct world *world)
+{
+    for (int i = 0; i < 2; i++) { /* the first pass updates the pods, and the second parks them */
+        world_observe(world);
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("0"));
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+        world_commit(world, pass);
+    }
+}
+
+static void daemon_pods_that_fill_each_new_node_cause_limited_growth(void **state)
+{
+    struct world *world = daemon_world(TENANTS);
+    (void)state;
+    for (char name[] = "n0"; name[1] < '2'; name[1]++) {
+        TT_AUTO_FREE char *pod = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+            "\"kind\":\"DaemonSet\",\"name\":\"d\",\"uid\":\"u\",\"controller\":true}]},"
+            "\"spec\":{\"nodeName\":\"%s\"," WHOLE_NODE "}}",
+            name, name);
+        add_node(world, name, "");
+        world_edit(world, world_ref("", "nodes", "", name), adopt);
+        world_create(world, "v1", "Pod", "b", pod);
+    }
+    world_edit(world, world_ref(INFRA, "serverpools", "kube-system", "p"), add_two_members);
+    schedule(world);
+    reconcile_growth(world);
+    assert_true(world_has_event(world, "DaemonSet pods leave no room"));
+    assert_false(world_has_event(world, "growing from"));
+    add_pod(world, "later", "\"cpu\":\"500m\"", ""); /* the tenant's quota may be used up */
+    schedule(world);
+    assert_true(grows(world));
+}
+
+static void pool_that_cannot_be_updated_does_not_fail_the_pass(void **state)
+{
+    struct world *world = daemon_world(TENANTS);
+    (void)state;
+    world_delete(world, world_ref("apps", "daemonsets", "b", "d"));
+    world_edit(world, world_ref(INFRA, "serverpools", "kube-system", "p"), large_fill);
+    assert_false(grows(world));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(template_of_a_tenants_daemon_set_does_not_prevent_growth),
+        cmocka_unit_test(daemon_set_counts_only_on_the_nodes_of_its_namespace),
+        cmocka_unit_test(daemon_pods_that_fill_each_new_node_cause_limited_growth),
+        cmocka_unit_test(pool_that_cannot_be_updated_does_not_fail_the_pass),
         cmocka_unit_test(large_claims_of_another_namespace_do_not_prevent_growth),
         cmocka_unit_test(pool_spreads_the_members_if_all_locations_fit),
         cmocka_unit_test(suitable_location_with_the_fewest_members_is_requested),
