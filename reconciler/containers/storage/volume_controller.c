@@ -14,30 +14,34 @@
 #include "base/map.h"
 #include "base/share.h"
 #include "lib/json/build.h"
-#include "model/kinds/storage/claim_name.h"
+#include "lib/json/find.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/storage/claim_cache.h"
+#include "reconciler/containers/storage/claim_users.h"
 #include "reconciler/containers/storage/external.h"
 #include "reconciler/containers/storage/storage.h"
+#include "reconciler/containers/storage/work_rate.h"
 #include "store/pause.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
-#define KEY          "*/all"
-#define CLAIM_NEEDLE "olumeClaim" /* in persistentVolumeClaim and volumeClaimTemplate */
+#define KEY "*/all"
 enum {
     OBJECTS_MAX = 1 << 20,
     RETRY_MS = 30000,
     SHARED_VOLUMES_MAX = 1 << 16, /* every agent watches all volumes, and fails beyond 100,000 */
     RELEASED_MAX = 1000, /* per namespace; volumes do not count toward its share of the store */
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
+    TURN_WORK_MAX = 256 << 20,    /* likewise for its work */
+    CANDIDATE_WORK = 4,           /* of comparing a claim with a volume, without the selector */
 };
 
 struct volume_controller {
     struct tt_controller base; /* first member */
     struct tt_map *claims;     /* owned; see claim_cache.h */
+    struct tt_map *rates;      /* owned; see work_rate.h */
 };
 struct volume {
     struct volume *next;           /* in name order */
@@ -47,6 +51,7 @@ struct volume {
     struct tt_str phase;           /* status.phase */
     struct tt_str claim;           /* key of the bound or pre-bound claim; "": none */
     struct tt_str claim_uid;       /* "": only pre-bound */
+    yyjson_doc *labels;            /* in `lists`; NULL: not parsed yet */
     struct storage capacity;
     bool is_provisioned; /* tutti provisioned its directory */
     bool is_external;    /* an external provisioner deletes it */
@@ -70,11 +75,13 @@ struct volume_pass {
     struct volume **last_volume;    /* tail of `volumes` */
     struct tt_map *claims_by_key;   /* owned */
     struct tt_map *volumes_by_name; /* owned */
-    struct tt_map *users;           /* owned; claim key to the create_revision of its oldest pod */
+    struct tt_map *users;           /* owned; of the claims that are being deleted or are gone */
     struct tt_map *searched;        /* owned; the namespaces whose pods are in `users` */
     struct tt_map *usage;           /* owned; namespace to struct usage */
     struct usage overflow;          /* of the namespaces that do not fit in `usage` */
-    bool is_full;                   /* `lists` is full, so the lists are incomplete */
+    struct tt_map *rates;           /* borrowed */
+    uint64_t work; /* in this turn, apart from pods and the arena; see work_rate.h */
+    bool is_full;  /* `lists` is full, so the lists are incomplete */
 };
 
 /* ---- reading ---- */
@@ -93,20 +100,6 @@ static struct tt_str join(struct volume_pass *rec, struct tt_str ns, struct tt_s
     return key != NULL ? tt_str_c(key) : TT_STR("");
 }
 
-/* Adds an entry to `users` for a claim that is being deleted or is gone. */
-static int track_users(struct volume_pass *rec, struct tt_str key, struct tt_err *err)
-{
-    if (tt_map_get(rec->users, key) != NULL) {
-        return TT_OK;
-    }
-    uint64_t *oldest = tt_arena_alloc(rec->lists, sizeof *oldest);
-    if (oldest == NULL) {
-        return TT_TOO_LARGE(err, "the volume list");
-    }
-    *oldest = UINT64_MAX;
-    return tt_map_set(rec->users, key, oldest, err);
-}
-
 static int collect_claim(void *ctx, const struct claim *found, struct tt_err *err)
 {
     struct volume_pass *rec = ctx;
@@ -117,7 +110,7 @@ static int collect_claim(void *ctx, const struct claim *found, struct tt_err *er
     *claim = *found;
     *rec->last_claim = claim;
     rec->last_claim = &claim->next;
-    int r = claim->is_deleting ? track_users(rec, claim->key, err) : TT_OK;
+    int r = claim->is_deleting ? claim_users_track(rec->users, rec->lists, claim->key, err) : TT_OK;
     return r != TT_OK ? r : tt_map_set(rec->claims_by_key, claim->key, claim, err);
 }
 
@@ -173,7 +166,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     if (r == TT_OK && volume->claim_uid.len > 0 &&
         (named == NULL || !tt_str_eq(named->uid, volume->claim_uid))) {
         usage->released_count++;
-        r = track_users(rec, volume->claim, err);
+        r = claim_users_track(rec->users, rec->lists, volume->claim, err);
     }
     return r != TT_OK ? r : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
 }
@@ -239,10 +232,22 @@ static int bind(struct volume_pass *rec, const struct claim *claim, struct volum
                       : r;
 }
 
-/* Parses the claim's selector into *selector on first use, and matches it against the volume. */
+struct selector {
+    const struct tt_label_selector *parsed; /* NULL: not parsed yet */
+    size_t size;                            /* of its text */
+};
+
+/* Returns the text of the stored object's member `part`.`name`, or "{}" if it is absent. */
+static struct tt_str member_text(const struct tt_item *item, struct tt_str part, struct tt_str name)
+{
+    struct tt_str text = tt_json_find_value(tt_json_find_value(item->value.bytes, part), name);
+    return text.len > 0 ? text : TT_STR("{}");
+}
+
+/* Matches the claim's selector against the volume's labels. Parses each of them on first use. */
 static int matches_selector(struct volume_pass *rec, const struct claim *claim,
-                            const struct volume *volume, const struct tt_label_selector **selector,
-                            bool *ret_has, struct tt_err *err)
+                            struct volume *volume, struct selector *selector, bool *ret_has,
+                            struct tt_err *err)
 {
     struct tt_view view;
     int r = TT_OK;
@@ -250,18 +255,21 @@ static int matches_selector(struct volume_pass *rec, const struct claim *claim,
     if (!claim->has_selector) {
         return TT_OK;
     }
-    if (*selector == NULL) {
+    if (selector->parsed == NULL) {
+        selector->size = member_text(claim->item, TT_STR("spec"), TT_STR("selector")).len;
         r = tt_pass_view(rec->pass, claim->item, &view, err);
         if (r == TT_OK) {
             r = tt_label_selector_ifrom(rec->pass->arena, tt_json_get(view.root, "spec.selector"),
-                                        selector, err);
+                                        &selector->parsed, err);
         }
     }
-    if (r == TT_OK) {
-        r = tt_pass_peek(rec->pass, volume->item, &view, err);
+    if (r == TT_OK && volume->labels == NULL) {
+        struct tt_str text = member_text(volume->item, TT_STR("metadata"), TT_STR("labels"));
+        r = tt_json_read(rec->lists, text, &volume->labels, err);
     }
+    rec->work += selector->size;
     *ret_has = r == TT_OK &&
-               tt_label_selector_imatch(*selector, tt_json_get(view.root, "metadata.labels"));
+               tt_label_selector_imatch(selector->parsed, yyjson_doc_get_root(volume->labels));
     return r;
 }
 
@@ -279,13 +287,14 @@ static bool is_free_for(const struct volume *volume, const struct claim *claim)
 static int find(struct volume_pass *rec, const struct claim *claim, struct volume *first,
                 struct volume **ret_volume, struct tt_err *err)
 {
-    const struct tt_label_selector *selector = NULL;
+    struct selector selector = {0};
     struct volume *best = NULL;
     int r = TT_OK;
     for (struct volume *volume = first; r == TT_OK && volume != NULL;
          volume = volume->next_candidate) {
         bool is_better = best == NULL || volume->capacity.size < best->capacity.size;
         bool has_labels = false;
+        rec->work += CANDIDATE_WORK;
         if (is_better && is_free_for(volume, claim) &&
             storage_fits(&claim->request, &volume->capacity)) {
             r = matches_selector(rec, claim, volume, &selector, &has_labels, err);
@@ -405,55 +414,23 @@ struct user_query {         /* a search for pods that use a claim */
     uint64_t before;        /* pods created at or after this revision use a newer claim */
 };
 
-/* Writes the key of a claim in `users`. Returns an empty string if no claim can have the name. */
-static struct tt_str user_key(struct tt_str ns, struct tt_str name,
-                              char out[TT_OBJECT_KEY_SIZE_MAX])
-{
-    int size = snprintf(out, TT_OBJECT_KEY_SIZE_MAX, "%.*s/%.*s", TT_STR_ARG(ns), TT_STR_ARG(name));
-    return tt_str(out, size > 0 && size < TT_OBJECT_KEY_SIZE_MAX ? (size_t)size : 0);
-}
-
-/* Records the pod as a user of those of its claims that have an entry in `users`. */
-static int collect_user(void *ctx, const struct tt_view *pod, struct tt_err *err)
-{
-    struct tt_str phase = tt_view_str(pod, "status.phase");
-    const struct volume_pass *rec = ctx;
-    char key[TT_OBJECT_KEY_SIZE_MAX], own[TT_CLAIM_NAME_SIZE];
-    yyjson_val *volume;
-    size_t i, n;
-    (void)err; /* cannot fail */
-    if (tt_view_str(pod, "spec.nodeName").len == 0 || tt_str_eq_c(phase, "Succeeded") ||
-        tt_str_eq_c(phase, "Failed")) {
-        return TT_OK; /* no pod is scheduled with a claim that is being deleted */
-    }
-    yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
-    {
-        struct tt_str name = tt_claim_name(pod->ref.name, volume, own);
-        uint64_t *oldest =
-            name.len > 0 ? tt_map_get(rec->users, user_key(pod->ref.ns, name, key)) : NULL;
-        if (oldest != NULL && pod->item->create_revision < *oldest) {
-            *oldest = pod->item->create_revision;
-        }
-    }
-    return TT_OK;
-}
-
-/* Sets *ret_used if a scheduled, unfinished pod uses the claim. Reads the pods of a namespace at
- * most once per pass, however many of its claims are being deleted. */
+/* Sets *ret_used if a scheduled, unfinished pod uses the claim, or if the search is deferred. Reads
+ * the pods of a namespace at most once per pass, however many of its claims are being deleted. */
 static int find_user(struct volume_pass *rec, struct user_query query, bool *ret_used,
                      struct tt_err *err)
 {
-    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = query.ns};
-    const struct tt_pass_search search = {
-        .prefix = &pods, .needle = TT_STR(CLAIM_NEEDLE), .each = collect_user, .ctx = rec};
-    char key[TT_OBJECT_KEY_SIZE_MAX];
     int r = TT_OK;
+    *ret_used = true;
     if (tt_map_get(rec->searched, query.ns) == NULL) {
-        r = tt_pass_search(rec->pass, &search, err);
+        if (work_rate_defer(rec->rates, rec->pass, query.ns)) {
+            return TT_OK;
+        }
+        uint64_t before = rec->pass->scanned_size;
+        r = claim_users_search(rec->users, rec->pass, query.ns, err);
+        work_rate_charge(rec->rates, rec->pass, query.ns, rec->pass->scanned_size - before);
         r = r == TT_OK ? tt_map_set(rec->searched, query.ns, rec, err) : r;
     }
-    const uint64_t *oldest = tt_map_get(rec->users, user_key(query.ns, query.name, key));
-    *ret_used = oldest != NULL && *oldest < query.before;
+    *ret_used = claim_users_oldest(rec->users, query.ns, query.name) < query.before;
     return r;
 }
 
@@ -544,11 +521,12 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
         return TT_OK;
     }
     tt_pass_truncate(rec->pass, writes);
+    rec->work += claim->item->value.bytes.len;
     r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
         tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
                       tt_err_cause(&cause));
-        rec->pass->requeue_after_ms = RETRY_MS;
+        tt_pass_requeue_after(rec->pass, RETRY_MS);
     }
     return r;
 }
@@ -557,17 +535,24 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
  * every pass, must not use up the arena before the next namespace has its turn. */
 static int reconcile_claims(struct volume_pass *rec, const struct claim *first, struct tt_err *err)
 {
+    if (work_rate_defer(rec->rates, rec->pass, first->ns)) {
+        return TT_OK;
+    }
+    rec->work = 0;
     size_t start = tt_arena_used(rec->pass->arena);
     int r = TT_OK;
     for (const struct claim *claim = first;
          r == TT_OK && claim != NULL && tt_str_eq(claim->ns, first->ns); claim = claim->next) {
         size_t used = tt_arena_used(rec->pass->arena);
-        if (used - start >= NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2) {
+        if (used - start >= NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2 ||
+            rec->work > TURN_WORK_MAX) {
             tt_pass_requeue_after(rec->pass, RETRY_MS);
             break;
         }
         r = reconcile_claim_or_report(rec, claim, err);
     }
+    rec->work += tt_arena_used(rec->pass->arena) - start;
+    work_rate_charge(rec->rates, rec->pass, first->ns, rec->work);
     return r;
 }
 
@@ -729,6 +714,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
                              struct tt_err *err)
 {
     struct volume_pass rec = {.pass = pass,
+                              .rates = controller_of(self)->rates,
                               .lists = tt_arena_new(64 << 10, (size_t)OBJECTS_MAX << 10),
                               .claims_by_key = tt_map_new(OBJECTS_MAX, NULL),
                               .volumes_by_name = tt_map_new(OBJECTS_MAX, NULL),
@@ -740,6 +726,7 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     rec.last_claim = &rec.claims;
     rec.last_volume = &rec.volumes;
     rec.last_unclaimed = &rec.unclaimed;
+    work_rate_expire(rec.rates, pass);
     int r = reconcile_all(&rec, controller_of(self)->claims, err);
     tt_map_free(rec.claims_by_key);
     tt_map_free(rec.volumes_by_name);
@@ -771,6 +758,7 @@ static void reset(struct tt_controller *self)
 static void free_controller(struct tt_controller *self)
 {
     tt_map_free(controller_of(self)->claims);
+    tt_map_free(controller_of(self)->rates);
     tt_free(self);
 }
 
@@ -795,5 +783,6 @@ struct tt_controller *tt_volume_controller_new(void)
     struct volume_controller *self = TT_NEW(struct volume_controller);
     tt_controller_init(&self->base, &declaration);
     self->claims = claim_cache_new();
+    self->rates = work_rate_new();
     return &self->base;
 }
