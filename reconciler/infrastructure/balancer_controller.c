@@ -23,6 +23,7 @@
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/infrastructure/balancer_address.h"
 #include "reconciler/infrastructure/balancer_decide.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -158,7 +159,7 @@ static void read_state(struct balancer_pass *rec, struct server *server)
         .is_applied = tt_drift_is_applied(rec->pass, server->view, start_of(rec)),
         .drift = tt_drift_policy_of(server->view->root)};
     server->is_excess = balancer_decide(&server->state) == BALANCER_ADD &&
-                        !balancer_has_room(rec->usage, server->name);
+                        (server->is_excess || !balancer_has_room(rec->usage, server->name));
     if (server->state.exists && late_ms > 0 && !server->state.is_drain_expired) {
         tt_pass_requeue_after(rec->pass, left_ms(rec, late_ms));
     }
@@ -430,6 +431,8 @@ static int visit_member(struct balancer_pass *rec, struct server *server, struct
         rec->usage_ns = server->view->ref.ns;
         rec->usage = balancer_usage_of(yyjson_obj_get(rec->observed, "servers"), rec->usage_ns);
     }
+    server->is_excess = server->actual == NULL && tt_pass_has_tenants(rec->pass, rec->usage_ns) &&
+                        !balancer_reserve_target(&rec->usage, rec->view.root);
     if (!rec->updates_backends) {
         return survey_server(rec, *server, err);
     }
@@ -537,6 +540,7 @@ static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_
     const struct tt_pass_search search = {NULL, tt_str_c(pair), visit_server, rec};
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     rec->scratch = scratch;
+    rec->usage_ns = TT_STR("");
     rec->by_name = index_servers(rec);
     int r = pair != NULL ? search_backends(rec, ns, search, err)
                          : TT_TOO_LARGE(err, "the load balancer status");

@@ -7,6 +7,7 @@
 #include "reconciler/engine/engine.h"
 
 enum { SERVERS_SIZE_MAX = 256 << 10, SERVER_SIZE = 140 /* in a result, without the name */ };
+enum { AWS_TARGETS_MAX = 50 }; /* each takes one of the target group's 50 tags */
 enum {
     COMMANDS_SIZE_MAX = 12000, /* approximate, per write: HAProxy reads 16 KiB lines */
     COMMAND_SIZE = 400,        /* per command, excluding names */
@@ -57,6 +58,8 @@ struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns)
         bool is_own = name.len > ns.len && name.ptr[ns.len] == '.' && tt_str_starts(name, ns);
         usage.total += SERVER_SIZE + name.len;
         usage.own += is_own ? SERVER_SIZE + name.len : 0;
+        usage.total_count++;
+        usage.own_count += is_own;
     }
     return usage;
 }
@@ -65,6 +68,14 @@ bool balancer_has_room(struct balancer_usage usage, struct tt_str name)
 {
     uint64_t size = SERVER_SIZE + name.len;
     return tt_share_fits(usage.own + size, usage.total + size, SERVERS_SIZE_MAX);
+}
+
+bool balancer_reserve_target(struct balancer_usage *usage, yyjson_val *root)
+{
+    bool is_shared = yyjson_arr_size(tt_json_get(root, "spec.namespaces")) > 1 ||
+                     balancer_lists(root, TT_STR("*"));
+    return !is_shared || tt_json_get(root, "spec.aws") == NULL ||
+           tt_share_fits(++usage->own_count, ++usage->total_count, AWS_TARGETS_MAX);
 }
 
 static size_t command_size(struct tt_str backend, struct tt_str name)

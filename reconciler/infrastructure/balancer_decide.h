@@ -56,6 +56,7 @@ struct tt_str *balancer_namespaces(yyjson_val *root, yyjson_val *servers, size_t
 struct balancer_usage {
     uint64_t own; /* of one namespace */
     uint64_t total;
+    size_t own_count, total_count; /* the same in servers, including reserved ones */
 };
 
 /* Returns the usage of the observed `servers`, with that of the namespace `ns` as `own`. */
@@ -63,6 +64,9 @@ struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns);
 /* Reports whether a namespace's share of the observed servers, which must fit in one effect result,
  * has room for its server `name` ("NAMESPACE.NAME"). */
 bool balancer_has_room(struct balancer_usage usage, struct tt_str name);
+/* Reserves a target for a tenant's new server if the LoadBalancer `root` is an AWS target group
+ * that namespaces share. Returns false if the tenant has used its share of the targets. */
+bool balancer_reserve_target(struct balancer_usage *usage, yyjson_val *root);
 /* Reports whether the write of `commands` to `backend` has room for a command for the server
  * `name`. To make room, removes commands of namespaces that use more of the write than that of
  * `name` would. The commands of a namespace must be adjacent. */

@@ -466,9 +466,51 @@ static void unlisted_namespace_is_scanned_only_until_its_servers_are_removed(voi
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* Asserts the reason of a tenant's 38th backend in a target group that lists one entry. */
+static void assert_last_target(const char *listed, const char *reason)
+{
+    struct world *world = world_new();
+    TT_AUTO_BUF struct tt_buf result;
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"namespaces\":[\"%s\"],\"aws\":{"
+                     "\"credentialsSecretRef\":{\"namespace\":\"a\",\"name\":\"s\"},"
+                     "\"region\":\"r\",\"targetGroupArn\":\"arn:aws:elasticloadbalancing:r:1:"
+                     "targetgroup/g/1\"}}}",
+                     listed);
+    world_add(world, tt_balancer_controller_new());
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    world_create(world, INFRA "/v1", "LoadBalancer", "", json);
+    world_settle(world);
+    tt_buf_init(&result, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_buf_c(&result, "{\"servers\":[");
+    for (int i = 0; i < 36; i++) {
+        tt_buf_printf(&result, "%s{\"name\":\"a.%d\"}", i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&result, "]}");
+    world_end_effect(world, balancer_ref(), "watch", 0, result.ptr);
+    add_backends(world);
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
+                 "{\"metadata\":{\"name\":\"y\"},\"spec\":{\"loadBalancer\":\"lb\","
+                 "\"address\":\"10.0.0.2\",\"port\":80}}");
+    world_settle(world);
+    assert_true(has_reason(world, "a", "x", "Joining"));
+    assert_true(has_reason(world, "a", "y", reason));
+    world_free(world);
+}
+
+static void tenant_gets_a_share_of_a_common_target_group(void **state)
+{
+    (void)state;
+    assert_last_target("*", "Refused");
+    assert_last_target("a", "Joining");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tenant_gets_a_share_of_a_common_target_group),
         cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
         cmocka_unit_test(large_allowed_backends_are_updated_in_several_passes),
