@@ -148,6 +148,6 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
     tt_list_push_back(&worker->corked, &proposal->link);
     worker->ops_in_flight++;
     rq->proposal = proposal;
-    rq->is_bookkeeping = false;
+    proposal->is_bookkeeping = false;
     tt_sm_move(&rq->sm, API_WRITING);
 }

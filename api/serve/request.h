@@ -105,7 +105,6 @@ struct api_request {
     uint64_t account;                   /* charged for its CPU time (throttle.h) */
     uint32_t retry_after_s;             /* for a retryable failure; 0 means 1 */
     bool has_written;                   /* it may have changed an object */
-    bool is_bookkeeping;                /* its current proposal changes no object */
     /* For the audit log (audit.h): */
     struct api_audit *audit;    /* the records that the response waits for; NULL if none */
     struct tt_str binding;      /* key of the authorizing binding, in the arena; "" if none */

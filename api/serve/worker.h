@@ -51,6 +51,7 @@ struct api_proposal {
     struct tt_list link;          /* in corked, unlinked, then in free_proposals */
     struct api_request *rq;       /* in state WRITING; NULL when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
+    bool is_bookkeeping;          /* it changes no object; see api_request.has_written */
 };
 /* Streams that can lose their permission while open (guard.c). Both lists link struct api_request
  * by guard. */

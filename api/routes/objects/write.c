@@ -417,7 +417,7 @@ static int reserve(struct api_request *rq, const struct tt_txn_op *put, struct t
     int r = tt_txn_encode(&txn, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, reserved);
-        rq->is_bookkeeping = true;
+        ((struct api_proposal *)rq->proposal)->is_bookkeeping = true;
     }
     return r;
 }

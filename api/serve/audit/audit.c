@@ -250,9 +250,9 @@ static int propose(struct api_request *rq, const struct tt_buf *events, struct t
     int r = tt_buf_ok(events) ? tt_txn_encode(&txn, &command, err) : api_no_memory(err);
     if (r == TT_OK) {
         api_propose(rq, command, on_committed);
-        rq->is_bookkeeping = true;
-        /* The wait starts now: a plan can spend minutes on its providers before it is recorded. */
         struct api_proposal *proposal = rq->proposal;
+        proposal->is_bookkeeping = true;
+        /* The wait starts now: a plan can spend minutes on its providers before it is recorded. */
         proposal->op.deadline_ms += api_now_ms(rq->worker) - rq->start_ns / 1000000;
     }
     return r;
