@@ -427,7 +427,6 @@ static void reclaim_disk(struct eviction *eviction)
 {
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
     const struct usage_query query = {pressure->signal, eviction_is_one_fs(eviction)};
-    eviction_charge_images(eviction);
     /* Purges do not take turn after turn, or a stream of finished pods would shield a pod. */
     if (purge_finished(eviction, query) && !pressure->has_purged) {
         pressure->has_purged = true;
@@ -444,7 +443,6 @@ static void reclaim_disk(struct eviction *eviction)
     const struct volume_charge charge = local_volumes_find_cause(
         &eviction->volumes, eviction->scanned.items, eviction->scanned.count, query,
         threshold_of(eviction, query.signal), without(fs.capacity, fs.available));
-    chosen = chosen != NULL ? eviction_prefer_dominant(eviction, chosen, query) : NULL;
     /* The cause may be a layer that has grown since the runtime measured it. */
     bool awaits_layers = concerns_images(eviction, query.signal) &&
                          eviction->layers_ms < pressure->onset_ms &&
@@ -615,6 +613,7 @@ static void storage_read(struct rt_call *call, const struct tt_err *err)
     eviction->is_busy = eviction->scanned.count > 0;
     if (eviction->is_busy && eviction->scans_all) {
         local_volumes_list(&eviction->volumes, eviction->config.claims, eviction->baseline);
+        eviction_charge_images(eviction);
     }
     if (eviction->is_busy) {
         int r =

@@ -112,12 +112,6 @@ void eviction_charge_images(struct eviction *eviction);
  * Spares pods with a higher priority. */
 void eviction_evict_image_users(struct eviction *eviction, const struct pod_usage *evicted,
                                 struct usage_query query);
-/* Returns the pod to evict under disk pressure: `chosen`, the result of usage_choose, unless
- * another namespace explains the pressure. The requests of that namespace then do not protect
- * its pods. */
-const struct pod_usage *eviction_prefer_dominant(struct eviction *eviction,
-                                                 const struct pod_usage *chosen,
-                                                 struct usage_query query);
 /* Records that the disk threshold of `signal` is met, and requests a differential scan if pressure
  * recurs on a shared node. Call it before the state of the pressure is updated. */
 void eviction_track_recurrence(struct eviction *eviction, enum eviction_signal signal);

@@ -110,14 +110,12 @@ void local_volumes_list(struct local_volumes *volumes, const struct claims *clai
 void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan)
 {
     struct usage_walk walk = {scan->cancel, scan->entries_max};
-    bool has_images = volumes->count > 0 && local_volumes_measure_reserved(scan->root) > 0;
     for (size_t i = 0; i < volumes->count; i++) {
         struct local_volume *volume = &volumes->items[i];
         if (i > 0 && by_namespace(volume - 1, volume) != 0) {
             walk.entries_left = scan->entries_max;
         }
         volume->used = usage_measure_directory(volume->directory, scan->root, &walk);
-        volume->is_reserved = has_images && disk_image_exists(volume->directory);
     }
 }
 

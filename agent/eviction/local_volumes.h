@@ -16,7 +16,6 @@ struct local_volume {
     int64_t capacity;            /* bytes */
     struct disk_usage baseline;  /* its usage when the disk last had ample space */
     struct disk_usage used;
-    bool is_reserved; /* it has a preallocated image on nodefs */
 };
 struct local_volumes {
     struct local_volume *items; /* owned; sorted by namespace */
@@ -55,9 +54,8 @@ struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_boo
  * has a baseline of 0. */
 void local_volumes_list(struct local_volumes *volumes, const struct claims *claims,
                         const struct tt_map *baseline);
-/* Sets `is_reserved` and `used` of each listed volume; `used` is 0 for a volume that is not on
- * the file system of scan->root. Limits the entries per namespace and returns early as
- * usage_measure does. */
+/* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of
+ * scan->root. Limits the entries per namespace and returns early as usage_measure does. */
 void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan);
 /* Returns the namespace whose volumes have the largest charge. The charge is their total growth
  * since the baseline if there is one and that growth reaches `threshold`. Otherwise it is only the

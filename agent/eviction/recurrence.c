@@ -49,7 +49,10 @@ bool eviction_prepare_differential(struct eviction *eviction)
     eviction->differential = (struct differential_scan){
         .config = &eviction->config,
         .query = {recurrence->signal, eviction_is_one_fs(eviction)},
-        .released_min = threshold_of(eviction, recurrence->signal) / 2 + 1,
+        .released_min =
+            without(threshold_of(eviction, recurrence->signal), recurrence->observed.available) /
+                2 +
+            1,
         .wait_ms = WAIT_MS_MIN + tt_random_u64() % (WAIT_MS_MAX - WAIT_MS_MIN)};
     return true;
 }

@@ -312,9 +312,7 @@ void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(usages[i].pod->namespace, ns) == 0) {
-            int64_t bytes = usages[i].images.bytes;
             deduct(&usages[i].images.bytes, &allowance.bytes);
-            usages[i].exempt_bytes = bytes - usages[i].images.bytes;
             deduct(&usages[i].images.inodes, &allowance.inodes);
         }
     }
@@ -435,11 +433,6 @@ bool usage_is_critical(const struct pod *pod)
     return tt_json_get_i64(pod->spec, "priority", 0) >= TT_CRITICAL_PRIORITY;
 }
 
-static int64_t ranked_request(const struct pod_usage *usage, enum eviction_signal signal)
-{
-    return usage->ignores_request ? 0 : usage_request(usage->pod, signal);
-}
-
 /* Returns, for each pod, the sum of what the evictable pods of its namespace use beyond their
  * requests. The caller frees the array. */
 static int64_t *sum_excesses(const struct pod_usage *usages, size_t count, struct usage_query query,
@@ -452,8 +445,8 @@ static int64_t *sum_excesses(const struct pod_usage *usages, size_t count, struc
         while (strcmp(usages[first[i]].pod->namespace, pod->namespace) != 0) {
             first[i]++;
         }
-        int64_t excess = usage_of(&usages[i], query) -
-                         (ignores_requests ? 0 : ranked_request(&usages[i], query.signal));
+        int64_t excess =
+            usage_of(&usages[i], query) - (ignores_requests ? 0 : usage_request(pod, query.signal));
         if (excess > 0 && !pod->is_finished && !usage_is_critical(pod)) {
             sums[first[i]] = add_capped(sums[first[i]], excess);
         }
@@ -523,7 +516,7 @@ const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t coun
         if (used == 0 || pod->is_finished || usage_is_critical(pod)) {
             continue;
         }
-        const struct rank rank = {(tt_i128)used - ranked_request(&usages[i], query.signal),
+        const struct rank rank = {(tt_i128)used - usage_request(pod, query.signal),
                                   tt_json_get_i64(pod->spec, "priority", 0), sums[i]};
         if (chosen == NULL || goes_before(rank, first)) {
             chosen = &usages[i];

@@ -37,8 +37,6 @@ struct pod_usage {
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */
     char largest_layer[RT_ID_SIZE]; /* of its images; "" = none that is charged */
-    int64_t exempt_bytes;           /* the part of its images that is within the allowance */
-    bool ignores_request;           /* the ranking treats its request as 0 */
     int64_t memory, pids;
     char (*running)[RT_ID_SIZE]; /* owned; IDs of the containers to search for deleted files */
     size_t running_count;

@@ -10,7 +10,6 @@
 #define claims_unblock        fake_unblock
 #define counters_read_cgroup  fake_read_cgroup
 #define local_volumes_list    fake_list_volumes
-#define local_volumes_measure fake_measure_volumes
 #define meter_read_pids       fake_read_pids
 #define node_set_backoff      fake_set_node_backoff
 #define node_set_pressure     fake_set_node_pressure
@@ -64,8 +63,7 @@ static struct {
     uint64_t tick_ms;     /* the last delay of the timer */
     int64_t disk, memory; /* available without the pods */
     int64_t image_size;
-    int64_t volume_size; /* reserved by the namespace "a" */
-    uint64_t relief_ms;  /* from then on, the disk has ample space; 0 = never */
+    uint64_t relief_ms; /* from then on, the disk has ample space; 0 = never */
     const char *pulling;
     unsigned evictions;
     bool has_pressure[TT_PRESSURES], has_backoff;
@@ -208,18 +206,7 @@ void fake_unblock(struct claims *claims)
 void fake_list_volumes(struct local_volumes *volumes, const struct claims *claims,
                        const struct tt_map *baseline)
 {
-    (void)claims, (void)baseline;
-    volumes->items = TT_NEW(struct local_volume);
-    volumes->items[volumes->count++] =
-        (struct local_volume){.namespace = tt_xstrdup("a"), .capacity = sim.volume_size};
-}
-
-void fake_measure_volumes(struct local_volumes *volumes, const struct usage_scan *scan)
-{
-    (void)scan;
-    for (size_t i = 0; i < volumes->count; i++) {
-        volumes->items[i].is_reserved = true;
-    }
+    (void)volumes, (void)claims, (void)baseline;
 }
 
 void fake_set_node_backoff(struct node *node, struct tt_str namespaces)
@@ -577,31 +564,6 @@ static void users_of_a_large_image_are_evicted_together(void **state)
     assert_int_equal(sim.evictions, 2);
 }
 
-static void requests_do_not_protect_a_namespace_that_explains_the_pressure(void **state)
-{
-    (void)state;
-    struct sim_pod *large = add_pod("a", "1000Mi"), *small = add_pod("b", "0");
-    sim.volume_size = CAPACITY / 5;
-    large->files = sim.disk - THRESHOLD - MI;
-    small->files = 3 * MI;
-    run(30);
-    assert_true(large->is_evicted);
-    assert_false(small->is_evicted);
-}
-
-static void requests_protect_within_the_allowance_or_against_a_large_excess(void **state)
-{
-    (void)state;
-    struct sim_pod *large = add_pod("a", "1000Mi");
-    large->files = sim.disk - THRESHOLD - MI;
-    add_pod("b", "0")->files = 3 * MI;
-    run_until_eviction();
-    sim.volume_size = CAPACITY / 2;
-    add_pod("b", "0")->files = THRESHOLD;
-    run_until_eviction();
-    assert_false(large->is_evicted);
-}
-
 /* ---- recurring pressure ---- */
 
 static void pod_that_releases_its_files_during_each_scan_is_evicted(void **state)
@@ -618,6 +580,18 @@ static void pod_that_releases_its_files_during_each_scan_is_evicted(void **state
         run(200);
     }
     assert_int_equal(sim.evictions, 3);
+}
+
+static void small_release_does_not_prevent_the_eviction(void **state)
+{
+    (void)state;
+    struct sim_pod *pod = add_pod("a", "0");
+    (void)add_pod("b", "0");
+    sim.disk = THRESHOLD + 5 * MI;
+    pod->files = 10 * MI;
+    pod->release_ms = 150;
+    run(40);
+    assert_true(pod->is_evicted);
 }
 
 static void brief_pressure_from_the_host_evicts_no_pod(void **state)
@@ -664,9 +638,8 @@ int main(void)
         TEST(pods_are_not_frozen_once_the_pressure_has_ended),
         TEST(long_pause_between_freezes_does_not_delay_evictions),
         TEST(users_of_a_large_image_are_evicted_together),
-        TEST(requests_do_not_protect_a_namespace_that_explains_the_pressure),
-        TEST(requests_protect_within_the_allowance_or_against_a_large_excess),
         TEST(pod_that_releases_its_files_during_each_scan_is_evicted),
+        TEST(small_release_does_not_prevent_the_eviction),
         TEST(brief_pressure_from_the_host_evicts_no_pod),
         TEST(observations_have_jitter),
     };
