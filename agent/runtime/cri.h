@@ -14,9 +14,12 @@
 /* containerd's own service on the same socket (proto/containerd.proto). */
 #define CONTAINERD_SERVICES   "/containerd.services."
 #define CONTAINERD_CONTAINERS CONTAINERD_SERVICES "containers.v1.Containers/"
+#define CONTAINERD_CONTENT    CONTAINERD_SERVICES "content.v1.Content/"
 #define CONTAINERD_IMAGES     CONTAINERD_SERVICES "images.v1.Images/"
 #define CONTAINERD_LEASES     CONTAINERD_SERVICES "leases.v1.Leases/"
 #define CONTAINERD_SNAPSHOTS  CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
+/* Marks the image names that its CRI plugin manages. */
+#define CONTAINERD_IMAGE_LABEL "io.cri-containerd.image"
 /* containerd's default snapshotter, and the directories of its plugins below its root. */
 #define CONTAINERD_OVERLAY         "overlayfs"
 #define CONTAINERD_SNAPSHOTTER_DIR "/io.containerd.snapshotter.v1."

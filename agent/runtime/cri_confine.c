@@ -1,4 +1,4 @@
-/* Adjusts a created container with containerd's default seccomp profile before it starts:
+/* Verifies a created container's image, and adjusts its default seccomp profile before it starts:
  *   Containers.Get -> Containers.Update -> Snapshots.Mounts
  * CRI can select that profile, but cannot change it. The last call identifies the container's
  * writable layer, because other programs can use the same snapshotter. See ADR 0551. */
@@ -8,6 +8,7 @@
 #include <sched.h>
 
 #include "agent/runtime/own_layers.h"
+#include "base/log.h"
 #include "lib/json/build.h"
 #include "proto/containerd.pb-c.h"
 
@@ -126,7 +127,7 @@ static void updated(struct cri_op *op, const struct tt_err *err)
                 &tutti__containerd__mounts_response__descriptor, CALL_MS);
 }
 
-static void container_read(struct cri_op *op, const struct tt_err *err)
+static void update_profile(struct cri_op *op)
 {
     const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
     Tutti__Containerd__Any spec = TUTTI__CONTAINERD__ANY__INIT;
@@ -134,12 +135,11 @@ static void container_read(struct cri_op *op, const struct tt_err *err)
     struct tt_err cause;
     tt_buf_init(&text, SPEC_SIZE_MAX);
     tt_err_init(&cause);
-    if (err == NULL && reply->container != NULL && reply->container->spec != NULL) {
+    if (reply->container->spec != NULL) {
         spec = *reply->container->spec;
     }
-    if (err != NULL ||
-        adjust(op, tt_str((const char *)spec.value.data, spec.value.len), &text, &cause) != TT_OK) {
-        cri_op_end(op, err != NULL ? err : &cause);
+    if (adjust(op, tt_str((const char *)spec.value.data, spec.value.len), &text, &cause) != TT_OK) {
+        cri_op_end(op, &cause);
         return;
     }
     TT_AUTO_FREE char *type = tt_xstrdup(spec.type_url); /* the next call frees the reply */
@@ -161,11 +161,70 @@ static void container_read(struct cri_op *op, const struct tt_err *err)
                 &tutti__containerd__container_response__descriptor, CALL_MS);
 }
 
-void cri_confine(struct cri_op *op)
+static bool has_default_profile(const struct rt_container_config *config)
+{
+    const struct pod_container *container = &config->pod->containers[config->index];
+    struct tt_str type =
+        tt_json_get_str(pod_security(config->pod, container, "seccompProfile"), "type");
+    return config->has_seccomp_default &&
+           !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged")) &&
+           (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"));
+}
+
+static void container_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err != NULL) {
+        cri_op_end(op, err);
+    } else if (reply->container == NULL || !cri_name_is_immutable(reply->container->image)) {
+        (void)TT_FAIL(&cause, TT_EBUSY, "containerd used an image name that may have moved");
+        cri_op_end(op, &cause);
+    } else if (has_default_profile(op->call->container)) {
+        update_profile(op);
+    } else {
+        cri_start_created(op);
+    }
+}
+
+static void read_container(struct cri_op *op)
 {
     Tutti__Cri__ContainerId request = TUTTI__CRI__CONTAINER_ID__INIT; /* has the same layout */
     request.id = op->call->new_id;
-    op->next = container_read;
     cri_op_send(op, CONTAINERD_CONTAINERS "Get", &request.base,
                 &tutti__containerd__container_response__descriptor, CALL_MS);
+}
+
+void cri_confine(struct cri_op *op)
+{
+    op->next = container_read;
+    read_container(op);
+}
+
+/* Succeeds regardless, because the sandbox is running. The next sandbox tries again. */
+static void sandbox_image_named(struct cri_op *op, const struct tt_err *err)
+{
+    /* A sandbox that a shim manages has no container. */
+    if (err != NULL && !op->driver->closing && op->cri.grpc.status != TT_GRPC_NOT_FOUND) {
+        TT_LOG(TT_LOG_WARN, "agent", "cannot give the sandbox image an immutable name",
+               TT_F_ERR(err));
+    }
+    cri_op_end(op, NULL);
+}
+
+static void sandbox_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
+    if (err != NULL || reply->container == NULL || cri_name_is_immutable(reply->container->image)) {
+        sandbox_image_named(op, err);
+    } else {
+        cri_name_image(op, reply->container->image, NULL, sandbox_image_named);
+    }
+}
+
+void cri_protect_sandbox_image(struct cri_op *op)
+{
+    op->next = sandbox_read;
+    read_container(op);
 }

@@ -1,6 +1,6 @@
 /* Each operation of the driver interface is a short chain of CRI calls:
  *   prepare  Status -> RunPodSandbox
- *   start    device plugins -> CreateContainer -> StartContainer
+ *   start    device plugins -> ImageStatus -> CreateContainer -> StartContainer
  *   resize   UpdateContainerResources
  *   stop     StopContainer
  *   remove   see cri_remove.c
@@ -49,6 +49,8 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
     }
     tt_unary_fini(&op->cri);
+    tt_free(op->naming);
+    tt_free(op->checked_layers);
     allocation_free(op->devices);
     tt_share_release(op->share);
     tt_free(op);
@@ -160,7 +162,11 @@ static void prepared(struct cri_op *op, const struct tt_err *err)
     }
     const Tutti__Cri__SandboxId *reply = (const void *)op->cri.reply;
     copy_id(op->call->new_id, reply->id);
-    cri_op_end(op, NULL);
+    if (cri_is_containerd(op->driver)) {
+        cri_protect_sandbox_image(op);
+    } else {
+        cri_op_end(op, NULL);
+    }
 }
 
 /* Limits the processes of the pod's namespace, and places the pod in a cgroup of its own. */
@@ -288,19 +294,13 @@ void cri_start_created(struct cri_op *op)
 
 static void created(struct cri_op *op, const struct tt_err *err)
 {
-    const struct rt_container_config *config = op->call->container;
-    const struct pod_container *container = &config->pod->containers[config->index];
     if (err != NULL) {
         fail_creation(op, err);
         return;
     }
     const Tutti__Cri__ContainerId *reply = (const void *)op->cri.reply;
     copy_id(op->call->new_id, reply->id);
-    struct tt_str type =
-        tt_json_get_str(pod_security(config->pod, container, "seccompProfile"), "type");
-    if (config->has_seccomp_default && cri_is_containerd(op->driver) &&
-        !yyjson_is_true(tt_json_get(container->spec, "securityContext.privileged")) &&
-        (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"))) {
+    if (cri_is_containerd(op->driver)) {
         cri_confine(op);
     } else {
         cri_start_created(op);
@@ -334,11 +334,37 @@ static int create_container(struct cri_op *op, struct tt_err *err)
                         &tutti__cri__container_id__descriptor, STEP_MS, err);
 }
 
+static void image_confirmed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err != NULL) {
+        cri_op_end(op, err);
+        return;
+    }
+    int r = cri_has_immutable_name(reply->image)
+                ? create_container(op, &cause)
+                : TT_FAIL(&cause, TT_EBUSY, "the image was removed after its check");
+    if (r != TT_OK) {
+        cri_op_end(op, &cause);
+    }
+}
+
+/* Creates the container unless its image has been removed, and perhaps pulled again, since
+ * RT_IMAGE. A pod's volumes determine how long ago that was. */
+static int confirm_image(struct cri_op *op, struct tt_err *err)
+{
+    op->next = image_confirmed;
+    return cri_is_containerd(op->driver) ? cri_send_image_status(op, op->call->found.id, err)
+                                         : create_container(op, err);
+}
+
 static void devices_allocated(void *ctx, const struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (err != NULL || create_container(ctx, &cause) != TT_OK) {
+    if (err != NULL || confirm_image(ctx, &cause) != TT_OK) {
         cri_op_end(ctx, err != NULL ? err : &cause);
     }
 }
@@ -350,7 +376,7 @@ static int start_container(struct cri_op *op, struct tt_err *err)
                                              op};
     struct devices *devices = op->driver->devices;
     int r = devices != NULL ? devices_allocate(devices, &config, &op->devices, err) : TT_OK;
-    return r != TT_OK || op->devices != NULL ? r : create_container(op, err);
+    return r != TT_OK || op->devices != NULL ? r : confirm_image(op, err);
 }
 
 /* Applies the allocated sizes to the pod's cgroup. Succeeds on a node without such cgroups. */

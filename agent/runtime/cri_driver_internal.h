@@ -58,6 +58,16 @@ struct cri_driver {
     void *closed_ctx;
 };
 
+enum { CRI_NAME_SIZE = 640 };
+/* The state of cri_name_image. */
+struct cri_naming {
+    char requested[CRI_NAME_SIZE];
+    char tag[CRI_NAME_SIZE];           /* REPOSITORY:TAG of the new name */
+    char media_type[256], digest[160]; /* of its manifest or index */
+    int64_t size;                      /* likewise; bytes */
+    void (*done)(struct cri_op *op, const struct tt_err *err);
+};
+
 /* A running rt_call, executed as a chain of CRI calls. */
 struct cri_op {
     struct tt_unary cri;        /* the current CRI call */
@@ -65,13 +75,15 @@ struct cri_op {
     struct tt_share *share;     /* held during a call on long_client, or NULL */
     struct allocation *devices; /* owned; of the container that starts, or NULL */
     struct cri_pull *pull;      /* cri_pull_end is due unless NULL */
+    struct cri_naming *naming;  /* owned; may be NULL */
+    char *checked_layers;       /* owned; their directories, or NULL */
     bool has_intent;            /* pull_records_end is due */
     bool is_settled;            /* the pull has left no unrecorded image */
     bool is_preloaded;          /* the agent did not pull the image */
     struct files_job job;       /* see cri_op_run */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
-    size_t cursor;                                             /* layers or containers visited */
+    size_t cursor;                    /* counts layers, containers or polls */
     struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
     char id[RT_ID_SIZE];              /* copy of call->id, or "" */
     char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
@@ -138,14 +150,26 @@ int cri_check_pull_pause(const struct cri_op *op, struct tt_err *err) TT_MUST_US
 const char *cri_mounted_path(const struct cri_op *op, const char *prefix);
 /* Returns the directory in op's response from ImageFsInfo, or "". */
 const char *cri_image_fs(const struct cri_op *op);
+/* Sends ImageStatus for `name` like cri_op_first. */
+int cri_send_image_status(struct cri_op *op, const char *name, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the image name has both a tag and a digest. */
+bool cri_name_is_immutable(const char *name);
+/* Reports whether containerd would use such a name for `image`, which may be NULL. */
+bool cri_has_immutable_name(const Tutti__Cri__Image *image);
+/* Gives the image `id`, or `name` if `id` is NULL, such a name, preferably in the repository of
+ * `name`. Then calls `done`, or ends `op` if a call cannot be sent. Overwrites op->id. */
+void cri_name_image(struct cri_op *op, const char *name, const char *id,
+                    void (*done)(struct cri_op *op, const struct tt_err *err));
+/* Gives the image of containerd's sandbox op->call->new_id an immutable name, and ends `op`. */
+void cri_protect_sandbox_image(struct cri_op *op);
 /* Checks that containerd can safely use the image op->call->found, and ends `op`. */
 void cri_inspect_image(struct cri_op *op);
 /* Starts the RT_REMOVE_CONTAINER operation `op`. */
 int cri_remove_container_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Continues the RT_REMOVE_SANDBOX operation `op` with the result of its last call. */
 void cri_remove_stopped_sandbox(struct cri_op *op, const struct tt_err *err);
-/* Adjusts the seccomp profile of containerd's container op->call->new_id, records its layer and
- * calls cri_start_created. Ends `op` on failure. */
+/* Verifies the image of containerd's container op->call->new_id, adjusts its seccomp profile,
+ * records its layer and calls cri_start_created. Ends `op` on failure. */
 void cri_confine(struct cri_op *op);
 /* Starts the container op->call->new_id, and ends `op`. */
 void cri_start_created(struct cri_op *op);

@@ -8,7 +8,6 @@
 enum { QUICK_MS = 20000, PULL_MS = 900000 };
 
 static int start_pull(struct cri_op *op, struct tt_err *err);
-static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err);
 
 /* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
 static void store_image(struct rt_image *found, const Tutti__Cri__Image *image)
@@ -86,7 +85,7 @@ static void pulled(struct cri_op *op, const struct tt_err *err)
     TT_AUTO_FREE char *reference = tt_str_xdup(tt_str_c(reply->image_ref));
     (void)snprintf(op->id, sizeof op->id, "%s", reference);
     op->next = pulled_status_done;
-    if (send_image_status(op, reference, &local_err) != TT_OK) {
+    if (cri_send_image_status(op, reference, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);
     }
 }
@@ -170,7 +169,7 @@ static int start_pull(struct cri_op *op, struct tt_err *err)
                         &tutti__cri__list_images_response__descriptor, QUICK_MS, err);
 }
 
-static int send_image_status(struct cri_op *op, const char *name, struct tt_err *err)
+int cri_send_image_status(struct cri_op *op, const char *name, struct tt_err *err)
 {
     Tutti__Cri__ImageSpec image;
     tutti__cri__image_spec__init(&image);
@@ -188,5 +187,5 @@ int cri_image_start(struct cri_op *op, struct tt_err *err)
         return start_pull(op, err);
     }
     op->next = image_status_done;
-    return send_image_status(op, op->call->image, err);
+    return cri_send_image_status(op, op->call->image, err);
 }

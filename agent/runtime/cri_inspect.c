@@ -1,7 +1,8 @@
 /* Applies image_check.h to an image before containerd creates its first container:
- *   ImageStatus (verbose) -> ImageFsInfo -> Snapshots.View -> check the layers
- * The view only reveals the directories of the layers. It has no lease, so containerd's garbage
- * collector removes it. An image that cannot be checked is not used. */
+ *   ImageStatus (verbose) -> ImageFsInfo -> View -> check the layers -> View -> cri_name.c
+ * A view only reveals the directories of the layers. It has no lease, so containerd's garbage
+ * collector removes it. containerd never reuses a directory, so the second view proves that the
+ * layers existed throughout the check. An image that cannot be checked is not used. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -12,14 +13,35 @@
 
 enum { CALL_MS = 20000, CONFIG_SIZE_MAX = 2 << 20, IMAGES_MAX = 4096 };
 
-/* Ends `op`, and remembers the image if it has passed. */
+static void finish(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err cause;
+    if (err != NULL) {
+        cause = *err;
+        (void)TT_WRAP(&cause, err->code, "check the image");
+    }
+    cri_op_end(op, err != NULL ? &cause : NULL);
+}
+
+static void retry_later(struct cri_op *op, const char *reason)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)TT_FAIL(&err, TT_EBUSY, "%s", reason);
+    finish(op, &err);
+}
+
+static void name_image(struct cri_op *op)
+{
+    cri_name_image(op, op->call->image, op->call->found.id, finish);
+}
+
+/* Remembers and names the image if it has passed, and otherwise ends `op`. */
 static void inspected(struct cri_op *op, const struct tt_err *err)
 {
     struct cri_driver *driver = op->driver;
     if (err != NULL) {
-        struct tt_err cause = *err;
-        (void)TT_WRAP(&cause, err->code, "check the image");
-        cri_op_end(op, &cause);
+        finish(op, err);
         return;
     }
     if (driver->inspected == NULL || tt_map_count(driver->inspected) == IMAGES_MAX) {
@@ -27,7 +49,7 @@ static void inspected(struct cri_op *op, const struct tt_err *err)
         driver->inspected = tt_map_new(IMAGES_MAX, NULL);
     }
     TT_IGNORE(tt_map_set(driver->inspected, tt_str_c(op->call->found.id), driver, NULL));
-    cri_op_end(op, NULL);
+    name_image(op);
 }
 
 static int check_layers(struct files_job *job, struct tt_err *err)
@@ -37,15 +59,46 @@ static int check_layers(struct files_job *job, struct tt_err *err)
                             : TT_FAIL(err, TT_EPROTO, "containerd did not report its layers");
 }
 
-static void view_created(struct cri_op *op, const struct tt_err *err)
+static void create_view(struct cri_op *op)
 {
-    op->next = inspected;
-    if (err == NULL) {
-        cri_op_run(op, check_layers);
-    } else if (op->is_preloaded && op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
-        cri_op_end(op, NULL); /* an administrator has imported it without unpacking it */
+    TT_AUTO_FREE char *key = tt_xasprintf("tutti-view-%016" PRIx64, tt_random_u64());
+    Tutti__Containerd__ViewRequest request = TUTTI__CONTAINERD__VIEW_REQUEST__INIT;
+    request.snapshotter = cri_text(CONTAINERD_OVERLAY);
+    request.key = key;
+    request.parent = op->id;
+    cri_op_send(op, CONTAINERD_SNAPSHOTS "View", &request.base,
+                &tutti__containerd__mounts_response__descriptor, CALL_MS);
+}
+
+static void view_repeated(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL && strcmp(cri_mounted_path(op, "lowerdir="), op->checked_layers) != 0) {
+        retry_later(op, "it was pulled again meanwhile");
     } else {
         inspected(op, err);
+    }
+}
+
+static void layers_checked(struct cri_op *op, const struct tt_err *err)
+{
+    if (err != NULL) {
+        finish(op, err);
+        return;
+    }
+    op->checked_layers = tt_xstrdup(cri_mounted_path(op, "lowerdir="));
+    op->next = view_repeated;
+    create_view(op);
+}
+
+static void view_created(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL) {
+        op->next = layers_checked;
+        cri_op_run(op, check_layers);
+    } else if (op->is_preloaded && op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
+        name_image(op); /* an administrator has imported it without unpacking it */
+    } else {
+        finish(op, err);
     }
 }
 
@@ -55,14 +108,8 @@ static void image_fs_read(struct cri_op *op, const struct tt_err *err)
         inspected(op, err); /* other snapshotters have no directory for each layer */
         return;
     }
-    TT_AUTO_FREE char *key = tt_xasprintf("tutti-view-%016" PRIx64, tt_random_u64());
-    Tutti__Containerd__ViewRequest request = TUTTI__CONTAINERD__VIEW_REQUEST__INIT;
-    request.snapshotter = cri_text(CONTAINERD_OVERLAY);
-    request.key = key;
-    request.parent = op->id;
     op->next = view_created;
-    cri_op_send(op, CONTAINERD_SNAPSHOTS "View", &request.base,
-                &tutti__containerd__mounts_response__descriptor, CALL_MS);
+    create_view(op);
 }
 
 /* Checks the configuration as containerd has parsed it, and stores the top layer in op->id. */
@@ -113,19 +160,20 @@ void cri_inspect_image(struct cri_op *op)
     const struct cri_driver *driver = op->driver;
     char *id = op->call->found.id;
     if (driver->poll_open && driver->version[0] == '\0') {
-        struct tt_err err;
-        tt_err_init(&err);
-        (void)TT_FAIL(&err, TT_EBUSY, "the runtime has not reported its name yet");
-        cri_op_end(op, &err);
+        retry_later(op, "the runtime has not reported its name yet");
         return;
     }
-    if (!cri_is_containerd(driver) ||
-        (driver->inspected != NULL && tt_map_get(driver->inspected, tt_str_c(id)) != NULL)) {
+    if (!cri_is_containerd(driver)) {
         cri_op_end(op, NULL);
         return;
     }
     if (op->pull != NULL) { /* a pull can be canceled, but a job on the pool cannot */
         cri_pull_end(op, NULL);
+    }
+    cri_image_resolved(op->driver, id); /* the garbage collector must not remove it meanwhile */
+    if (driver->inspected != NULL && tt_map_get(driver->inspected, tt_str_c(id)) != NULL) {
+        name_image(op);
+        return;
     }
     Tutti__Cri__ImageSpec image = TUTTI__CRI__IMAGE_SPEC__INIT;
     Tutti__Cri__ImageStatusRequest request = TUTTI__CRI__IMAGE_STATUS_REQUEST__INIT;

@@ -1,6 +1,7 @@
 /* Cleans up after each pull, one at a time. CRI can remove only whole images, and does not show
  * those that containerd cannot parse, so single names go through containerd's images service:
- *   failed pull     Get -> List -> Delete    the name, if this pull wrote it and none completed it
+ *   failed pull     Get -> List -> Delete    the name and ID, if this pull wrote them and CRI
+ *                                            has not registered them
  *   too many names  Get -> Delete            each name that this pull added
  *   too many images as in cri_collect_image_start
  * Each pull has its own lease, which the cleanup deletes last. containerd would keep the data of a
@@ -25,7 +26,6 @@
 
 enum {
     CALL_MS = 20000,
-    NAME_SIZE = 640,
     NAMES_SIZE_MAX = 64 << 10,
     IMAGE_NAMES_MAX = 256, /* tags and digests of one image */
     NODE_NAMES_MAX = 4096, /* beyond it, CROWDED_NAMES_MAX applies */
@@ -46,7 +46,7 @@ struct cri_pull {
     struct tt_share *share;       /* owned while queued; may be NULL */
     char *path;                   /* owned; its file */
     uint64_t began_ms;            /* Unix time */
-    char name[NAME_SIZE];         /* as containerd stores it */
+    char name[CRI_NAME_SIZE];     /* as containerd stores it */
     char previous_id[RT_ID_SIZE]; /* the image that had this name before, or "" */
     struct cri_pull_limits limits;
     bool has_image;      /* the pull succeeded */
@@ -137,13 +137,39 @@ static void delete_candidate(struct cri_op *op)
     send_name(op, CONTAINERD_IMAGES "Delete", &tutti__cri__empty__descriptor);
 }
 
+/* Deletes the candidate unless CRI resolves it to its ID, op->id. CRI ignores a manifest that it
+ * cannot measure: it would never remove that image, and would list the name with the previous one. */
+static void candidate_resolved(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
+    struct cri_pull *pull = first_pull(op->driver->pruner);
+    if (err != NULL || (reply->image != NULL && strcmp(reply->image->id, op->id) == 0)) {
+        candidate_done(op, err);
+        return;
+    }
+    if (strcmp(candidate_of(pull), op->id) != 0) {
+        add_candidate(pull, op->id);
+    }
+    delete_candidate(op);
+}
+
 static void ids_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ListImagesResponse *reply = (const void *)op->cri.reply;
-    if (err == NULL && reply->n_images == 0) {
-        delete_candidate(op);
-    } else {
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err != NULL) {
         candidate_done(op, err);
+        return;
+    }
+    if (reply->n_images == 0) {
+        delete_candidate(op);
+        return;
+    }
+    (void)snprintf(op->id, sizeof op->id, "%s", reply->images[0]->name);
+    op->next = candidate_resolved;
+    if (cri_send_image_status(op, candidate_of(first_pull(op->driver->pruner)), &cause) != TT_OK) {
+        cri_op_end(op, &cause);
     }
 }
 
@@ -177,7 +203,7 @@ static bool may_be_pulled(const Tutti__Containerd__Image *image)
         return false;
     }
     for (size_t i = 0; i < image->n_labels; i++) {
-        if (strcmp(image->labels[i]->key, "io.cri-containerd.image") == 0) {
+        if (strcmp(image->labels[i]->key, CONTAINERD_IMAGE_LABEL) == 0) {
             return true;
         }
     }
@@ -278,7 +304,7 @@ void cri_pruner_run(struct cri_pruner *pruner)
 /* ---- pulls ---- */
 
 /* Formats `name` as containerd stores it: with its registry, and with a digest or else a tag. */
-static void normalize(const char *name, char out[NAME_SIZE])
+static void normalize(const char *name, char out[CRI_NAME_SIZE])
 {
     char repository[PULL_REPOSITORY_SIZE];
     pull_records_repository_of(name, repository);
@@ -287,7 +313,7 @@ static void normalize(const char *name, char out[NAME_SIZE])
     if (suffix == NULL) {
         suffix = strchr(slash != NULL ? slash : name, ':');
     }
-    (void)snprintf(out, NAME_SIZE, "%s%s", repository, suffix != NULL ? suffix : ":latest");
+    (void)snprintf(out, CRI_NAME_SIZE, "%s%s", repository, suffix != NULL ? suffix : ":latest");
 }
 
 struct cri_pull_limits cri_pull_limits_of(const Tutti__Cri__ListImagesResponse *present)
@@ -382,6 +408,7 @@ bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
     char repository[PULL_REPOSITORY_SIZE], other[PULL_REPOSITORY_SIZE];
     size_t tags = image->n_repo_tags, count = tags + image->n_repo_digests;
     bool has_name = false;
+    bool has_surplus = count - cri_has_immutable_name(image) > pull->limits.names_max;
     pull_records_repository_of(pull->name, repository);
     pull->has_image = true;
     pull->has_moved = pull->previous_id[0] != '\0' && strcmp(pull->previous_id, image->id) != 0;
@@ -392,7 +419,8 @@ bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image)
             continue;
         }
         has_name = true;
-        if (count > pull->limits.names_max && (i >= tags || strcmp(name, pull->name) == 0)) {
+        if (has_surplus && !cri_name_is_immutable(name) &&
+            (i >= tags || strcmp(name, pull->name) == 0)) {
             add_candidate(pull, name);
         }
     }
@@ -462,8 +490,8 @@ static void load_pull(struct cri_pruner *pruner, const char *file)
     }
     struct cri_pull *pull = pull_new(tt_xasprintf("%s/%s", pruner->dir, file), began_ms);
     TT_AUTO_BUF struct tt_buf name;
-    tt_buf_init(&name, NAME_SIZE);
-    if (tt_file_read(pull->path, NAME_SIZE, &name, NULL) != TT_OK || name.len == 0) {
+    tt_buf_init(&name, CRI_NAME_SIZE);
+    if (tt_file_read(pull->path, CRI_NAME_SIZE, &name, NULL) != TT_OK || name.len == 0) {
         pull_remove(pull);
         return;
     }

@@ -1,8 +1,8 @@
 /* The check of a file does not mount the image. It looks up the path in every layer, even one that
  * a higher layer hides, and repeats that for the target of each symbolic link that it finds.
  *
- * containerd and the kernel resolve some links differently: a ".." after another name, and a second
- * link to a directory. The check rejects both, so that it cannot examine the wrong file. */
+ * containerd and the kernel resolve some links differently: "." or ".." after another name, and a
+ * second link to a directory. The check rejects these, so that it cannot examine the wrong file. */
 #include "agent/runtime/image_check.h"
 
 #include <errno.h>
@@ -42,6 +42,23 @@ int image_check_config(yyjson_val *config, struct tt_err *err)
                          IMAGE_VOLUMES_MAX);
 }
 
+int image_check_manifest(struct tt_arena *arena, struct tt_str text, struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    int r = tt_json_read(arena, text, &doc, err);
+    if (r != TT_OK) {
+        return TT_WRAP(err, r, "read its manifest");
+    }
+    /* Go accepts other spellings of "annotations", and merges repeated members. */
+    yyjson_obj_iter members = yyjson_obj_iter_with(yyjson_doc_get_root(doc));
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&members)) != NULL;) {
+        if (yyjson_obj_get(yyjson_obj_iter_get_val(key), "org.criu.checkpoint.container.name")) {
+            return TT_FAIL(err, TT_EBADREQUEST, "container checkpoints are not supported");
+        }
+    }
+    return TT_OK;
+}
+
 static int unsupported_links(const struct search *search, struct tt_err *err)
 {
     return TT_FAIL(
@@ -58,20 +75,20 @@ static void remove_last_name(struct path *path)
     }
 }
 
-/* Appends the names in `more` to `path`. Returns false if the result is too long, or if a ".."
- * follows another name. */
+/* Appends the names in `more` to `path`. Returns false if the result is too long, or if "." or
+ * ".." follows another name. */
 static bool append_names(struct path *path, struct tt_str more)
 {
     bool has_name = false;
     for (struct tt_str name; tt_str_cut(&more, '/', &name);) {
         size_t size = strlen(path->text);
-        bool is_parent = tt_str_eq_c(name, "..");
-        if ((is_parent && has_name) || size + 1 + name.len >= PATH_SIZE) {
+        bool is_parent = tt_str_eq_c(name, ".."), is_self = tt_str_eq_c(name, ".");
+        if (((is_parent || is_self) && has_name) || size + 1 + name.len >= PATH_SIZE) {
             return false;
         }
         if (is_parent) {
             remove_last_name(path);
-        } else if (name.len > 0 && !tt_str_eq_c(name, ".")) {
+        } else if (name.len > 0 && !is_self) {
             (void)snprintf(path->text + size, PATH_SIZE - size, "/%.*s", TT_STR_ARG(name));
             has_name = true;
         }

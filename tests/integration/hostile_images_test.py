@@ -73,16 +73,15 @@ class HostileImages(unittest.TestCase):
             "stringData": {".dockerconfigjson": json.dumps({"auths": {cls.host: {"auth": LOGIN}}})},
         }, codes=(201,))  # fmt: skip
 
-    def start(self, name, tag):
+    def start(self, name, tag, policy="IfNotPresent"):
         """Creates a pod, and returns its container's status once it runs or its image failed."""
 
         def decided():
             status = self.cluster.call("GET", f"{PODS}/{name}")["status"]
-            is_decided = status["phase"] == "Running" or "check the image" in json.dumps(status)
+            is_decided = status["phase"] == "Running" or "ImagePull" in json.dumps(status)
             return is_decided and status["containerStatuses"][0]
 
-        manifest = pod(name, "n1", SLEEP, image=f"{self.host}/app:{tag}",
-                       imagePullPolicy="IfNotPresent")  # fmt: skip
+        manifest = pod(name, "n1", SLEEP, image=f"{self.host}/app:{tag}", imagePullPolicy=policy)
         manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
         self.cluster.call("POST", PODS, manifest, codes=(201,))
         return wait_for(f"{name} runs or is rejected", decided)
@@ -99,6 +98,34 @@ class HostileImages(unittest.TestCase):
     def test_large_group_file_is_rejected(self):
         link = entry("etc/group", type=tarfile.SYMTYPE, linkname="../groups")
         self.assert_rejected("/etc/group must be", "large", link, entry("groups", size=2 << 20))
+
+    def edit_manifest(self, tag, **members):
+        manifest = json.dumps({**json.loads(self.registry.blobs[tag]), **members}).encode()
+        self.registry.blobs.update({tag: manifest, digest_of(manifest): manifest})
+
+    def test_checkpoint_is_rejected(self):
+        self.registry.blobs.update(image_blobs("checkpoint", [], {}))
+        self.edit_manifest("checkpoint", Annotations={"org.criu.checkpoint.container.name": ""})
+        self.assertIn("checkpoints are not", json.dumps(self.start("checkpoint", "checkpoint")))
+
+    def test_moved_tag_does_not_replace_the_image_of_other_pods(self):
+        blobs = self.registry.blobs
+        blobs.update(image_blobs("good", [], {}))
+        blobs["a"] = blobs["good"]
+        self.assertIn("running", self.start("alias", "a")["state"])
+        blobs.update(image_blobs("a", [], {}))
+        # containerd moves the tag, but CRI cannot measure this manifest and keeps the old entry.
+        missing = {"mediaType": "application/vnd.oci.image.manifest.v1+json", "size": 1,
+                   "digest": digest_of(b"x"), "platform": {"os": "plan9", "architecture": "arm"}}
+        self.edit_manifest("a", layers=[*json.loads(blobs["a"])["layers"], missing])
+        self.assertIn("update image store", json.dumps(self.start("mover", "a", "Always")))
+        container = self.start("victim", "good")["containerID"].split("//")[1]
+        self.assertIn("good", os.listdir(f"/proc/{self.node.tasks()[container]}/root"))
+        self.assertIn(f'@{digest_of(blobs["good"])}', self.node.ctr("containers", "info", container))
+        self.assertIn("sys:pause@sha256:", self.node.ctr("images", "ls", "-q"))
+        self.cluster.ctl("delete", "pod", "mover")
+        wait_for("the image that CRI ignores is removed",
+                 lambda: digest_of(blobs["a"]) not in self.node.ctr("images", "ls"))  # fmt: skip
 
     def test_deep_trees_of_a_container_are_deleted(self):
         members = [entry("etc/.wh.group")]  # a whiteout passes the check

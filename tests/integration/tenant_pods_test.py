@@ -431,7 +431,7 @@ class TenantPodsTest(unittest.TestCase):
         node = self.nodes["n2"]
 
         def has_tags():
-            names = node.ctr("images", "ls", "-q").split()
+            names = [name for name in node.ctr("images", "ls", "-q").split() if "@" not in name]
             found = {name.rpartition(":")[2] for name in names if f"{repository}:" in name}
             return found == tags and not os.listdir(f"{node.data_dir}/image-pulls/pending")
 

@@ -70,6 +70,7 @@ static void ambiguous_links_are_rejected(void **state)
 {
     (void)state;
     assert_int_equal(check("1/etc/group=missing/../f"), TT_EBADREQUEST);
+    assert_int_equal(check("1/etc/group=/x/. 1/x=y 1/y=z 1/z/z=fifo"), TT_EBADREQUEST);
     assert_int_equal(check("1/etc/group=/a/exe 1/a=/b 1/b=/proc/self"), TT_EBADREQUEST);
 }
 
