@@ -246,6 +246,20 @@ int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, s
                    size - TT_OBJECT_SIZE_MAX);
 }
 
+static size_t size_without_status(struct tt_str text)
+{
+    return text.len - tt_json_find_value(text, TT_STR("status")).len;
+}
+
+/* Reports whether `text` takes over room from the status of `old`. A controller restores the
+ * status, so repeating that would use up the reserve. */
+static bool displaces_status(const struct tt_item *old, struct tt_str text)
+{
+    return old->value.codec == TT_CODEC_JSON &&
+           size_without_status(text) >
+               tt_u64_max(TT_OBJECT_SIZE_MAX, size_without_status(old->value.bytes));
+}
+
 int tt_capacity_check_object(const struct tt_admission *writer, struct tt_str key,
                              struct tt_str text, struct tt_err *err)
 {
@@ -257,7 +271,8 @@ int tt_capacity_check_object(const struct tt_admission *writer, struct tt_str ke
     bool is_packed = text.len > TT_OBJECT_SIZE_MAX && tt_str_starts(key, TT_STR("o/core/secrets/"));
     size_t size = is_packed ? tt_pack_size(text) : text.len;
     size_t size_max = is_packed ? TT_OBJECT_GROWN_MAX : TT_OBJECT_SIZE_MAX;
-    if (size > size_max && (old == NULL || size > old->value.bytes.len)) {
+    if (size > size_max &&
+        (old == NULL || size > old->value.bytes.len || displaces_status(old, text))) {
         return TT_FAIL(err, TT_ETOOLARGE, "a client may not grow an object beyond %zu bytes",
                        size_max);
     }

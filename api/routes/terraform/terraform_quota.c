@@ -1,5 +1,5 @@
-/* Scans the rows of all states, which number a few thousand at most. Failure: requests of
- * different namespaces may all get the last free space; the limits leave headroom for that. */
+/* Scans the rows of all states, which number a few thousand at most. Failure: concurrent
+ * writes may all get the last free space; the limits leave headroom for that. */
 #include "api/routes/terraform/terraform_quota.h"
 
 #include "api/admission/capacity.h"

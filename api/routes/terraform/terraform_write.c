@@ -117,7 +117,9 @@ static int check_quota(struct api_request *rq, struct api_write *op, const struc
         return r;
     }
     r = own_size(rq, op, state, &own, err);
-    if (r == TT_OK) {
+    /* Each conflict proposes the whole state again, so only a half-full namespace pays that. */
+    if (r == TT_OK && size > own &&
+        ret_usage->ns_stored + ret_usage->ns_reserved > ret_usage->ns_limit / 2) {
         r = admission_serialize(&op->admission, rq->path.ns, err);
     }
     return r ? r : terraform_usage_check(ret_usage, own == 0, size - tt_u64_min(size, own), err);
@@ -221,6 +223,9 @@ static int admit_lock(struct api_request *rq, struct api_write *op, struct tt_er
         return r;
     }
     r = terraform_usage_check_lock(&usage, err);
+    if (r == TT_OK) {
+        r = admission_serialize(&op->admission, rq->path.ns, err);
+    }
     if (r) {
         return r;
     }

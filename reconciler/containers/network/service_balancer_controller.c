@@ -23,6 +23,7 @@
 #define KEY "*/all"
 
 enum {
+    FAILURES_MAX = 2, /* per namespace and pass; every pass repeats a failed update */
     POOLS_MAX = 64,
     NODES_SHOWN_MAX = 32,
     TENANT_PORTS_MAX = TT_SERVICE_PORTS_MAX, /* of the nodes, for a namespace with tenants */
@@ -62,6 +63,8 @@ struct balancer_pass {
     struct tt_str checked; /* the namespace last passed to has_tenants; borrowed likewise */
     struct tt_str tenant;  /* `checked` if it has tenants, whose holdings are then counted */
     size_t tenant_ports;   /* of the nodes */
+    struct tt_str failed;  /* the namespace of the last failed update; borrowed like `ns` */
+    size_t failure_count;  /* in `failed` */
     bool has_wrapped;      /* the pass is at the namespaces up to that of the last turn */
 };
 /* The desired status of one Service. */
@@ -634,6 +637,16 @@ static bool is_own_balancer(const struct tt_view *service)
            tt_json_get(service->root, "spec.loadBalancerClass") == NULL;
 }
 
+static size_t failures_in(const struct balancer_pass *rec, struct tt_str ns)
+{
+    return tt_str_eq(rec->failed, ns) ? rec->failure_count : 0;
+}
+
+static bool must_wait(struct balancer_pass *rec, struct tt_str ns)
+{
+    return failures_in(rec, ns) >= FAILURES_MAX || tt_pass_defer_writes(rec->pass, ns);
+}
+
 static int reconcile_service(void *ctx, const struct tt_view *service, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
@@ -648,7 +661,7 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
     if (rec->pass->write_count == 0 && (order <= 0) != rec->has_wrapped) {
         return TT_OK;
     }
-    if (tt_pass_defer_writes(rec->pass, service->ref.ns)) {
+    if (must_wait(rec, service->ref.ns)) {
         return TT_OK;
     }
     if (is_turn_over(rec->pass, order == 0)) {
@@ -670,6 +683,9 @@ static int reconcile_service(void *ctx, const struct tt_view *service, struct tt
     if (tt_pass_attempt_or_report(rec->pass, service->item, "SyncLoadBalancerFailed",
                                   update_service, &update)) {
         (void)snprintf(rec->self->turn, TURN_SIZE, "%.*s", TT_STR_ARG(prefix)); /* it fits */
+    } else {
+        rec->failure_count = failures_in(rec, service->ref.ns) + 1;
+        rec->failed = service->ref.ns;
     }
     return TT_OK;
 }

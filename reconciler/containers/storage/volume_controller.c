@@ -375,6 +375,7 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
         return r;
     }
     if (!tt_str_eq_c(tt_view_str(&class, "provisioner"), TT_VOLUME_PROVISIONER)) {
+        rec->work += claim->item->value.bytes.len;
         return external_request(rec->pass, claim->item, &class, claim->request.node.len > 0, err);
     }
     if (claim->request.node.len == 0 || claim->request.is_block || claim->has_selector) {

@@ -333,11 +333,15 @@ static void service_without_room_for_its_status_does_not_block_others(void **sta
 {
     struct world *world = *state;
     add_pool(world);
-    add_service(world, "a", "x", "");
-    world_edit(world, world_ref("", "services", "a", "x"), large_fill);
+    static const char *const names[] = {"x", "y", "z"};
+    for (size_t i = 0; i < 3; i++) {
+        add_service(world, "a", names[i], "");
+        world_edit(world, world_ref("", "services", "a", names[i]), large_fill);
+    }
     add_service(world, "b", "x", "");
     expect(world, "b", "x", "NodeAddresses 192.0.2.1");
     assert_true(world_has_event(world, "Service/x Warning SyncLoadBalancerFailed"));
+    assert_false(world_has_event(world, "Service/z Warning SyncLoadBalancerFailed"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
