@@ -70,6 +70,7 @@ class Restore(unittest.TestCase):
     def test_data_directory(self):
         cluster = self.enterContext(Cluster(count=1))
         server = cluster.servers["s1"]
+        wait_for("writes are audited", lambda: server.status().get("featureLevel", 0) >= 3)
         create(cluster, f"{FLOW}/statemachines", "kept", {"definition": json.dumps(
             {"StartAt": "a", "States": {"a": {"Type": "Succeed"}}})})  # fmt: skip
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")

@@ -34,8 +34,8 @@ static void plugins_of_a_resource_run_in_order(void **state)
 {
     (void)state;
     assert_chain("", "pods",
-                 "ServiceAccount RuntimeClass Priority CrossNamespacePodAffinity LimitRanger "
-                 "VerticalPodAutoscalerPods PodResize PodSecurity");
+                 "ServiceAccount RuntimeClass PodNodeSelector Priority CrossNamespacePodAffinity "
+                 "LimitRanger VerticalPodAutoscalerPods PodResize PodSecurity");
     assert_chain("", "persistentvolumeclaims",
                  "LimitRanger StorageObjectInUseProtection DefaultStorageClass");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");
