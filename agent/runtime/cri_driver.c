@@ -39,17 +39,18 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
     if (call->verb == RT_IMAGE && err == NULL) {
         cri_image_resolved(op->driver, call->found.id);
     }
-    if (op->has_intent) {
-        pull_records_end(op->driver->records, call->image, op->is_settled);
-    }
     if (op->pull != NULL) {
         cri_pull_end(op, err);
+    }
+    if (op->has_intent) {
+        pull_records_end(op->driver->records, call->image, op->is_settled);
     }
     if (op->cgroup[0] != '\0') {
         pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
     }
     tt_unary_fini(&op->cri);
     tt_free(op->naming);
+    tt_map_free(op->digests);
     tt_free(op->checked_layers);
     allocation_free(op->devices);
     tt_share_release(op->share);

@@ -77,6 +77,7 @@ struct cri_op {
     struct cri_pull *pull;      /* cri_pull_end is due unless NULL */
     struct cri_naming *naming;  /* owned; may be NULL */
     char *checked_layers;       /* owned; their directories, or NULL */
+    struct tt_map *digests;     /* owned; the expected manifest by name, or NULL */
     bool has_intent;            /* pull_records_end is due */
     bool is_settled;            /* the pull has left no unrecorded image */
     bool is_preloaded;          /* the agent did not pull the image */
@@ -135,6 +136,9 @@ int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
  * agent pulled. Skips images that are pinned, have a container or were resolved within
  * op->call->image_age_ms, and the sandbox image. Ends `op` with TT_ENOTFOUND if none is left. */
 int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Continues RT_COLLECT_IMAGE after op's response from ListImages, by removing one name that holds
+ * only redundant data. Ends `op` with TT_ENOTFOUND if there is none. */
+void cri_collect_alias(struct cri_op *op);
 /* Reports whether the result of op's ImageStatus call shows metadata so large that a few such
  * images would make ListImages fail, and with it the collection of images. If `err` is set, reports
  * whether op's last call failed because of the size of its response. */

@@ -5,7 +5,7 @@
 
 #include "agent/runtime/cri_driver_internal.h"
 
-enum { QUICK_MS = 20000, PULL_MS = 900000 };
+enum { QUICK_MS = 20000, PULL_MS = 900000, NAME_SIZE_MAX = 600 };
 
 static int start_pull(struct cri_op *op, struct tt_err *err);
 
@@ -183,6 +183,12 @@ int cri_send_image_status(struct cri_op *op, const char *name, struct tt_err *er
 
 int cri_image_start(struct cri_op *op, struct tt_err *err)
 {
+    /* The records and the cleanup of a pull must not truncate its name. */
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(op->call->image, repository);
+    if (strlen(repository) + 1 == sizeof repository || strlen(op->call->image) > NAME_SIZE_MAX) {
+        return TT_FAIL(err, TT_EBADREQUEST, "the name of the image is too long");
+    }
     if (op->call->policy == RT_IMAGE_ALWAYS) {
         return start_pull(op, err);
     }

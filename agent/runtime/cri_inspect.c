@@ -134,7 +134,7 @@ static int check_status(struct cri_op *op, struct tt_err *err)
         return TT_FAIL(err, TT_EPROTO, "containerd reported an unsupported configuration");
     }
     (void)snprintf(op->id, sizeof op->id, "%.*s", TT_STR_ARG(layer));
-    op->is_preloaded = !pull_records_may_remove(op->driver->records, reply->image, "");
+    op->is_preloaded = pull_records_preloaded_name(op->driver->records, reply->image) != NULL;
     return image_check_config(tt_json_get(info, "imageSpec.config"), err);
 }
 

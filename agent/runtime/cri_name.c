@@ -11,6 +11,7 @@
 #include "proto/containerd.pb-c.h"
 
 enum { CALL_MS = 20000, POLLS_MAX = 100 };
+enum { MANIFEST_SIZE_MAX = 1 << 20 }; /* containerd sends that much in one message */
 
 bool cri_name_is_immutable(const char *name)
 {
@@ -114,6 +115,10 @@ static void source_read(struct cri_op *op, const struct tt_err *err)
         return;
     }
     const Tutti__Containerd__Descriptor *target = reply->image->target;
+    if (target->size > MANIFEST_SIZE_MAX) {
+        fail(op, TT_ETOOLARGE, "its manifest exceeds 1 MiB");
+        return;
+    }
     (void)snprintf(naming->media_type, sizeof naming->media_type, "%s", target->media_type);
     (void)snprintf(naming->digest, sizeof naming->digest, "%s", target->digest);
     naming->size = target->size;
@@ -163,7 +168,10 @@ static void status_read(struct cri_op *op, const struct tt_err *err)
         fail(op, TT_EBUSY, "it has no name on the node; pull or import it by name");
         return;
     }
-    const char *source = choose_source(op->naming, image, op->naming->requested);
+    /* A preloaded image is never removed, so it must not keep a tenant's manifest. */
+    const char *preloaded = pull_records_preloaded_name(op->driver->records, image);
+    const char *source =
+        choose_source(op->naming, image, preloaded != NULL ? preloaded : op->naming->requested);
     const char *first = image->n_repo_digests > 0 ? image->repo_digests[0] : image->repo_tags[0];
     source = source != NULL ? source : choose_source(op->naming, image, first);
     TT_AUTO_FREE char *name = tt_xstrdup(source); /* the next call frees the response */

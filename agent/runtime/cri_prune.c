@@ -50,6 +50,8 @@ struct cri_pull {
     char previous_id[RT_ID_SIZE]; /* the image that had this name before, or "" */
     struct cri_pull_limits limits;
     bool has_image;      /* the pull succeeded */
+    bool has_ids;        /* the IDs written since it began are among `names` */
+    bool has_intent;     /* pull_records_end is due after the cleanup */
     bool has_moved;      /* it moved `name` from another image */
     struct tt_buf names; /* candidates for removal, each NUL-terminated */
     size_t offset;       /* of the current one */
@@ -138,17 +140,13 @@ static void delete_candidate(struct cri_op *op)
 }
 
 /* Deletes the candidate unless CRI resolves it to its ID, op->id. CRI ignores a manifest that it
- * cannot measure: it would never remove that image, and would list the name with the previous one. */
+ * cannot measure. It would never remove that image, and keeps the name with the previous one. */
 static void candidate_resolved(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
-    struct cri_pull *pull = first_pull(op->driver->pruner);
     if (err != NULL || (reply->image != NULL && strcmp(reply->image->id, op->id) == 0)) {
         candidate_done(op, err);
         return;
-    }
-    if (strcmp(candidate_of(pull), op->id) != 0) {
-        add_candidate(pull, op->id);
     }
     delete_candidate(op);
 }
@@ -173,15 +171,14 @@ static void ids_listed(struct cri_op *op, const struct tt_err *err)
     }
 }
 
-/* Looks for an image ID with the manifest `digest`. A completed pull has one. */
+/* Lists the image IDs whose manifest's digest contains `digest`. A completed pull has one. */
 static void list_ids(struct cri_op *op, const char *digest)
 {
     TT_AUTO_FREE char *filter =
-        tt_xasprintf("name~=\"^sha[0-9]+:[0-9a-f]+$\",target.digest==\"%s\"", digest);
+        tt_xasprintf("name~=\"^sha[0-9]+:[0-9a-f]+$\",target.digest~=\"%s\"", digest);
     Tutti__Containerd__ListImagesRequest request = TUTTI__CONTAINERD__LIST_IMAGES_REQUEST__INIT;
     request.filters = &filter;
     request.n_filters = 1;
-    op->next = ids_listed;
     cri_op_send(op, CONTAINERD_IMAGES "List", &request.base,
                 &tutti__containerd__list_images_response__descriptor, CALL_MS);
 }
@@ -194,10 +191,9 @@ static bool is_since(const struct cri_pull *pull, const Tutti__Containerd__Times
     return time_ms >= pull->began_ms && time_ms <= tt_clock_wall_ms(tt_clock_real());
 }
 
-/* Reports whether a pull through CRI may have written the name last. An import stores the
- * annotations of its archive's index, whereas a registry cannot supply any. Other new names get
- * CRI's label only after their ID. */
-static bool may_be_pulled(const Tutti__Containerd__Image *image)
+/* An import stores the annotations of its archive's index, whereas a registry cannot supply any.
+ * Other new names get CRI's label only after their ID. */
+bool cri_may_be_pulled(const Tutti__Containerd__Image *image)
 {
     if (image->target == NULL || image->target->n_annotations > 0) {
         return false;
@@ -215,9 +211,10 @@ static void candidate_read(struct cri_op *op, const struct tt_err *err)
     const struct cri_pull *pull = first_pull(op->driver->pruner);
     const Tutti__Containerd__GetImageResponse *reply = (const void *)op->cri.reply;
     const Tutti__Containerd__Image *image = err == NULL ? reply->image : NULL;
-    if (image == NULL || !may_be_pulled(image)) {
+    if (image == NULL || !cri_may_be_pulled(image)) {
         candidate_done(op, err);
     } else if (!pull->has_image && is_since(pull, image->updated_at)) {
+        op->next = ids_listed;
         list_ids(op, image->target->digest);
     } else if (pull->has_image && (is_since(pull, image->created_at) ||
                                    (pull->has_moved && strcmp(image->name, pull->name) == 0))) {
@@ -225,6 +222,24 @@ static void candidate_read(struct cri_op *op, const struct tt_err *err)
     } else {
         candidate_done(op, NULL);
     }
+}
+
+/* Adds the IDs that a failed pull may have written. Another pull can have moved its tag since. */
+static void all_ids_listed(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Containerd__ListImagesResponse *reply = (const void *)op->cri.reply;
+    struct cri_pull *pull = first_pull(op->driver->pruner);
+    if (err != NULL) {
+        cri_op_end(op, err);
+        return;
+    }
+    for (size_t i = 0; i < reply->n_images; i++) {
+        if (is_since(pull, reply->images[i]->updated_at)) {
+            add_candidate(pull, reply->images[i]->name);
+        }
+    }
+    pull->has_ids = true;
+    continue_cleanup(op);
 }
 
 static void lease_deleted(struct cri_op *op, const struct tt_err *err)
@@ -245,9 +260,11 @@ static void continue_cleanup(struct cri_op *op)
     if (pull->offset < pull->names.len) {
         op->next = candidate_read;
         send_name(op, CONTAINERD_IMAGES "Get", &tutti__containerd__get_image_response__descriptor);
+    } else if (!pull->has_image && !pull->has_ids) {
+        op->next = all_ids_listed;
+        list_ids(op, "sha");
     } else if (!pull->is_released) {
-        Tutti__Containerd__DeleteLeaseRequest request =
-            TUTTI__CONTAINERD__DELETE_LEASE_REQUEST__INIT;
+        Tutti__Containerd__DeleteRequest request = TUTTI__CONTAINERD__DELETE_REQUEST__INIT;
         request.id = pull->lease_id;
         request.sync = !pull->has_image; /* collects the garbage */
         op->next = lease_deleted;
@@ -273,6 +290,9 @@ static void cleanup_done(struct rt_call *call, const struct tt_err *err)
     if (code != TT_OK && code != TT_ENOTFOUND) {
         TT_LOG(TT_LOG_WARN, "agent", "cannot clean up after an image pull",
                TT_F_C("image", pull->name), TT_F_ERR(err));
+    }
+    if (pull->has_intent) {
+        pull_records_end(pruner->driver->records, pull->name, code == TT_OK);
     }
     pull_remove(pull);
     cri_pruner_run(pruner);
@@ -447,6 +467,9 @@ void cri_pull_end(struct cri_op *op, const struct tt_err *err)
     if (!pull->has_image) {
         add_candidate(pull, pull->name);
     }
+    pull->has_intent =
+        !pull->has_image && !is_resumable && op->is_settled && cri_is_containerd(op->driver);
+    op->has_intent &= !pull->has_intent;
     pull->op = NULL;
     pull->share = is_resumable ? NULL : TT_TAKE(op->share);
     tt_list_remove(&pull->link);

@@ -8,6 +8,7 @@
 #define AGENT_RUNTIME_CRI_PRUNE_H
 
 #include "base/err.h"
+#include "proto/containerd.pb-c.h"
 #include "proto/cri.pb-c.h"
 
 struct cri_driver;
@@ -23,6 +24,9 @@ struct cri_pull_limits {
 };
 /* Returns the limits for a pull. `present` lists the node's images, or is NULL. */
 struct cri_pull_limits cri_pull_limits_of(const Tutti__Cri__ListImagesResponse *present);
+
+/* Reports whether a pull through CRI, and not an import, may have written the name last. */
+bool cri_may_be_pulled(const Tutti__Containerd__Image *image);
 
 /* Creates a pruner, and queues the pulls that an earlier agent with the data directory `root` did
  * not clean up. */
@@ -44,7 +48,8 @@ const struct tt_http_header *cri_pull_lease(const struct cri_pull *pull);
  * the names that it pulled. */
 bool cri_pull_found(struct cri_op *op, const Tutti__Cri__Image *image);
 /* Queues the cleanup of op->pull. Takes op->share until then, so that a namespace cannot pull
- * faster than the pruner removes. */
+ * faster than the pruner removes. After a failure, also takes over op->has_intent, so that what the
+ * pull has left does not count as preloaded. */
 void cri_pull_end(struct cri_op *op, const struct tt_err *err);
 
 /* Implement rt_driver_ops. */

@@ -296,6 +296,19 @@ static void image_removed(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, err);
 }
 
+/* Continues with the aliases if space is needed urgently, and otherwise ends `op`. */
+static void no_image_found(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL && op->call->image_age_ms == 0 && cri_is_containerd(op->driver)) {
+        cri_collect_alias(op);
+        return;
+    }
+    struct tt_err none;
+    tt_err_init(&none);
+    (void)TT_FAIL(&none, TT_ENOTFOUND, "no image can be removed");
+    cri_op_end(op, err != NULL ? err : &none);
+}
+
 static void images_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Cri__ListImagesResponse *reply = (const void *)op->cri.reply;
@@ -313,10 +326,7 @@ static void images_listed(struct cri_op *op, const struct tt_err *err)
         }
     }
     if (oldest == NULL) {
-        struct tt_err none;
-        tt_err_init(&none);
-        (void)TT_FAIL(&none, TT_ENOTFOUND, "no image can be removed");
-        cri_op_end(op, err != NULL ? err : &none);
+        no_image_found(op, err);
         return;
     }
     op->next = image_removed;

@@ -185,20 +185,27 @@ static bool is_in(const Tutti__Cri__Image *image, const char *repository)
     return false;
 }
 
-static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image)
+const char *pull_records_preloaded_name(const struct pull_records *records,
+                                        const Tutti__Cri__Image *image)
 {
     char repository[PULL_REPOSITORY_SIZE];
-    size_t i = 0;
+    size_t i = 0, tags = image->n_repo_tags;
     if (look_up(records, (struct record){"crowded", {image->id}}) != ENOENT) {
-        return false;
+        return NULL;
     }
     for (; repository_at(image, i, repository); i++) {
         if (look_up(records, (struct record){"intent", {repository}}) == ENOENT &&
             look_up(records, (struct record){"pulled", {image->id, repository}}) == ENOENT) {
-            return true;
+            return i < tags ? image->repo_tags[i] : image->repo_digests[i - tags];
         }
     }
-    return i == 0 && look_up(records, (struct record){"pulled", {image->id}}) == ENOENT;
+    return i == 0 && look_up(records, (struct record){"pulled", {image->id}}) == ENOENT ? image->id
+                                                                                        : NULL;
+}
+
+static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image)
+{
+    return pull_records_preloaded_name(records, image) != NULL;
 }
 
 static struct record grant_of(const Tutti__Cri__Image *image, const struct rt_auth *auth)
@@ -212,6 +219,15 @@ bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Im
 {
     return look_up(records, (struct record){"public", {image->id}}) == 0 ||
            look_up(records, grant_of(image, auth)) == 0 || is_preloaded(records, image);
+}
+
+bool pull_records_has_pulled(const struct pull_records *records, const Tutti__Cri__Image *image,
+                             const char *name)
+{
+    char repository[PULL_REPOSITORY_SIZE];
+    pull_records_repository_of(name, repository);
+    return look_up(records, (struct record){"pulled", {image->id, repository}}) == 0 ||
+           look_up(records, (struct record){"crowded", {image->id}}) == 0;
 }
 
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,

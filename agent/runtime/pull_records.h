@@ -29,6 +29,12 @@ void pull_records_free(struct pull_records *records);
  * is preloaded, or was pulled anonymously or with the same user name and password. */
 bool pull_records_allow(const struct pull_records *records, const Tutti__Cri__Image *image,
                         const struct rt_auth *auth);
+/* Returns a name under which `image` is preloaded, borrowed from it, or NULL. */
+const char *pull_records_preloaded_name(const struct pull_records *records,
+                                        const Tutti__Cri__Image *image);
+/* Reports whether the agent may have pulled `image` from the repository of `name`. */
+bool pull_records_has_pulled(const struct pull_records *records, const Tutti__Cri__Image *image,
+                             const char *name);
 /* Reports whether `image` can be pulled again after its removal: the agent pulled it under all of
  * its names, and it is not in the repository of `sandbox_image`. */
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,

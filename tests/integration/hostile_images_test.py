@@ -121,11 +121,14 @@ class HostileImages(unittest.TestCase):
         self.assertIn("update image store", json.dumps(self.start("mover", "a", "Always")))
         container = self.start("victim", "good")["containerID"].split("//")[1]
         self.assertIn("good", os.listdir(f"/proc/{self.node.tasks()[container]}/root"))
-        self.assertIn(f'@{digest_of(blobs["good"])}', self.node.ctr("containers", "info", container))
+        self.assertIn(digest_of(blobs["good"]), self.node.ctr("containers", "info", container))
         self.assertIn("sys:pause@sha256:", self.node.ctr("images", "ls", "-q"))
         self.cluster.ctl("delete", "pod", "mover")
         wait_for("the image that CRI ignores is removed",
                  lambda: digest_of(blobs["a"]) not in self.node.ctr("images", "ls"))  # fmt: skip
+
+    def test_name_that_the_agent_cannot_record_is_rejected(self):
+        self.assertIn("image is too long", json.dumps(self.start("long", "t" * 600)))
 
     def test_deep_trees_of_a_container_are_deleted(self):
         members = [entry("etc/.wh.group")]  # a whiteout passes the check

@@ -294,6 +294,23 @@ class HiddenUsageTest(PressureCase):
         blobs.clear()
         wait_for("the space is free", lambda: self.free_mib() > DISK_MIB // 2)
 
+    def test_blob_that_a_pull_attaches_to_a_preloaded_image_is_removed(self):
+        blobs, junk = private_blobs(), bytes(30 * MIB)
+        manifest = json.loads(blobs["copy"])
+        manifest["layers"].append({"mediaType": "application/x-junk", "digest": digest_of(junk),
+                                   "size": len(junk)})  # fmt: skip
+        own = json.dumps(manifest).encode()
+        blobs.update({"own": own, digest_of(own): own, digest_of(junk): junk})
+        manifest = pod("alias", "n1", SLEEP, image=f"{self.serve(blobs)}/app:own",
+                       imagePullPolicy="Always")  # fmt: skip
+        manifest["spec"]["imagePullSecrets"] = [{"name": "login"}]
+        self.create(manifest)
+        self.addCleanup(self.cluster.ctl, "delete", "pod", "alias", "--grace-period", "1")
+        self.wait_phase("alias", "Running")
+        self.addCleanup(os.remove, f"{self.node.dir}/filler")
+        self.fill_disk(8)
+        wait_for("the blob is removed", lambda: self.free_mib() > 30)
+
     def test_deleted_files_of_other_programs_are_not_truncated(self):
         snapshots = f"{self.node.runtime_dir}/root/io.containerd.snapshotter.v1.overlayfs/snapshots"
         files = []
