@@ -283,7 +283,7 @@ void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_lay
         charge_layer(usages, count, below, is_chargeable);
         if (largest == NULL || below->bytes > largest->bytes) {
             largest = below;
-            memcpy(user->largest_layer, layer->parent, sizeof user->largest_layer);
+            (void)snprintf(user->largest_layer, sizeof user->largest_layer, "%s", layer->parent);
         }
         layer = below;
     }

@@ -29,14 +29,28 @@ static void add_names(struct cri_op *op, const Tutti__Cri__Image *image)
     }
 }
 
+/* Reports whether the manifest of `name` differs from `digest`. If that is "", reports whether no
+ * other name has the manifest. */
+static bool is_alias(const Tutti__Containerd__ListImagesResponse *all,
+                     const Tutti__Containerd__Image *name, const char *digest)
+{
+    for (size_t i = 0; digest[0] == '\0' && i < all->n_images; i++) {
+        const Tutti__Containerd__Image *other = all->images[i];
+        if (other != name && other->target != NULL &&
+            strcmp(other->target->digest, name->target->digest) == 0) {
+            return false;
+        }
+    }
+    return strcmp(name->target->digest, digest) != 0;
+}
+
 static void names_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ListImagesResponse *reply = (const void *)op->cri.reply;
     for (size_t i = 0; err == NULL && i < reply->n_images; i++) {
         const Tutti__Containerd__Image *image = reply->images[i];
         const char *digest = tt_map_get(op->digests, tt_str_c(image->name));
-        if (digest != NULL && cri_may_be_pulled(image) &&
-            strcmp(image->target->digest, digest) != 0) {
+        if (digest != NULL && cri_may_be_pulled(image) && is_alias(reply, image, digest)) {
             TT_AUTO_FREE char *name = tt_xstrdup(image->name); /* the call frees the response */
             Tutti__Containerd__DeleteRequest request = TUTTI__CONTAINERD__DELETE_REQUEST__INIT;
             request.id = name;
@@ -60,8 +74,11 @@ void cri_collect_alias(struct cri_op *op)
     Tutti__Containerd__ListImagesRequest request = TUTTI__CONTAINERD__LIST_IMAGES_REQUEST__INIT;
     op->digests = tt_map_new(NAMES_MAX, tt_free);
     for (size_t i = 0; i < reply->n_images; i++) {
-        if (cri_has_immutable_name(reply->images[i])) {
-            add_names(op, reply->images[i]);
+        const Tutti__Cri__Image *image = reply->images[i];
+        if (cri_has_immutable_name(image)) {
+            add_names(op, image);
+        } else if (image->n_repo_tags + image->n_repo_digests > 0) {
+            add_name(op->digests, image->id, ""); /* a failed pull may have overwritten it */
         }
     }
     op->next = names_listed;

@@ -4,6 +4,7 @@
  *   pulled  image ID, repository  the agent pulled the image from there; "" means from anywhere
  *   grant   image ID, credentials these credentials pulled the image
  *   public  image ID              the image was preloaded or pulled anonymously
+ *   origin  image ID, repository  the image was preloaded there; overrides intent and crowded
  *   crowded image ID              replaces further pulled records: all repositories have one
  *   kept    image ID              the image was preloaded when it became crowded
  *
@@ -185,22 +186,47 @@ static bool is_in(const Tutti__Cri__Image *image, const char *repository)
     return false;
 }
 
+static bool is_absent(const struct pull_records *records, struct record record)
+{
+    return look_up(records, record) == ENOENT;
+}
+
+/* Reports whether the image `id` is preloaded in `repository`. Any tenant can cause an intent or
+ * crowd an image, so neither cancels what was recorded before. */
+static bool is_preloaded_in(const struct pull_records *records, const char *id,
+                            const char *repository)
+{
+    return is_absent(records, (struct record){"pulled", {id, repository}}) &&
+           (look_up(records, (struct record){"origin", {id, repository}}) == 0 ||
+            (is_absent(records, (struct record){"intent", {repository}}) &&
+             is_absent(records, (struct record){"crowded", {id}})));
+}
+
 const char *pull_records_preloaded_name(const struct pull_records *records,
                                         const Tutti__Cri__Image *image)
 {
     char repository[PULL_REPOSITORY_SIZE];
     size_t i = 0, tags = image->n_repo_tags;
-    if (look_up(records, (struct record){"crowded", {image->id}}) != ENOENT) {
-        return NULL;
-    }
     for (; repository_at(image, i, repository); i++) {
-        if (look_up(records, (struct record){"intent", {repository}}) == ENOENT &&
-            look_up(records, (struct record){"pulled", {image->id, repository}}) == ENOENT) {
+        if (is_preloaded_in(records, image->id, repository)) {
             return i < tags ? image->repo_tags[i] : image->repo_digests[i - tags];
         }
     }
-    return i == 0 && look_up(records, (struct record){"pulled", {image->id}}) == ENOENT ? image->id
-                                                                                        : NULL;
+    return i == 0 && is_absent(records, (struct record){"pulled", {image->id}}) ? image->id : NULL;
+}
+
+/* Records that all pods may use the preloaded `image`, and in which repositories it is. */
+static int put_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image,
+                         struct tt_err *err)
+{
+    char repository[PULL_REPOSITORY_SIZE];
+    int r = put(records, (struct record){"public", {image->id}}, err);
+    for (size_t i = 0; r == TT_OK && repository_at(image, i, repository); i++) {
+        if (is_preloaded_in(records, image->id, repository)) {
+            r = put(records, (struct record){"origin", {image->id, repository}}, err);
+        }
+    }
+    return r;
 }
 
 static bool is_preloaded(const struct pull_records *records, const Tutti__Cri__Image *image)
@@ -227,7 +253,8 @@ bool pull_records_has_pulled(const struct pull_records *records, const Tutti__Cr
     char repository[PULL_REPOSITORY_SIZE];
     pull_records_repository_of(name, repository);
     return look_up(records, (struct record){"pulled", {image->id, repository}}) == 0 ||
-           look_up(records, (struct record){"crowded", {image->id}}) == 0;
+           (look_up(records, (struct record){"crowded", {image->id}}) == 0 &&
+            is_absent(records, (struct record){"origin", {image->id, repository}}));
 }
 
 bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cri__Image *image,
@@ -252,7 +279,7 @@ static int put_crowded(const struct pull_records *records, const Tutti__Cri__Ima
 {
     int r = TT_OK;
     if (is_preloaded(records, image)) {
-        r = put(records, (struct record){"public", {image->id}}, err);
+        r = put_preloaded(records, image, err);
         if (r == TT_OK) {
             r = put(records, (struct record){"kept", {image->id}}, err);
         }
@@ -301,9 +328,8 @@ static int classify(const struct pull_records *records, const char *repository,
         if (!is_in(image, repository)) {
             continue;
         }
-        int r = is_preloaded(records, image)
-                    ? put(records, (struct record){"public", {image->id}}, err)
-                    : put_pulled(records, image, repository, err);
+        int r = is_preloaded(records, image) ? put_preloaded(records, image, err)
+                                             : put_pulled(records, image, repository, err);
         if (r != TT_OK) {
             return r;
         }
@@ -320,7 +346,7 @@ void pull_records_publish(const struct pull_records *records,
         /* A running pull can register the ID of its image before the names. */
         bool has_name = image->n_repo_tags + image->n_repo_digests > 0;
         if (has_name && look_up(records, public) != 0 && is_preloaded(records, image)) {
-            (void)put(records, public, NULL); /* a pull of its repository tries again */
+            (void)put_preloaded(records, image, NULL); /* a pull of its repository tries again */
         }
     }
 }
