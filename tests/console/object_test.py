@@ -121,7 +121,8 @@ class ObjectTest(ConsoleTest):
         b.type(json.dumps(stack(
             "shop", config_map("settings", {"greeting": MARKUP}), deployment("web", "web:2", 3),
             config_map("schema", {"v": "2"}, immutable=True), config_map("flags", {"a": "on"}))))
-        b.wait_text("Draft")
+        b.wait_text("Draft")  # already shown for the emptied editor
+        b.wait("the draft has the new text", lambda: "web:2" in b.js(STORAGE))
         b.press(ESCAPE, TAB)
         self.assertFalse(b.js(f"return {EDITOR}.hasFocus()"))
         b.activate("Review plan")
