@@ -134,7 +134,8 @@ int cri_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_COLLECT_IMAGE operation `op`, which removes the least recently used image that the
  * agent pulled. Skips images that are pinned, have a container or were resolved within
- * op->call->image_age_ms, and the sandbox image. Ends `op` with TT_ENOTFOUND if none is left. */
+ * op->call->image_age_ms, and the sandbox image. If none is left and that age is 0, removes a
+ * redundant name instead. Ends `op` with TT_ENOTFOUND if there is nothing to remove. */
 int cri_collect_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Continues RT_COLLECT_IMAGE after op's response from ListImages, by removing one name that holds
  * only redundant data. Ends `op` with TT_ENOTFOUND if there is none. */

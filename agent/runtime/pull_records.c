@@ -8,9 +8,9 @@
  *   crowded image ID              replaces further pulled records: all repositories have one
  *   kept    image ID              the image was preloaded when it became crowded
  *
- * An image is preloaded if one of its names is in a repository with neither an intent nor a pulled
- * record. A pull first marks the preloaded images of its repository as public, so it cannot take
- * them away from other pods.
+ * An image is preloaded if one of its names is in a repository that has no pulled record, and that
+ * has either an origin record or no intent or crowded record. A pull first marks the preloaded
+ * images of its repository as public, so it cannot take them away from other pods.
  *
  * A name does not reveal the image, so each image also has a directory with hard links to its
  * records. Only pruning and the limits read it. An image without its pulled records would count as
