@@ -3,7 +3,8 @@
  *
  * A target's account holds its current state and the hours up to the state's start. Only a
  * transition writes the account; readers derive the hours since then. Equal consecutive hours are
- * stored as one span. An account that is full or closed moves to the archive.
+ * stored as one span. An account that is full or closed moves to the archive. In a full archive,
+ * daily totals for each class replace the oldest accounts.
  *
  *   t/cost-ledger/<namespace>:open:<kind>:<name>          an account
  *   t/cost-ledger/<namespace>:done:<end>:<kind>:<name>    an archived account, by end time
@@ -18,6 +19,7 @@
 
 #define TT_LEDGER_TABLE        "cost-ledger"
 #define TT_LEDGER_PREFIX       "t/" TT_LEDGER_TABLE "/"
+#define TT_LEDGER_SUMMARY      "(summarized)" /* the name of a sum of targets */
 #define TT_HOUR_MS             UINT64_C(3600000)
 #define TT_DAY_MS              (24 * TT_HOUR_MS)
 #define TT_LEDGER_RETENTION_MS (400 * TT_DAY_MS)

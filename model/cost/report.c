@@ -20,7 +20,6 @@ enum {
 };
 #define IDLE     "(idle)"
 #define OVERHEAD "(overhead)"
-#define SUMMARY  "(summarized)"
 
 struct group {
     const char *key; /* unique; orders groups by hour or day */
@@ -161,8 +160,8 @@ static size_t write_key(struct tt_report *report, const struct tt_ledger_target 
         tt_buf_c(key, OVERHEAD);
         return 0;
     }
-    if (report->is_summarizing && query->by != TT_REPORT_BY_NAMESPACE) {
-        value = TT_STR(SUMMARY);
+    if (tt_str_eq_c(target->name, TT_LEDGER_SUMMARY) && query->by != TT_REPORT_BY_NAMESPACE) {
+        value = TT_STR(TT_LEDGER_SUMMARY);
     } else if (query->by == TT_REPORT_BY_LABEL) {
         value = tt_json_str_of(yyjson_obj_getn(target->labels, query->label.ptr, query->label.len));
     } else if (query->by == TT_REPORT_BY_STACK) {
@@ -243,7 +242,7 @@ static bool add_to_group(struct tt_report *report, struct group *group, enum tt_
         return true; /* only the groups of targets show a decision */
     }
     if (report->is_summarizing) {
-        group->decision = SUMMARY;
+        group->decision = TT_LEDGER_SUMMARY;
     } else if (!tt_str_eq_c(span->decision, group->decision)) {
         const char *decision = keep(report, span->decision);
         group->decision = decision != NULL ? decision : "";
@@ -285,7 +284,10 @@ static bool add_span(struct tt_report *report, const struct tt_ledger_target *ta
 static bool is_selected(const struct tt_report *report, const struct tt_ledger_target *target)
 {
     const struct tt_report_query *query = report->query;
-    if (query->selector != NULL && !tt_label_selector_imatch(query->selector, target->labels)) {
+    /* The labels of a summary's targets are unknown, so it must not match "key notin (...)". */
+    if (query->selector != NULL && !tt_label_selector_empty(query->selector) &&
+        (tt_str_eq_c(target->name, TT_LEDGER_SUMMARY) ||
+         !tt_label_selector_imatch(query->selector, target->labels))) {
         return false;
     }
     if (query->is_savings || report->is_allocating) {
@@ -319,7 +321,7 @@ int tt_report_add(struct tt_report *report, struct tt_str row, struct tt_err *er
     }
     if (report->is_summarizing) {
         account.target.kind = tt_str_c(tt_cost_class_name(account.target.class));
-        account.target.name = TT_STR(SUMMARY);
+        account.target.name = TT_STR(TT_LEDGER_SUMMARY);
         account.target.labels = NULL;
     }
     tt_ledger_accrue(&account, report->query->now_ms);

@@ -3,9 +3,9 @@
 #include "reconciler/engine/cost/ledger.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/intmath.h"
+#include "reconciler/engine/cost/ledger_compact.h"
 
 enum { ROW_SIZE_MAX = 64 << 10 };
 #define TABLE TT_STR(TT_LEDGER_TABLE)
@@ -66,27 +66,6 @@ static int put_account(struct tt_pass *pass, struct tt_str id,
     return tt_pass_put_row(pass, TABLE, id, &row, err);
 }
 
-/* Deletes the namespace's oldest archived account if its archive is full. */
-static int make_room(struct tt_pass *pass, struct tt_str ns, struct tt_err *err)
-{
-    char from[128], to[128];
-    snprintf(from, sizeof from, TT_LEDGER_PREFIX "%.*s:done:", TT_STR_ARG(ns));
-    snprintf(to, sizeof to, TT_LEDGER_PREFIX "%.*s:done;", TT_STR_ARG(ns));
-    if (tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to)) <
-        TT_LEDGER_ARCHIVE_MAX) {
-        return TT_OK;
-    }
-    TT_AUTO(tt_scan) scan = NULL;
-    int r = tt_scan_new(pass->version, tt_str_c(from), tt_str_c(to), 0, &scan, err);
-    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
-        if (!tt_pass_has_written(pass, item->key)) {
-            return tt_pass_remove_row(pass, TABLE, tt_str_skip(item->key, strlen(TT_LEDGER_PREFIX)),
-                                      err);
-        }
-    }
-    return r;
-}
-
 /* Moves all but the last `kept_count` spans to the archive. */
 static int archive(struct tt_pass *pass, struct tt_ledger_account *account, size_t kept_count,
                    struct tt_err *err)
@@ -106,7 +85,7 @@ static int archive(struct tt_pass *pass, struct tt_ledger_account *account, size
                   done.since_ms, TT_STR_ARG(done.target.kind), TT_STR_ARG(done.target.name),
                   tt_version_revision(pass->version));
     tt_buf_c(&id, done.target.is_usage ? ":usage" : "");
-    int r = make_room(pass, done.target.ns, err);
+    int r = ledger_compact(pass, done.target.ns, err);
     return r != TT_OK ? r : put_account(pass, tt_buf_view(&id), &done, err);
 }
 

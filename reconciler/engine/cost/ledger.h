@@ -14,7 +14,7 @@
 #include "model/cost/ledger.h"
 #include "reconciler/engine/pass.h"
 
-enum { TT_LEDGER_ARCHIVE_MAX = 4096 /* accounts per namespace; the oldest is then deleted */ };
+enum { TT_LEDGER_ARCHIVE_MAX = 4096 /* accounts per namespace; the oldest are then summed */ };
 
 /* Records that `target` has been in `state` since the wall time `at_ms`, which is clamped between
  * the previous transition and now. A NULL `state` closes the account. Writes nothing if nothing has

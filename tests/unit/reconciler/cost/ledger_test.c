@@ -649,6 +649,50 @@ static void recreated_namespace_does_not_see_its_predecessor(void **state)
     expect(world, (struct tt_report_query){.ns = ns.name}, "\"cost\":9.000000000");
 }
 
+/* Opens or closes 16 accounts of 1 per hour in one pass. */
+static void record_jobs(struct world *world, bool is_running)
+{
+    const struct tt_ledger_state running = {
+        .running = 1, .baseline = 1, .rate = TT_MONEY_ONE, .is_priced = true};
+    struct tt_pass *pass = world_pass(world);
+    for (size_t i = 0; i < 16; i++) {
+        const struct tt_ledger_target job = {.ns = TT_STR("dev"),
+                                             .kind = TT_STR("Job"),
+                                             .name = tt_str(&"abcdefghijklmnop"[i], 1),
+                                             .class = TT_COST_WORKLOAD};
+        assert_int_equal(
+            tt_pass_ledger_record(pass, &job, is_running ? &running : NULL, world->now_ms, NULL),
+            0);
+    }
+    world_commit(world, pass);
+}
+
+static void full_archive_keeps_the_cost_of_each_month(void **state)
+{
+    struct world *world = *state;
+    create_server(world, "free");
+    for (size_t i = 0; i <= 400; i++) { /* 28 days of January, then 1 day and 40 hours */
+        record_jobs(world, true);
+        world->now_ms += i == 0 ? 29 * TT_DAY_MS : TT_HOUR_MS / 10;
+        record_jobs(world, false);
+    }
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    assert_in_range(
+        tt_version_count_range(version, TT_STR(TT_LEDGER_PREFIX), TT_STR(TT_LEDGER_PREFIX "~")),
+        TT_LEDGER_ARCHIVE_MAX - 64, TT_LEDGER_ARCHIVE_MAX + 17);
+    char uid[64];
+    copy_uid(world, world_ref("", "namespaces", "", "dev"), uid);
+    struct tt_report_query query = {.ns = TT_STR("dev"), .ns_uid = tt_str_c(uid)};
+    expect(world, query, "\"cost\":11776.000000000");
+    query.from_ms = tt_month_start_ms(world->now_ms);
+    expect(world, query, "\"cost\":1024.000000000");
+    expect(world, DEV, "Workload/(summarized)");
+
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    assert_int_equal(tt_label_selector_parse(arena, TT_STR("env!=prod"), &query.selector, NULL), 0);
+    expect(world, query, "\"cost\":40");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -657,6 +701,7 @@ int main(void)
         TEST(office_weeks_are_exact_to_the_second),
         TEST(transition_before_an_outage_keeps_its_time),
         TEST(clock_set_back_books_no_hour_twice),
+        TEST(full_archive_keeps_the_cost_of_each_month),
         TEST(unpriced_is_not_free),
         TEST(machine_without_a_provision_time_is_billed),
         TEST(failed_creation_is_billed_only_if_a_machine_may_run),
