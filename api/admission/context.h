@@ -12,10 +12,10 @@
 /* Returns the store key of the object `ref`, allocated in the admission's arena, or an empty string
  * if the reference is invalid. */
 struct tt_str admission_key(const struct tt_admission *admission, const struct tt_object_ref *ref);
-/* Reports whether the namespace of the new `object` may have one more object of its kind, if the
- * namespaces share `limit` of them (base/share.h). Does not count concurrent writes. */
-bool admission_has_share(const struct tt_admission *admission, const struct tt_object *object,
-                         uint64_t limit);
+/* Returns TT_EFORBIDDEN unless the namespace of the new `object` may have one more object of its
+ * kind, if the namespaces share `limit` of them (base/share.h). */
+int admission_check_share(struct tt_admission *admission, const struct tt_object *object,
+                          uint64_t limit, struct tt_err *err) TT_MUST_USE;
 /* Makes the write conflict with the concurrent writes in `ns` that call this function, so that they
  * cannot all pass a limit that a scan checks. Does nothing if the transaction already does so for
  * another namespace. */

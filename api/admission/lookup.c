@@ -87,11 +87,22 @@ static uint64_t count_objects(const struct tt_admission *admission, const struct
     return tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
 }
 
-bool admission_has_share(const struct tt_admission *admission, const struct tt_object *object,
-                         uint64_t limit)
+int admission_check_share(struct tt_admission *admission, const struct tt_object *object,
+                          uint64_t limit, struct tt_err *err)
 {
-    return tt_share_fits(count_objects(admission, object->kind, tt_object_namespace(object)) + 1,
-                         count_objects(admission, object->kind, TT_STR("")) + 1, limit);
+    enum { CONCURRENT_MAX = 16384 }; /* far from the limit, creates need not conflict */
+    struct tt_str ns = tt_object_namespace(object);
+    uint64_t own = count_objects(admission, object->kind, ns);
+    uint64_t total = count_objects(admission, object->kind, TT_STR(""));
+    if (tt_share_fits(own + CONCURRENT_MAX, total + CONCURRENT_MAX, limit)) {
+        return TT_OK;
+    }
+    return tt_share_fits(own + 1, total + 1, limit)
+               ? admission_serialize(admission, ns, err)
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "exceeded quota: namespace %.*s has used its share of the cluster's "
+                         "%.*ss; delete those that are no longer needed",
+                         TT_STR_ARG(ns), TT_STR_ARG(object->kind->kind));
 }
 
 int admission_serialize(struct tt_admission *admission, struct tt_str ns, struct tt_err *err)

@@ -47,13 +47,7 @@ static int authorize(struct tt_admission *admission, const struct tt_object *sou
 static int source_create(struct tt_admission *admission, struct tt_object *source,
                          struct tt_err *err)
 {
-    if (!admission_has_share(admission, source, SOURCES_MAX)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "exceeded quota: namespace %.*s has used its share of the cluster's "
-                       "ObjectSources; delete those that are no longer needed",
-                       TT_STR_ARG(tt_object_namespace(source)));
-    }
-    int r = admission_serialize(admission, tt_object_namespace(source), err);
+    int r = admission_check_share(admission, source, SOURCES_MAX, err);
     return r != TT_OK ? r : admission_authorize_author(admission, source, authorize, err);
 }
 

@@ -524,15 +524,6 @@ static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx
                : TT_OK;
 }
 
-/* Fails if the new object exceeds its namespace's share of `limit` objects of its kind. */
-static int check_count(const struct tt_admission *admission, const struct tt_object *object,
-                       uint64_t limit, const char *what, struct tt_err *err)
-{
-    return admission_has_share(admission, object, limit)
-               ? TT_OK
-               : exceeded(tt_object_namespace(object), what, err);
-}
-
 /* ---- the row that serializes all allocations ---- */
 
 /* The allocations of one namespace that followed each other without a pause; wall clock. */
@@ -691,13 +682,10 @@ static bool is_service(const struct tt_object *object)
 static int service_create(struct tt_admission *admission, struct tt_object *service,
                           struct tt_err *err)
 {
-    if (!is_service(service)) { /* an orphan deletion of its Service leaves it behind */
-        return tt_str_eq_c(service->kind->plural, "activators")
-                   ? check_count(admission, service, SERVICES_MAX, "Activators", err)
-                   : check_count(admission, service, SLICES_MAX, "EndpointSlices", err);
-    }
-    int r = check_count(admission, service, SERVICES_MAX, "Services", err);
-    return r != TT_OK ? r : admit(admission, service, err);
+    /* EndpointSlices and Activators count too, because they can outlive their Service. */
+    bool is_slice = tt_str_eq_c(service->kind->plural, "endpointslices");
+    int r = admission_check_share(admission, service, is_slice ? SLICES_MAX : SERVICES_MAX, err);
+    return r != TT_OK || !is_service(service) ? r : admit(admission, service, err);
 }
 
 static int service_update(struct tt_admission *admission, struct tt_object *service,

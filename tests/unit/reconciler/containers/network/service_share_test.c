@@ -116,18 +116,30 @@ static int create_activator(struct world *world, const char *ns, const char *nam
     return try_create(world, "network.tutti.dev/v1", "Activator", ns, json);
 }
 
+/* Returns the revision of the row on which concurrent creates conflict, or 0. */
+static uint64_t conflict_revision(struct world *world)
+{
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    const struct tt_item *item = tt_version_get(version, TT_STR("t/share-growth/a"));
+    return item != NULL ? item->mod_revision : 0;
+}
+
 static void namespace_cannot_fill_the_caches_of_agents(void **state)
 {
     struct world *world = world_new();
     (void)state;
     world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"a\"}}");
     world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"b\"}}");
+    assert_int_equal(create_slice(world, "a", "early"), TT_OK);
+    assert_int_equal(conflict_revision(world), 0);
     store_many(world, "o/core/services/a", 49151);
-    store_many(world, "o/discovery.k8s.io/endpointslices/a", 74999);
+    store_many(world, "o/discovery.k8s.io/endpointslices/a", 74998);
     assert_int_equal(create(world, "a", 0, 1), TT_OK);
     assert_int_equal(create(world, "a", 1, 1), TT_EFORBIDDEN);
     assert_int_equal(create(world, "b", 0, 1), TT_OK);
+    uint64_t revision = conflict_revision(world);
     assert_int_equal(create_slice(world, "a", "first"), TT_OK);
+    assert_true(conflict_revision(world) > revision);
     assert_int_equal(create_slice(world, "a", "second"), TT_EFORBIDDEN);
     assert_int_equal(create_slice(world, "b", "first"), TT_OK);
     store_many(world, "o/network.tutti.dev/activators/a", 49151);
