@@ -85,6 +85,15 @@ int admission_run_as(struct tt_admission *admission, const struct tt_object *obj
     return r;
 }
 
+bool admission_writer_allowed(struct tt_admission *admission, const struct tt_rbac_request *request)
+{
+    const struct tt_subject *writer = admission->subject;
+    use_deputy(admission);
+    bool is_allowed = admission->subject == NULL || tt_admission_allows(admission, request);
+    admission->subject = writer;
+    return is_allowed;
+}
+
 bool admission_writer_may(struct tt_admission *admission, const char *verb,
                           const struct tt_object_ref *ref)
 {

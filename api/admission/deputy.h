@@ -33,6 +33,9 @@ struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, s
 int admission_run_as(struct tt_admission *admission, const struct tt_object *object,
                      int (*check)(void *ctx, struct tt_err *err), void *ctx,
                      struct tt_err *err) TT_MUST_USE;
+/* Reports whether the writer is authorized for `request`; see admission_writer_may. */
+bool admission_writer_allowed(struct tt_admission *admission,
+                              const struct tt_rbac_request *request);
 /* Reports whether the writer, a client or admission->deputy, may use `verb` on `ref`. Returns true
  * if the control plane writes on its own behalf. */
 bool admission_writer_may(struct tt_admission *admission, const char *verb,

@@ -139,6 +139,9 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
         r = tt_admit_grant(admission, object, err);
     }
     if (r == TT_OK) {
+        r = admission_authorize_blocking(admission, object, NULL, err);
+    }
+    if (r == TT_OK) {
         r = tt_admit_own_event_create(admission, object, err);
     }
     if (r == TT_OK) {
@@ -256,7 +259,7 @@ static int authorize_owners(struct tt_admission *admission, const struct tt_obje
     }
     const struct tt_object_ref ref = admission_ref(old);
     return admission_writer_may(admission, "delete", &ref)
-               ? TT_OK
+               ? admission_authorize_blocking(admission, object, old, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: cannot set an ownerRef on a resource you can't delete",
                          admission_title(old, admission->arena));

@@ -70,8 +70,9 @@ struct gc_pass {
 
 /* The state of an owner, as one dependent sees it. */
 enum owner {
-    OWNER_EXISTS, /* or its state is unknown */
-    OWNER_WAITS,  /* in foreground deletion, blocked by this dependent */
+    OWNER_EXISTS,  /* or its state is unknown */
+    OWNER_WAITS,   /* in foreground deletion, blocked by this dependent */
+    OWNER_ORPHANS, /* cluster-scoped and in orphan deletion; see observe_shared_owner */
     OWNER_DELETED,
 };
 
@@ -136,6 +137,20 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
+static enum owner classify_existing(const struct tt_view *owner, yyjson_val *reference)
+{
+    if (owner->root == NULL || !tt_view_is_deleting(owner)) {
+        return OWNER_EXISTS;
+    }
+    if (tt_view_has_finalizer(owner, TT_FINALIZER_ORPHAN)) {
+        return owner->ref.ns.len == 0 ? OWNER_ORPHANS : OWNER_EXISTS;
+    }
+    return yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion")) &&
+                   tt_view_has_finalizer(owner, TT_FINALIZER_FOREGROUND)
+               ? OWNER_WAITS
+               : OWNER_EXISTS;
+}
+
 static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                           yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
@@ -159,10 +174,7 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
     }
     /* An owner that cannot be decrypted is assumed to have the right uid. */
     if (owner.item != NULL && (owner.root == NULL || tt_str_eq(tt_view_uid(&owner), uid))) {
-        bool holds = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
-        bool waits = holds && owner.root != NULL && tt_view_is_deleting(&owner) &&
-                     tt_view_has_finalizer(&owner, TT_FINALIZER_FOREGROUND);
-        *ret_owner = waits ? OWNER_WAITS : OWNER_EXISTS;
+        *ret_owner = classify_existing(&owner, reference);
     } else if (uids_has(rec->self->uids, uid)) {
         report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
@@ -275,6 +287,7 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
     struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
     size_t left_count = 0;
     size_t held = 0;
+    struct tt_str orphaning = TT_STR("");
     size_t i;
     size_t count;
     yyjson_val *reference;
@@ -289,10 +302,16 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
         if (r != TT_OK) {
             return r;
         }
-        held += owner == OWNER_EXISTS ? 1 : 0;
-        if (owner != OWNER_EXISTS && left_count < REFERENCES_MAX) {
-            left[left_count++] = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+        held += owner == OWNER_EXISTS || owner == OWNER_ORPHANS ? 1 : 0;
+        struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+        if (owner == OWNER_ORPHANS) {
+            orphaning = uid;
+        } else if (owner != OWNER_EXISTS && left_count < REFERENCES_MAX) {
+            left[left_count++] = uid;
         }
+    }
+    if (left_count == 0 && orphaning.len > 0) { /* last, because it keeps the object */
+        left[left_count++] = orphaning;
     }
     if (left_count == 0) {
         return TT_OK;
@@ -306,6 +325,20 @@ static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
 {
     struct tt_object_ref ref;
     return rec->skips_foreign && tt_key_parse(key, &ref) && !tt_str_eq(ref.ns, rec->object.ref.ns);
+}
+
+/* Reports whether a reference to the uid of rec->object blocks its foreground deletion. For a
+ * cluster-scoped owner, the kind and name that admission has authorized must match too. */
+static bool is_blocking(const struct gc_pass *rec, yyjson_val *reference)
+{
+    const struct tt_object_ref *owner = &rec->object.ref;
+    const struct tt_kind *kind =
+        tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
+                      tt_json_get_str(reference, "kind"));
+    return yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion")) &&
+           (owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
+                                  tt_str_eq(kind->plural, owner->resource) &&
+                                  tt_str_eq(tt_json_get_str(reference, "name"), owner->name)));
 }
 
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
@@ -324,7 +357,7 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
         if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(reference, "uid")), rec->uid)) {
             continue;
         }
-        bool blocks = yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
+        bool blocks = is_blocking(rec, reference);
         rec->left += rec->orphan || blocks ? 1 : 0;
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
@@ -494,7 +527,7 @@ static void observe_deleted(struct gc_controller *self, const struct tt_item *pr
     tt_observe_each(observer, self->owners, scope_term(ns, term), enqueue_dependent, 0);
 }
 
-/* Enqueues the dependents of a cluster-scoped owner in foreground deletion. All namespaces share
+/* Enqueues the dependents of a cluster-scoped owner that waits for them. All namespaces share
  * the owner's pass, which one dependent can fail. The delay normally lets it finish first. */
 static void observe_shared_owner(const struct gc_controller *self, const struct tt_change *change,
                                  struct tt_str ns, struct tt_observer *observer)
@@ -502,8 +535,7 @@ static void observe_shared_owner(const struct gc_controller *self, const struct 
     char term[SCOPE_TERM_SIZE];
     const struct tt_item *owner = change->item;
     if (ns.len == 0 && change->prev != NULL &&
-        !tt_observe_same_metadata(observer, change->prev, owner) &&
-        tt_observe_contains(observer, owner, "\"" TT_FINALIZER_FOREGROUND "\"")) {
+        !tt_observe_same_metadata(observer, change->prev, owner)) {
         tt_observe_each(observer, self->owners, uid_of(observer, owner), enqueue_dependent,
                         OWN_PASS_DELAY_MS);
         tt_observe_each(observer, self->owners, scope_term(TT_STR(""), term), enqueue_dependent,

@@ -550,6 +550,27 @@ class Deputies(DeputyTest):
         self.call("DELETE", f"{self.maps}/a", {"propagationPolicy": "Foreground"})
         wait_for("the owner is removed", lambda: not self.exists(f"{self.maps}/a"))
 
+    def test_tenant_cannot_block_a_cluster_scoped_owner(self):
+        roles, group = f"{RBAC}/clusterroles", "rbac.authorization.k8s.io"
+        uid = self.call("POST", roles, named("owner"))["metadata"]["uid"]
+        loose = {"apiVersion": f"{group}/v1", "kind": "ClusterRole", "name": "owner", "uid": uid}
+        owner = loose | {"blockOwnerDeletion": True}
+        self.grant_admin()
+        blocking, denial = a_map("a", ownerReferences=[owner]), "clusterroles/finalizers"
+        self.forbidden(denial, "POST", self.maps, blocking, user="ann")
+        for name, reference in (("a", loose), ("forged", owner | {"kind": "Unknown"})):
+            self.call("POST", self.maps, a_map(name, ownerReferences=[reference]), "ann")
+            self.forbidden(denial, "PUT", f"{self.maps}/{name}",
+                           a_map(name, ownerReferences=[owner]), user="ann")  # fmt: skip
+        binding = self.grant("finalize", rule(group, denial, "update"), is_cluster_wide=True)
+        self.call("PUT", f"{self.maps}/a", blocking, "ann")
+        self.call("DELETE", binding)
+        controller = a_map("a", ownerReferences=[owner | {"controller": True}])
+        self.call("PUT", f"{self.maps}/a", controller, "ann")
+        self.call("DELETE", f"{roles}/owner", {"propagationPolicy": "Foreground"})
+        wait_for("the owner is removed", lambda: not self.exists(f"{roles}/owner"))
+        self.assertFalse(self.exists(f"{self.maps}/a"))
+
     def test_rbac_size_is_limited(self):
         roles = f"{RBAC}/namespaces/{self.ns}/roles"
         self.grant_admin()

@@ -3,7 +3,7 @@
  *
  * Ownership: the objects are borrowed.
  * Thread: any.
- * Errors: none. */
+ * Errors: messages are written for the client. */
 #ifndef API_ADMISSION_PLUGINS_OWNERS_H
 #define API_ADMISSION_PLUGINS_OWNERS_H
 
@@ -18,5 +18,11 @@ static inline bool admission_has_new_owners(const struct tt_object *object,
     return yyjson_mut_arr_size(owners) > 0 &&
            !tt_json_equal(owners, tt_json_mut_get(old->root, field));
 }
+
+/* Returns TT_EFORBIDDEN if a namespaced object gains a reference that blocks the deletion of a
+ * cluster-scoped owner, unless the writer may modify that owner or create such objects in all
+ * namespaces. `old` is NULL for a create. */
+int admission_authorize_blocking(struct tt_admission *admission, const struct tt_object *object,
+                                 const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -285,6 +285,34 @@ static void a_failing_dependent_does_not_keep_those_of_other_namespaces(void **s
     world_free(world);
 }
 
+static void a_dependent_of_a_cluster_scoped_owner_is_orphaned_by_its_own_pass(void **state)
+{
+    const struct tt_object_ref role =
+                                   world_ref("rbac.authorization.k8s.io", "clusterroles", "", "r"),
+                               dependent = world_ref("", "configmaps", "shop", "d");
+    struct world *world = world_new();
+    struct tt_str key;
+    struct tt_view view;
+    (void)state;
+    world_add(world, tt_gc_controller_new(100));
+    world_create(world, "rbac.authorization.k8s.io/v1", "ClusterRole", "",
+                 "{\"metadata\":{\"name\":\"r\"}}");
+    create_role_dependent(world, "shop", role, 0);
+    run_with_failures(world);
+    world_edit(world, role, delete_and_orphan);
+    world_observe(world);
+    assert_true(
+        tt_key_queue_take(world->queues[0], world->now_ms, &key)); /* the owner's is stuck */
+    world->now_ms += 11000;
+    run_with_failures(world);
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &dependent, &view, NULL), TT_OK);
+    assert_non_null(view.root);
+    assert_null(tt_json_get(view.root, "metadata.ownerReferences"));
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 static void a_full_index_of_owners_recovers(void **state)
 {
     struct world *world = world_new();
@@ -398,6 +426,7 @@ int main(void)
         cmocka_unit_test(a_dependent_with_many_owners_is_orphaned),
         cmocka_unit_test(a_large_owner_is_deleted_in_the_foreground),
         cmocka_unit_test(a_failing_dependent_does_not_keep_those_of_other_namespaces),
+        cmocka_unit_test(a_dependent_of_a_cluster_scoped_owner_is_orphaned_by_its_own_pass),
         cmocka_unit_test(a_full_index_of_owners_recovers),
         cmocka_unit_test(a_terminating_dependent_is_indexed_when_there_is_room),
         cmocka_unit_test(a_deleted_event_leaves_the_queue),

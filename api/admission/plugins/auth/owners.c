@@ -1,0 +1,89 @@
+/* Keeps the users of a namespace from blocking the deletion of cluster-scoped objects.
+ *
+ * Kubernetes' optional plugin OwnerReferencesPermissionEnforcement requires "update" on the owner's
+ * finalizers. Many operators lack that permission, so other evidence of authority suffices. */
+#include "api/admission/plugins/owners.h"
+
+#include "api/admission/deputy.h"
+#include "base/map.h"
+
+TT_DEFINE_AUTO(tt_map)
+
+/* Returns the kind of the owner if it is cluster-scoped and the reference blocks it, else NULL. */
+static const struct tt_kind *blocked_kind(const struct tt_admission *admission,
+                                          yyjson_mut_val *reference)
+{
+    if (!yyjson_mut_is_true(yyjson_mut_obj_get(reference, "blockOwnerDeletion"))) {
+        return NULL;
+    }
+    const struct tt_kind *kind =
+        tt_kinds_kind(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
+                      tt_json_mut_get_text(reference, "kind"));
+    return kind != NULL && !kind->namespaced ? kind : NULL;
+}
+
+static bool may_modify(struct tt_admission *admission, const struct tt_kind *kind,
+                       struct tt_str name)
+{
+    static const char *const permissions[][2] = {
+        {"update", "finalizers"}, {"update", ""},      {"patch", ""},
+        {"update", "status"},     {"patch", "status"}, {"delete", ""}};
+    bool is_allowed = false;
+    for (size_t i = 0; !is_allowed && i < sizeof permissions / sizeof permissions[0]; i++) {
+        const struct tt_rbac_request request = {.verb = tt_str_c(permissions[i][0]),
+                                                .group = kind->group,
+                                                .resource = kind->plural,
+                                                .subresource = tt_str_c(permissions[i][1]),
+                                                .ns = TT_STR(""),
+                                                .name = name};
+        is_allowed = admission_writer_allowed(admission, &request);
+    }
+    return is_allowed;
+}
+
+/* Returns the set of the uids of the cluster-scoped owners that `old`, which may be NULL, blocks. */
+static struct tt_map *blocked_uids_new(const struct tt_admission *admission,
+                                       const struct tt_object *old)
+{
+    yyjson_mut_val *list =
+        old != NULL ? tt_json_mut_get(old->root, "metadata.ownerReferences") : NULL;
+    struct tt_map *uids = tt_map_new(yyjson_mut_arr_size(list) + 1, NULL);
+    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *one; (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        if (blocked_kind(admission, one) != NULL) {
+            TT_IGNORE(tt_map_set(uids, tt_json_mut_get_text(one, "uid"), one, NULL)); /* has room */
+        }
+    }
+    return uids;
+}
+
+int admission_authorize_blocking(struct tt_admission *admission, const struct tt_object *object,
+                                 const struct tt_object *old, struct tt_err *err)
+{
+    if (!object->kind->namespaced || (admission->subject == NULL && admission->deputy == NULL)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref everywhere = {object->kind->group, object->kind->plural, TT_STR(""),
+                                             TT_STR("")};
+    TT_AUTO(tt_map) blocked = NULL;
+    yyjson_mut_arr_iter all =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(object->root, "metadata.ownerReferences"));
+    for (yyjson_mut_val *one; (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        const struct tt_kind *kind = blocked_kind(admission, one);
+        if (kind == NULL) {
+            continue;
+        }
+        struct tt_str name = tt_json_mut_get_text(one, "name");
+        blocked = blocked != NULL ? blocked : blocked_uids_new(admission, old);
+        if (tt_map_get(blocked, tt_json_mut_get_text(one, "uid")) == NULL &&
+            !may_modify(admission, kind, name) &&
+            !admission_writer_may(admission, "create", &everywhere)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "%s is forbidden: blockOwnerDeletion requires permission to update "
+                           "%.*s/finalizers of the owner \"%.*s\"; omit that field",
+                           admission_title(object, admission->arena), TT_STR_ARG(kind->plural),
+                           TT_STR_ARG(name));
+        }
+    }
+    return TT_OK;
+}
