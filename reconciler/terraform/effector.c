@@ -611,10 +611,13 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     struct tf_session_config config = {.launch = launch,
                                        .provider = tt_json_get_str(work->call->request, "by"),
                                        .ns = tt_json_get_str(work->call->request, "namespace")};
+    struct tt_str goal = tt_json_get_str(work->call->request, "do");
+    config.is_write = tt_str_eq_c(goal, goals[TF_APPLY]) || tt_str_eq_c(goal, goals[TF_DELETE]);
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     const struct tf_launch_source source = {self->options, self->token_file, work->call,
                                             work->arena};
+    config.needs_isolation = tf_launch_needs_isolation(&source, config.provider, config.ns);
     int r = tf_launch_prepare(&source, &config.launch, err);
     if (r == TT_OK) {
         r = settings_of(work, yyjson_obj_get(provider, "configuration"),

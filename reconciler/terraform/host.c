@@ -9,6 +9,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/sm.h"
@@ -18,7 +19,8 @@
 
 enum {
     SESSIONS_MAX = 32,
-    RETIRED_MAX = 2, /* with the same fingerprint */
+    DEDICATED_MAX = 24, /* of these; also at most one for each GiB of memory */
+    RETIRED_MAX = 2,    /* with the same fingerprint */
     DESCRIPTIONS_MAX = 32,
     SCHEMA_SIZE_MAX = 64 << 20,
     ARENA_CHUNK = 16 << 10,
@@ -40,6 +42,7 @@ struct tf_host {
     struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
     struct tt_list retired;           /* sessions whose process runs until their members leave */
     struct tt_timer tick;             /* until close */
+    size_t dedicated_max;             /* joinable sessions with is_dedicated */
     size_t refs;                      /* one per session, plus one for the timer */
 };
 
@@ -53,6 +56,7 @@ struct tf_session {
     struct tt_list waiting;        /* members waiting for `ready` */
     struct tt_list link;           /* in host->retired, or empty */
     char *ns;                      /* owned; of the first member that had one, or NULL */
+    bool is_dedicated;             /* only members of `ns` can join */
     bool is_shared;                /* a member of another namespace has joined since */
     size_t member_count;           /* including waiting ones */
     struct tt_grpc_call describe;  /* in state DESCRIBING */
@@ -384,7 +388,8 @@ static void plugin_opened(void *ctx)
 
 /* ---- members ---- */
 
-static void fingerprint_of(const struct tf_session_config *desired, char out[DIGEST_SIZE])
+static void fingerprint_of(const struct tf_session_config *desired, bool is_dedicated,
+                           char out[DIGEST_SIZE])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     const struct tt_str parts[] = {tt_str_c(desired->launch.path),
@@ -392,7 +397,9 @@ static void fingerprint_of(const struct tf_session_config *desired, char out[DIG
                                    tt_str_c(desired->launch.profile),
                                    desired->launch.env,
                                    desired->settings,
-                                   desired->provider};
+                                   desired->provider,
+                                   is_dedicated ? desired->ns
+                                                : tt_str_c(desired->needs_isolation ? "*" : "")};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */
@@ -404,16 +411,17 @@ static void fingerprint_of(const struct tf_session_config *desired, char out[DIG
     EVP_MD_CTX_free(md);
 }
 
-/* Stops the least recently used session without members. Otherwise the processes of superseded
- * configurations, such as the versions of a Secret, could keep other Providers from starting. */
-static void evict_idle(struct tf_host *host)
+/* Stops the least recently used session without members, and reports whether there was one.
+ * Otherwise the processes of superseded configurations, such as the versions of a Secret, could
+ * keep other Providers from starting. */
+static bool evict_idle(struct tf_host *host, bool only_dedicated)
 {
     struct tf_session *oldest = NULL;
     struct tt_str key;
     void *value;
     for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
         struct tf_session *session = value;
-        if (session->member_count == 0 &&
+        if (session->member_count == 0 && (session->is_dedicated || !only_dedicated) &&
             (oldest == NULL || session->since_ms < oldest->since_ms)) {
             oldest = session;
         }
@@ -422,6 +430,21 @@ static void evict_idle(struct tf_host *host)
         withdraw(oldest);
         tf_plugin_stop(oldest->plugin);
     }
+    return oldest != NULL;
+}
+
+/* Reports whether a dedicated session can start. Only a write evicts another, because the periodic
+ * refreshes of many namespaces would keep restarting processes. */
+static bool make_room_for_dedicated(struct tf_host *host, bool is_write)
+{
+    size_t count = 0;
+    struct tt_str key;
+    void *value;
+    for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
+        count += ((const struct tf_session *)value)->is_dedicated;
+    }
+    return (count < host->dedicated_max && tt_map_count(host->sessions) < SESSIONS_MAX) ||
+           (is_write && evict_idle(host, count >= host->dedicated_max));
 }
 
 static int new_session(struct tf_host *host, const struct tf_session_config *desired,
@@ -429,7 +452,7 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
                        struct tt_err *err)
 {
     if (tt_map_count(host->sessions) == SESSIONS_MAX) {
-        evict_idle(host);
+        (void)(evict_idle(host, true) || evict_idle(host, false)); /* or the insertion fails */
     }
     struct tf_session *session = TT_NEW(struct tf_session);
     memcpy(session->fingerprint, fingerprint, DIGEST_SIZE);
@@ -467,8 +490,14 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
         return TT_FAIL(err, TT_ETOOLARGE, "the configuration and its Secrets exceed %d MiB",
                        TT_SEAL_SIZE_MAX >> 20);
     }
-    fingerprint_of(desired, fingerprint);
+    bool is_dedicated = desired->needs_isolation;
+    fingerprint_of(desired, is_dedicated, fingerprint);
     struct tf_session *session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
+    if (session == NULL && is_dedicated && !make_room_for_dedicated(host, desired->is_write)) {
+        is_dedicated = false;
+        fingerprint_of(desired, is_dedicated, fingerprint);
+        session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
+    }
     int r = session == NULL ? new_session(host, desired, fingerprint, &session, err) : TT_OK;
     if (r != TT_OK) {
         return r;
@@ -477,6 +506,7 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
         session->ns = session->ns != NULL ? session->ns : tt_str_xdup(desired->ns);
         session->is_shared |= !tt_str_eq_c(desired->ns, session->ns);
     }
+    session->is_dedicated = is_dedicated;
     member->session = session;
     session->member_count++;
     tt_list_init(&member->link);
@@ -569,6 +599,9 @@ struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandb
     struct tf_host *host = TT_NEW(struct tf_host);
     const struct tt_process_config config = {
         .dir = sandbox_work_dir(), .sandbox = sandbox, .calls_max = 2 * SESSIONS_MAX};
+    uint64_t memory = uv_get_total_memory(), limit = uv_get_constrained_memory();
+    memory = limit > 0 ? tt_u64_min(memory, limit) : memory;
+    host->dedicated_max = tt_u64_min(memory >> 30, DEDICATED_MAX);
     host->loop = loop;
     host->runner = tt_process_runner_new(loop, &config);
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);

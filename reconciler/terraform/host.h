@@ -1,6 +1,7 @@
 /* Hosts the running providers. There is one process (a session) per Provider and configuration.
  * It is shared by its members and stopped when idle. Providers never share a process, because their
- * grants can differ, and its users can read its working directory and crash it.
+ * grants can differ, and its users can read its working directory and crash it. For the same
+ * reason, a namespace with tenants gets a dedicated process if one is available (ADR 0582).
  *
  *   tf_session_join → process, schema, configuration → member.ready, once
  *   independent calls → tf_session_leave
@@ -44,6 +45,8 @@ struct tf_session_config {
     struct tt_str provider; /* the name of the Provider */
     struct tt_str settings; /* the configuration as JSON, including secrets */
     struct tt_str ns;       /* of the member's resource; empty if it has none */
+    bool needs_isolation;   /* `ns` has tenants, and shares the Provider */
+    bool is_write;          /* the member changes a resource, so it may replace an idle process */
 };
 struct tf_member {
     struct tt_list link;        /* in the session's waiting list */

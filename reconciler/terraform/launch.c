@@ -6,6 +6,7 @@
 
 #include <openssl/crypto.h>
 
+#include "api/admission/capacity.h"
 #include "api/admission/token.h"
 #include "api/auth/jwt.h"
 #include "base/json.h"
@@ -179,4 +180,22 @@ int tf_launch_prepare(const struct tf_launch_source *source, struct tf_launch *l
         r = add_identity(source, identity, &env, &launch->token.content, err);
     }
     return r != TT_OK ? r : keep(source->arena, &env, &launch->env, err);
+}
+
+bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_str provider,
+                               struct tt_str ns)
+{
+    TT_AUTO(tt_version) version = tt_store_version(source->call->config->store);
+    if (!tt_capacity_has_tenants(version, ns)) {
+        return false;
+    }
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("o/infra.tutti.dev/providers//%.*s", TT_STR_ARG(provider));
+    const struct tt_item *item = tt_version_get(version, tt_str_c(key));
+    yyjson_doc *doc;
+    if (item == NULL || tt_json_read(source->arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        return true;
+    }
+    yyjson_val *all = tt_json_get(yyjson_doc_get_root(doc), "spec.namespaces");
+    return yyjson_arr_size(all) != 1 || !tt_str_eq(tt_json_str_of(yyjson_arr_get_first(all)), ns);
 }

@@ -25,4 +25,8 @@ struct tf_launch_source {
 int tf_launch_prepare(const struct tf_launch_source *source, struct tf_launch *launch,
                       struct tt_err *err) TT_MUST_USE;
 
+/* Reports whether `ns` has tenants and may not be the only namespace of the Provider. */
+bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_str provider,
+                               struct tt_str ns);
+
 #endif
