@@ -157,6 +157,11 @@ static size_t select_controllers(struct server_reconcilers *reconcilers,
     return count;
 }
 
+const struct tt_domain *server_reconcilers_domain(size_t index)
+{
+    return index < DOMAIN_COUNT ? domains[index] : NULL;
+}
+
 int server_reconcilers_start(struct server_reconcilers *reconcilers,
                              const struct tt_engine_config *common, const struct tt_sealer *sealer,
                              const struct tt_domain_env *env, struct tt_err *err)

@@ -27,6 +27,8 @@ struct server_reconcilers {
     size_t disabled_count; /* controllers that `selection` leaves out */
 };
 
+/* Returns the domain at `index`, or NULL past the last one. */
+const struct tt_domain *server_reconcilers_domain(size_t index);
 /* Creates all controllers and effectors, and starts the threads that run the effectors and the
  * controllers that `selection` enables. Returns TT_EBADREQUEST if it names an unknown controller.
  * `reconcilers` must be zeroed except for `selection`. `common` holds the settings that all engines

@@ -6,6 +6,7 @@
  * leader. New values follow the kind's schema and prefer extremes. Only writes that pass validation
  * are stored. A stored CustomResourceDefinition takes effect at once, so that later manifests and
  * steps can use its kinds. A GitRepository fetches commits that contain the input's manifests.
+ * An item {"controller": NAME, "result": {...}} is the result of that controller's effects.
  * Some inputs also run the readers of readers.h, before a controller can correct a change.
  * Controllers and readers may return errors, but must not crash. */
 #include <stdio.h>
@@ -15,21 +16,13 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "model/metrics/store.h"
-#include "reconciler/autoscaling/autoscaling.h"
-#include "reconciler/containers/containers.h"
 #include "reconciler/core/core.h"
-#include "reconciler/cost/cost.h"
 #include "reconciler/engine/deputy.h"
-#include "reconciler/events/events.h"
 #include "reconciler/gitops/fetches.h"
 #include "reconciler/gitops/gitops.h"
-#include "reconciler/infrastructure/infrastructure.h"
-#include "reconciler/kpi/kpi.h"
-#include "reconciler/secrets/secrets.h"
-#include "reconciler/sites/sites.h"
-#include "reconciler/terraform/terraform.h"
-#include "reconciler/workflow/workflow.h"
+#include "server/reconcilers.h"
 #include "store/direct.h"
+#include "tests/fuzz/coverage.h"
 #include "tests/fuzz/readers.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -332,8 +325,11 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, yyjson_mut_d
     const struct tt_str admins = TT_STR(TT_GROUP_ADMINS);
     struct tt_deputy administrator = {.rbac = NULL};
     tt_subject_from_names(TT_STR("admin"), &admins, 1, &administrator.subject);
-    /* Only a user can name the ServiceAccount of a GitRepository. */
-    pass->deputy = tt_str_eq_c(kind->kind, "GitRepository") ? &administrator : NULL;
+    /* Only a user can name a ServiceAccount or authorize the tasks of a workflow. */
+    bool needs_user = tt_str_eq_c(kind->kind, "GitRepository") ||
+                      tt_str_eq_c(kind->kind, "Secret") ||
+                      tt_str_eq_c(kind->group, "workflow.tutti.dev");
+    pass->deputy = needs_user ? &administrator : NULL;
     int r = tt_pass_create(pass, kind, ns, doc, &err);
     pass->deputy = NULL;
     return r;
@@ -447,7 +443,28 @@ static void replace_status(struct fuzz *fuzz)
     }
 }
 
-/* Completes an open effect, with a result that has none of the expected fields. */
+/* Writes the input's result for the effects of `controller`, sometimes mutated or empty. */
+static void write_result(struct fuzz *fuzz, struct tt_arena *arena, struct tt_str controller,
+                         struct tt_buf *text)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(fuzz->manifests, i, n, item)
+    {
+        yyjson_val *result = yyjson_obj_get(item, "result");
+        yyjson_mut_doc *doc;
+        if (tt_str_eq(tt_json_get_str(item, "controller"), controller) && yyjson_is_obj(result) &&
+            below(fuzz, 8) > 0 && tt_json_mutable(arena, result, &doc, NULL) == TT_OK) {
+            if (below(fuzz, 3) == 0) {
+                mutate(fuzz, doc, NULL, yyjson_mut_doc_get_root(doc));
+            }
+            tt_json_mut_write(text, yyjson_mut_doc_get_root(doc));
+            return;
+        }
+    }
+    tt_buf_c(text, "{}");
+}
+
 static int complete_effect(struct fuzz *fuzz, struct tt_pass *pass)
 {
     static const int codes[] = {TT_OK, TT_OK, TT_ETIMEOUT, TT_EINVALID};
@@ -457,11 +474,14 @@ static int complete_effect(struct fuzz *fuzz, struct tt_pass *pass)
         return TT_EINVALID;
     }
     TT_AUTO_BUF struct tt_buf json;
+    TT_AUTO_BUF struct tt_buf result;
     tt_buf_init(&json, TT_JSON_SIZE_MAX);
+    tt_buf_init(&result, TT_JSON_SIZE_MAX);
+    write_result(fuzz, pass->arena, row.controller, &result);
     row.state = TT_EFFECT_DONE;
     row.code = PICK(fuzz, codes);
     row.ended_ms = pass->now_ms;
-    tt_effect_write(&row, TT_STR("{}"), &json);
+    tt_effect_write(&row, tt_buf_view(&result), &json);
     for (size_t i = 0; i < fuzz->world->controller_count; i++) {
         TT_IGNORE(!tt_str_eq_c(row.controller, fuzz->world->controllers[i]->name) ||
                   tt_key_queue_add(fuzz->world->queues[i], row.key, pass->now_ms));
@@ -542,6 +562,7 @@ static bool run_pass(struct fuzz *fuzz, size_t i)
     TT_IGNORE(delay_ms == 0 ||
               tt_key_queue_add_at(world->queues[i], key, world->now_ms + delay_ms));
     if (commit(fuzz, pass, pass->write_count <= WRITES_MAX ? r : TT_ECONFLICT)) {
+        coverage[i].has_written = true;
         world_observe(world);
     }
     tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
@@ -577,13 +598,10 @@ static void run_controllers(struct fuzz *fuzz)
 
 static void add_controllers(struct world *world, const struct tt_domain_env *env)
 {
-    static const struct tt_domain *const domains[] = {
-        &tt_containers_domain, &tt_core_domain,  &tt_infrastructure_domain, &tt_terraform_domain,
-        &tt_workflow_domain,   &tt_sites_domain, &tt_autoscaling_domain,    &tt_secrets_domain,
-        &tt_events_domain,     &tt_kpi_domain,   &tt_cost_domain,           &tt_gitops_domain};
-    for (size_t d = 0; d < sizeof domains / sizeof domains[0]; d++) {
-        for (size_t i = 0; i < domains[d]->controller_count; i++) {
-            const struct tt_controller_entry *entry = &domains[d]->controllers[i];
+    const struct tt_domain *domain;
+    for (size_t d = 0; (domain = server_reconcilers_domain(d)) != NULL; d++) {
+        for (size_t i = 0; i < domain->controller_count; i++) {
+            const struct tt_controller_entry *entry = &domain->controllers[i];
             world_add(world, entry->create != NULL ? entry->create() : entry->create_with_env(env));
         }
     }
@@ -604,17 +622,19 @@ static void run_readers(struct fuzz *fuzz, size_t step)
 
 static void take_step(struct fuzz *fuzz, size_t step)
 {
-    static const uint64_t delays_ms[] = {1, 1, 1000, 1000, 60000, 7200000};
+    /* Node leases expire only in steps that are too short to look like a suspended server. */
+    static const uint64_t delays_ms[] = {1, 1, 1000, 1000, 25000, 25000, 60000, 7200000};
     struct world *world = fuzz->world;
     for (size_t i = 0; i < ATTEMPTS; i++) {
         struct tt_pass *pass = world_pass(world);
-        size_t action = below(fuzz, 8);
-        int r = action == 0   ? create_any(fuzz, pass)
-                : action == 1 ? complete_effect(fuzz, pass)
-                              : change_any(fuzz, pass);
+        int r = below(fuzz, 8) == 0 ? create_any(fuzz, pass) : change_any(fuzz, pass);
         if (commit(fuzz, pass, r)) {
             break;
         }
+    }
+    if (below(fuzz, 2) == 0) {
+        struct tt_pass *pass = world_pass(world);
+        (void)commit(fuzz, pass, complete_effect(fuzz, pass)); /* no effect may be open */
     }
     world->now_ms += PICK(fuzz, delays_ms);
     if (fuzz->state_metrics != NULL) {
@@ -653,6 +673,7 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
     fuzz->state_metrics =
         below(fuzz, READER_RUNS) == 0 ? server_state_metrics_new(&config, false) : NULL;
     add_controllers(world, &env);
+    coverage_start(world);
     world_create_in(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");
     run_controllers(fuzz);
     yyjson_val *manifest;
