@@ -257,6 +257,38 @@ class Deputies(DeputyTest):
         self.grant("place", is_cluster_wide=True)
         wait_for("withdrawal", lambda: self.call("GET", deliveries + "web")["spec"].get("remove"))
 
+    def test_cost_objects_pause_and_resume(self):
+        cost, labels = "cost.tutti.dev", {"app": "web"}
+        pod = {"metadata": {"labels": labels},
+               "spec": {"containers": [{"name": "c", "image": "none"}]}}  # fmt: skip
+        self.call("POST", self.path("apps", "deployments"), named("web", spec={
+            "replicas": 0, "selector": {"matchLabels": labels}, "template": pod}))  # fmt: skip
+        books = f"/apis/{cost}/v1/pricebooks"
+        self.call("POST", books, named("any", spec={"prices": [{"provider": "a", "price": 1}]}))
+        self.addCleanup(self.call, "DELETE", f"{books}/any")
+        target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+        specs = {
+            self.path(cost, "budgets"): {"amount": 5, "targets": [{"selector": {}}]},
+            self.path(cost, "schedules"): {
+                "targets": [{"selector": {}}],
+                "timeZone": "UTC",
+                "windows": [{"start": "08:00", "end": "18:00"}],
+            },
+            self.path("autoscaling.k8s.io", "verticalpodautoscalers"): {"targetRef": target},
+        }
+
+        def paused():
+            return ["'Paused'" in str(self.status(f"{path}/a")) for path in specs]
+
+        binding = self.grant("all", rule("*", "*"))
+        for path, spec in specs.items():
+            self.call("POST", path, named("a", spec=spec), "ann")
+            self.wait_reason(f"{path}/a", "Ready")
+        self.call("DELETE", binding)
+        wait_for("all have paused", lambda: all(paused()))
+        self.grant("all")
+        wait_for("all have resumed", lambda: not any(paused()))
+
     def test_protection_blocks_every_deletion(self):
         schema = {"openAPIV3Schema": {"type": "object"}}
         version = {"name": "v1", "served": True, "storage": True, "schema": schema}

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-enum { POSTS = 20000 };
+enum { POSTS = 20000, STALLS = 30 };
 
 struct fixture {
     struct tt_loop *loop;
@@ -206,6 +206,38 @@ static void a_stalled_turn_is_logged_with_its_operation(void **state)
     assert_non_null(strstr(line, "\"msg\":\"loop stalled\""));
 }
 
+static void stall_repeatedly(struct tt_msg *msg)
+{
+    struct stall *stall = TT_CONTAINER_OF(msg, struct stall, msg);
+    uv_sleep(15); /* exceeds stall_ms_max */
+    if (++stall->f->ran == STALLS) {
+        tt_loop_stop(stall->f->loop);
+    } else {
+        assert_int_equal(tt_loop_post(stall->f->loop, msg), TT_OK);
+    }
+}
+
+static void repeated_stalls_are_rate_limited(void **state)
+{
+    struct fixture *f = *state;
+    struct stall stall = {.msg = {.run = stall_repeatedly}, .f = f};
+    int ends[2];
+    size_t count = 0;
+    assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
+    stall.log_end = ends[0];
+    tt_log_setup(ends[1], TT_LOG_WARN, NULL);
+    assert_int_equal(tt_loop_post(f->loop, &stall.msg), TT_OK);
+    tt_loop_run_here(f->loop);
+    tt_log_setup(STDERR_FILENO, TT_LOG_INFO, NULL);
+    read_log(&stall);
+    close(ends[1]);
+    close(ends[0]);
+    for (const char *at = stall.text; (at = strstr(at, "loop stalled")) != NULL; at++) {
+        count++;
+    }
+    assert_in_range(count, 1, STALLS / 3); /* each doubling of the duration is logged too */
+}
+
 static void uv_errors_become_codes_with_their_text(void **state)
 {
     (void)state; /* needs no loop */
@@ -229,6 +261,7 @@ int main(void)
         LOOP_TEST(a_timer_repeats_until_closed),
         LOOP_TEST(broken_pipe_returns_epipe_without_signal),
         LOOP_TEST(a_stalled_turn_is_logged_with_its_operation),
+        LOOP_TEST(repeated_stalls_are_rate_limited),
         cmocka_unit_test(uv_errors_become_codes_with_their_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
