@@ -227,7 +227,8 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
     if (tt_item_json(collector->config.seal, item, count->arena, &text) &&
         tt_renames_read(count->arena, text, &doc, NULL) == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        yyjson_val *ready = tt_condition_find(root, "Ready");
+        yyjson_val *ready =
+            tt_condition_find(root, tt_str_eq_c(label, "Deployment") ? "Available" : "Ready");
         uint64_t since_ms;
         object.state = (uint8_t)state_of(kind, label, root);
         object.flags = (uint8_t)flags_of(label, root);

@@ -5,7 +5,7 @@
 #include "base/intmath.h"
 #include "reconciler/engine/engine_internal.h"
 
-enum { SLOW_MS = 30000 };
+enum { SLOW_MS = 30000, ERROR_EXPIRY_MS = 600000 };
 
 static const struct tt_metric controller_families[] = {
     {"tutti_workqueue_depth", "gauge", "Keys that are due and wait for a pass.", "controller"},
@@ -31,6 +31,8 @@ static const struct tt_metric effect_families[] = {
     {"tutti_effect_slow_calls", "gauge",
      "Calls in progress for 30 seconds or half of their timeout.", "class"},
     {"tutti_effect_errors_total", "counter", "Calls that failed or timed out.", "class"},
+    {"tutti_effect_consecutive_failures", "gauge",
+     "Calls that failed in a row; 0 after 10 minutes without a failure.", "class"},
 };
 enum { EFFECT_FAMILIES = sizeof effect_families / sizeof effect_families[0] };
 
@@ -109,6 +111,21 @@ void effect_metrics_start(struct effect_metrics *metrics, struct effect_times *t
     }
 }
 
+/* Returns 0 for old failures, because no success follows if the failing object is deleted. */
+static uint64_t consecutive_errors(const struct effect_metrics *metrics, uint64_t now_ms)
+{
+    return now_ms < metrics->last_error_ms + ERROR_EXPIRY_MS ? metrics->consecutive_error_count : 0;
+}
+
+void effect_metrics_end(struct effect_metrics *metrics, bool has_failed, uint64_t now_ms)
+{
+    metrics->consecutive_error_count = has_failed ? consecutive_errors(metrics, now_ms) + 1 : 0;
+    if (has_failed) {
+        metrics->error_count++;
+        metrics->last_error_ms = now_ms;
+    }
+}
+
 void effect_tally_add(struct effect_tally *tally, const struct effect_times *times, uint64_t now_ms)
 {
     if (times->started_ms == 0) {
@@ -139,9 +156,13 @@ void tt_effects_write_metrics(const struct tt_effects *effects, uint64_t now_ms,
         tt_metric_begin(buf, &effect_families[f]);
         for (size_t i = 0; (metrics = effects_metrics(effects, i)) != NULL; i++) {
             const uint64_t values[EFFECT_FAMILIES] = {
-                metrics->queued_count,  tt_metric_age_ms(metrics->queued_since_ms, now_ms),
-                metrics->running_count, tt_metric_age_ms(metrics->running_since_ms, now_ms),
-                metrics->slow_count,    metrics->error_count};
+                metrics->queued_count,
+                tt_metric_age_ms(metrics->queued_since_ms, now_ms),
+                metrics->running_count,
+                tt_metric_age_ms(metrics->running_since_ms, now_ms),
+                metrics->slow_count,
+                metrics->error_count,
+                consecutive_errors(metrics, now_ms)};
             tt_metric_write(buf, &effect_families[f], metrics->class, values[f]);
         }
     }

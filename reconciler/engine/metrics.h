@@ -21,6 +21,7 @@ struct effect_metrics {
     _Atomic uint64_t running_count, running_since_ms;
     _Atomic uint64_t slow_count;
     _Atomic uint64_t error_count;
+    _Atomic uint64_t consecutive_error_count, last_error_ms;
     struct tt_histogram duration;
 };
 struct effect_times {
@@ -35,6 +36,8 @@ struct effect_tally {
  * `metrics` shows no running call, publishes this one immediately. */
 void effect_metrics_start(struct effect_metrics *metrics, struct effect_times *times,
                           uint64_t now_ms, uint64_t timeout_ms);
+/* Counts the result of a call that ends at now_ms. */
+void effect_metrics_end(struct effect_metrics *metrics, bool has_failed, uint64_t now_ms);
 void effect_tally_add(struct effect_tally *tally, const struct effect_times *times,
                       uint64_t now_ms);
 void effect_metrics_publish(struct effect_metrics *metrics, const struct effect_tally *tally);

@@ -155,3 +155,122 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tutti-prod}
             exp_annotations: {summary: "2 CredentialSources of tutti-prod cannot issue, renew or revoke credentials."}
+  - name: values beyond the thresholds fire their alerts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tutti"}', values: 0x70}
+      - {series: 'tutti_workqueue_oldest_wait_seconds{job="tutti"}', values: 61x70}
+      - {series: 'tutti_workqueue_failing_keys{job="tutti"}', values: 1x70}
+      - {series: 'tutti_reconcile_contested{job="tutti"}', values: 1x70}
+      - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 121x70}
+      - {series: 'tutti_quarantines{job="tutti"}', values: 1x70}
+      - {series: 'tutti_cluster_paused{job="tutti"}', values: 1x70}
+      - {series: 'tutti_sites{job="tutti", status="Unreachable"}', values: 1x70}
+      - {series: 'tutti_objects_not_ready{job="tutti", kind="Stack"}', values: 1x70}
+      - {series: 'tutti_audit_missing_records{job="tutti"}', values: 1x70}
+      - {series: 'tutti_audit_records_total{job="tutti", chain="overflow"}', values: 0+1x70}
+      - {series: 'tutti_raft_term{job="tutti"}', values: 0+1x70}
+      - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1801x70}
+      - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 98x70}
+      - {series: 'tutti_store_limit_bytes{job="tutti"}', values: 100x70}
+      - {series: 'tutti_build_info{job="tutti", version="1"}', values: 1x70}
+      - {series: 'tutti_build_info{job="tutti", version="2"}', values: 1x70}
+      - {series: 'tutti_raft_commit_index{job="tutti"}', values: 10002x70}
+      - {series: 'tutti_raft_applied_index{job="tutti"}', values: 1x70}
+      - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="Failing"}', values: 1x70}
+      - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="AtMaximum"}', values: 1x70}
+      - {series: 'tutti_disk_free_bytes{job="tutti"}', values: 1x70}
+      - {series: 'tutti_disk_pressure{job="tutti"}', values: 1x70}
+      - {series: 'tutti_clock_skew_seconds{job="tutti"}', values: -3x70}
+      - {series: 'tutti_effect_longest_running_seconds{job="tutti", class="dns"}', values: 1801x70}
+      - {series: 'tutti_effect_errors_total{job="tutti"}', values: 0+6x70}
+      - {series: 'tutti_effect_duration_seconds_count{job="tutti"}', values: 0+10x70}
+      - {series: 'tutti_api_requests_total{job="tutti", code="5xx"}', values: 0+9x70}
+      - {series: 'tutti_api_requests_total{job="tutti", code="2xx"}', values: 0+200x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="0.1"}', values: 0x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="1"}', values: 0+9x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="+Inf"}', values: 0+9x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="0.1"}', values: 0x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="1"}', values: 0+9x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="+Inf"}', values: 0+9x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="0.1"}', values: 0x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="1"}', values: 0+9x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="+Inf"}', values: 0+9x70}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="TuttiAuditLogOverflow"}', value: 1}
+          - {labels: '{alertname="TuttiAuditRecordsMissing"}', value: 1}
+          - {labels: '{alertname="TuttiAutoscalerAtMaximum"}', value: 1}
+          - {labels: '{alertname="TuttiAutoscalerFailing"}', value: 1}
+          - {labels: '{alertname="TuttiBackupFailing"}', value: 1}
+          - {labels: '{alertname="TuttiClockSkew"}', value: 1}
+          - {labels: '{alertname="TuttiClusterPaused"}', value: 1}
+          - {labels: '{alertname="TuttiControllerBehind"}', value: 1}
+          - {labels: '{alertname="TuttiControllerFailing"}', value: 1}
+          - {labels: '{alertname="TuttiControllerThreadStuck"}', value: 1}
+          - {labels: '{alertname="TuttiDiskFilling"}', value: 1}
+          - {labels: '{alertname="TuttiDiskFull"}', value: 1}
+          - {labels: '{alertname="TuttiEffectsFailing"}', value: 1}
+          - {labels: '{alertname="TuttiEffectsSlow"}', value: 1}
+          - {labels: '{alertname="TuttiLeaderChanges"}', value: 1}
+          - {labels: '{alertname="TuttiNoLeader"}', value: 1}
+          - {labels: '{alertname="TuttiObjectContested"}', value: 1}
+          - {labels: '{alertname="TuttiObjectQuarantined"}', value: 1}
+          - {labels: '{alertname="TuttiObjectsNotReady"}', value: 1}
+          - {labels: '{alertname="TuttiRequestsFail"}', value: 1}
+          - {labels: '{alertname="TuttiServerBehind"}', value: 1}
+          - {labels: '{alertname="TuttiServerDown"}', value: 1}
+          - {labels: '{alertname="TuttiSiteUnreachable"}', value: 1}
+          - {labels: '{alertname="TuttiSlowCommits"}', value: 1}
+          - {labels: '{alertname="TuttiSlowDisk"}', value: 1}
+          - {labels: '{alertname="TuttiSlowWrites"}', value: 1}
+          - {labels: '{alertname="TuttiStoreFilling"}', value: 1}
+          - {labels: '{alertname="TuttiStoreFull"}', value: 1}
+          - {labels: '{alertname="TuttiVersionsDiffer"}', value: 1}
+  - name: values within the thresholds and long health checks fire no alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tutti"}', values: 1x70}
+      - {series: 'tutti_workqueue_oldest_wait_seconds{job="tutti"}', values: 60x70}
+      - {series: 'tutti_workqueue_failing_keys{job="tutti"}', values: 0x70}
+      - {series: 'tutti_reconcile_contested{job="tutti"}', values: 0x70}
+      - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 120x70}
+      - {series: 'tutti_quarantines{job="tutti"}', values: 0x70}
+      - {series: 'tutti_cluster_paused{job="tutti"}', values: 0x70}
+      - {series: 'tutti_sites{job="tutti", status="Unreachable"}', values: 0x70}
+      - {series: 'tutti_objects_not_ready{job="tutti", kind="Stack"}', values: 0x70}
+      - {series: 'tutti_audit_missing_records{job="tutti"}', values: 0x70}
+      - {series: 'tutti_audit_records_total{job="tutti", chain="overflow"}', values: 5x70}
+      - {series: 'tutti_raft_term{job="tutti"}', values: 2x70}
+      - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1800x70}
+      - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 80x70}
+      - {series: 'tutti_store_limit_bytes{job="tutti"}', values: 100x70}
+      - {series: 'tutti_build_info{job="tutti", version="1"}', values: 1x70}
+      - {series: 'tutti_raft_commit_index{job="tutti"}', values: 10001x70}
+      - {series: 'tutti_raft_applied_index{job="tutti"}', values: 1x70}
+      - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="Failing"}', values: 0x70}
+      - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="AtMaximum"}', values: 0x70}
+      - {series: 'tutti_disk_free_bytes{job="tutti"}', values: 2147483648x70}
+      - {series: 'tutti_disk_pressure{job="tutti"}', values: 0x70}
+      - {series: 'tutti_clock_skew_seconds{job="tutti"}', values: 2x70}
+      - {series: 'tutti_effect_longest_running_seconds{job="tutti", class="dns"}', values: 1800x70}
+      - {series: 'tutti_effect_longest_running_seconds{job="tutti", class="check"}', values: 4000x70}
+      - {series: 'tutti_effect_errors_total{job="tutti"}', values: 0+4x70}
+      - {series: 'tutti_effect_duration_seconds_count{job="tutti"}', values: 0+10x70}
+      - {series: 'tutti_api_requests_total{job="tutti", code="5xx"}', values: 0+1x70}
+      - {series: 'tutti_api_requests_total{job="tutti", code="2xx"}', values: 0+200x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="0.1"}', values: 0+9x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="1"}', values: 0+9x70}
+      - {series: 'tutti_wal_fsync_duration_seconds_bucket{job="tutti", le="+Inf"}', values: 0+9x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="0.1"}', values: 0+9x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="1"}', values: 0+9x70}
+      - {series: 'tutti_raft_commit_duration_seconds_bucket{job="tutti", le="+Inf"}', values: 0+9x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="0.1"}', values: 0+9x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="1"}', values: 0+9x70}
+      - {series: 'tutti_api_request_duration_seconds_bucket{job="tutti", verb="create", le="+Inf"}', values: 0+9x70}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples: []

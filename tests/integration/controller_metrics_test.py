@@ -6,6 +6,7 @@ Usage: controller_metrics_test.py [unittest arguments]
 import itertools
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -14,6 +15,8 @@ import unittest
 from cluster import HANG_S, Cluster, run_tests, wait_for
 from link import Link
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+OPS = ROOT / "docs/ops"
 INFRA = "/apis/infra.tutti.dev/v1/namespaces/default"
 CORE = "/api/v1/namespaces/default"
 MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -64,9 +67,38 @@ class Controllers(unittest.TestCase):
         self.wait_metric('tutti_objects_not_ready{kind="Server"}', lambda n: n == 40)
         self.wait_finding("external calls of class program are slow or hang")
         self.wait_metric('tutti_effect_errors_total{class="program"}', lambda n: n > 0)
+        self.wait_finding("external calls of class program fail")
         os.unlink(self.providers / "hold")
         self.wait_metric('tutti_effect_oldest_wait_seconds{class="program"}', lambda s: s == 0)
         self.wait_metric('tutti_objects_not_ready{kind="Server"}', lambda n: n < 40)
+        self.wait_metric('tutti_effect_consecutive_failures{class="program"}', lambda n: n < 5)
+
+    def test_unavailable_deployment_has_an_age(self):
+        path = "/apis/apps/v1/namespaces/default/deployments"
+        unavailable = deployment("unavailable")
+        unavailable["spec"]["replicas"] = 1
+        self.cluster.call("POST", path, unavailable, codes=(201,))
+        self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Deployment"}', bool)
+        self.cluster.call("DELETE", f"{path}/unavailable")
+
+    def test_guides_name_every_controller_and_effect_class(self):
+        for guide, pattern in (("quarantine.md", r'workqueue_depth{controller="(.*)"'),
+                               ("controllers.md", r'effect_queue_depth{class="(.*)"')):  # fmt: skip
+            names = set(re.findall(pattern, self.scrape()))
+            self.assertTrue(names)
+            self.assertFalse(names - set(re.findall(r"`([\w-]+)`", (OPS / guide).read_text())))
+
+    def test_every_alert_has_a_metric_a_panel_and_a_test(self):
+        def families(text):
+            return set(re.findall(r"\b(tutti_\w+?)(?:_bucket|_count)?\b", text))
+
+        self.wait_metric('tutti_executions{phase="Running"}', lambda n: n == 0)
+        alerts = (OPS / "monitoring/alerts.yml").read_text()
+        panels = families((OPS / "monitoring/dashboard.json").read_text())
+        tested = re.findall(r"Tutti\w+", (ROOT / "tests/delivery/alerts_test.yml").read_text())
+        self.assertFalse(families(alerts) - panels)
+        self.assertFalse(panels - families(self.scrape()))
+        self.assertFalse(set(re.findall(r"alert: (\w+)", alerts)) - set(tested))
 
     def contested(self):
         events = self.cluster.call("GET", f"{CORE}/events?fieldSelector=reason%3DContested")

@@ -75,7 +75,7 @@ groups:
         annotations:
           summary: "An external call of class {{ $labels.class }} has been queued for {{ $value | humanizeDuration }}."
       - alert: TuttiEffectsSlow
-        expr: max by (job, class) (tutti_effect_longest_running_seconds) > 1800
+        expr: max by (job, class) (tutti_effect_longest_running_seconds{class!~"check|.*-watch"}) > 1800
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 
-enum { FSYNC_COUNT_MIN = 100, TEXT_SIZE_MAX = 4096 };
+enum { TEXT_SIZE_MAX = 4096 };
 
 struct check {
     const char *metric; /* has at most one label */
@@ -39,6 +39,9 @@ static const struct check checks[] = {
     {"tutti_effect_oldest_wait_seconds", 30,
      .finding = "external calls of class $l are queued: one has waited for $v seconds",
      .hint = "earlier calls occupy the slots of the class: docs/ops/controllers.md"},
+    {"tutti_effect_consecutive_failures", 5,
+     .finding = "external calls of class $l fail: $v in a row on $s",
+     .hint = "check the external system; docs/ops/controllers.md lists the kinds of each class"},
     {"tutti_git_fetch_oldest_wait_seconds", 60,
      .finding = "fetches of GitRepositories are queued: one has waited for $v seconds",
      .hint = "look for slow or large repositories: tuttictl get gitrepositories -A"},
@@ -55,6 +58,24 @@ static const struct check checks[] = {
      .hint = "find it with \"tuttictl get KIND -A\", then: tuttictl why KIND/NAME -n NAMESPACE"},
     {"tutti_sites", 1, .only = "Unreachable",
      .finding = "sites that have stopped sending heartbeats: $v", .hint = "tuttictl get sites"},
+    {"tutti_credential_sources_failing", 1,
+     .finding = "CredentialSources whose check or leases fail: $v",
+     .hint = "tuttictl get credentialsources; tuttictl get credentialleases -A"},
+    {"tutti_horizontalpodautoscalers", 1, .only = "Failing",
+     .finding = "HorizontalPodAutoscalers that cannot read their metrics or scale: $v",
+     .hint = "tuttictl get hpa -A, then: tuttictl describe hpa NAME -n NAMESPACE"},
+    {"tutti_audit_missing_records", 1, .finding = "the audit log of $s lacks $v records",
+     .hint = "unless $s is still catching up: tuttictl audit verify"},
+};
+
+/* `min` and $v count all samples of the histogram, and $l the slow ones. */
+static const struct check latency_checks[] = {
+    {"tutti_wal_fsync_duration_seconds_bucket", 100, .only = "0.25",
+     .finding = "the disk of $s is slow: $l of $v log syncs took more than 250 ms",
+     .hint = "on its host: iostat -x 1"},
+    {"tutti_raft_commit_duration_seconds_bucket", 100, .only = "0.5",
+     .finding = "the commits of $s are slow: $l of $v took more than 500 ms",
+     .hint = "check the disks of all servers and the network latency between them"},
 };
 
 struct series {
@@ -118,27 +139,27 @@ static void write_finding(struct tt_json_writer *w, const struct check *check, s
     tt_json_object_end(w);
 }
 
-/* Reports a disk on which over a tenth of the syncs were slow. */
-static void check_fsync(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w)
+/* Reports a histogram in which over a tenth of the samples exceed the bucket check->only. */
+static void check_latency(const struct check *check, struct tt_str server, struct tt_str metrics,
+                          struct tt_json_writer *w)
 {
-    static const struct check slow = {
-        .finding = "the disk of $s is slow: $l of $v log syncs took more than 250 ms",
-        .hint = "on its host: iostat -x 1"};
     struct series bucket;
     uint64_t fast = 0, all = 0;
-    while (next_series(&metrics, "tutti_wal_fsync_duration_seconds_bucket", &bucket)) {
-        fast = tt_str_eq_c(bucket.label, "0.25") ? bucket.value : fast;
+    while (next_series(&metrics, check->metric, &bucket)) {
+        fast = tt_str_eq_c(bucket.label, check->only) ? bucket.value : fast;
         all = bucket.value; /* the last bucket is +Inf */
     }
-    if (all >= FSYNC_COUNT_MIN && fast < all - all / 10) {
+    if (all >= check->min && fast < all - all / 10) {
         TT_AUTO_FREE char *count = tt_xasprintf("%" PRIu64, all - fast);
-        write_finding(w, &slow, server, &(struct series){tt_str_c(count), all});
+        write_finding(w, check, server, &(struct series){tt_str_c(count), all});
     }
 }
 
 void doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w)
 {
-    check_fsync(server, metrics, w);
+    for (size_t i = 0; i < sizeof latency_checks / sizeof latency_checks[0]; i++) {
+        check_latency(&latency_checks[i], server, metrics, w);
+    }
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         struct tt_str lines = metrics;
         struct series series;

@@ -277,11 +277,11 @@ static void call_ended(struct tt_msg *msg)
     atomic_fetch_sub(&effects->running, 1);
     tt_histogram_observe(&lane->metrics.duration,
                          (now_ms(effects) - run->times.started_ms) * 1000000);
-    lane->metrics.error_count += run->code != TT_OK && is_current_term(run);
     run->row.state = TT_EFFECT_DONE;
     run->row.code = run->code;
     run->row.message = run->message;
     if (is_current_term(run)) {
+        effect_metrics_end(&lane->metrics, run->code != TT_OK, now_ms(effects));
         run->row.ended_ms = tt_clock_wall_ms(effects->config.clock);
         record(run);
     } else {

@@ -77,6 +77,14 @@ static void metrics_above_their_thresholds_are_findings(void **state)
                "tutti_sites{status=\"Ready\"} 7\n"
                "tutti_sites{status=\"Unreachable\"} 2\n"
                "tutti_effect_slow_calls{class=\"dns\"\n"
+               "tutti_effect_consecutive_failures{class=\"aws\"} 4\n"
+               "tutti_effect_consecutive_failures{class=\"dns\"} 5\n"
+               "tutti_credential_sources_failing 3\n"
+               "tutti_horizontalpodautoscalers{state=\"Active\"} 9\n"
+               "tutti_horizontalpodautoscalers{state=\"Failing\"} 4\n"
+               "tutti_audit_missing_records 6\n"
+               "tutti_raft_commit_duration_seconds_bucket{le=\"0.5\"} 80\n"
+               "tutti_raft_commit_duration_seconds_bucket{le=\"+Inf\"} 100\n"
                "tutti_wal_fsync_duration_seconds_bucket{le=\"0.25\"} 150\n"
                "tutti_wal_fsync_duration_seconds_bucket{le=\"+Inf\"} 200\n");
     struct tt_json_writer w;
@@ -85,12 +93,20 @@ static void metrics_above_their_thresholds_are_findings(void **state)
     doctor_check_metrics(TT_STR("s1"), metrics, &w);
     tt_json_array_end(&w);
     yyjson_doc *findings = yyjson_read(text.ptr, text.len, 0);
-    assert_int_equal(yyjson_arr_size(yyjson_doc_get_root(findings)), 5);
+    assert_int_equal(yyjson_arr_size(yyjson_doc_get_root(findings)), 10);
     yyjson_doc_free(findings);
     const char *expected[] = {
-        "s1 is slow: 50 of 200", "heartbeats: 2\"", "one has waited for 61 seconds",
-        "scan of s1 failed", "the stack controller is behind: an object has waited for 31 seconds"};
-    for (size_t i = 0; i < 5; i++) {
+        "s1 is slow: 50 of 200",
+        "heartbeats: 2\"",
+        "one has waited for 61 seconds",
+        "scan of s1 failed",
+        "class dns fail: 5",
+        "leases fail: 3",
+        "or scale: 4",
+        "lacks 6 records",
+        "are slow: 20 of 100",
+        "the stack controller is behind: an object has waited for 31 seconds"};
+    for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
         assert_true(tt_str_find_str(tt_buf_view(&text), tt_str_c(expected[i])) >= 0);
     }
 }
