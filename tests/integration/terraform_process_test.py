@@ -4,7 +4,7 @@
 Usage: terraform_process_test.py [unittest arguments]
 """
 from cluster import wait_for
-from terraform import TOKEN, ProvidersTest, processes, run
+from terraform import GROUP, TOKEN, ProvidersTest, processes, run
 
 
 class ProcessIsolationTest(ProvidersTest):
@@ -41,6 +41,34 @@ class ProcessLimitTest(ProvidersTest):
                 "GET", path).get("status", {}).get("observedGeneration") == n)  # fmt: skip
         conditions = self.cluster.call("GET", path)["status"]["conditions"]
         self.assertIn("Running", [condition["reason"] for condition in conditions])
+
+
+class TenantProcessTest(ProvidersTest):
+    @classmethod
+    def prepare(cls):
+        cls.provide("fixture", ["fixture_file"], namespaces=["*"],
+                    configuration={"folder": cls.files}, secrets=[TOKEN])  # fmt: skip
+        cls.wait_kinds("fixturefiles")
+
+    def add_tenant(self, namespace, content="well", reason="Synced"):
+        files = f"{GROUP.removesuffix('default')}{namespace}/fixturefiles"
+        self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {
+            "name": namespace, "annotations": {"tutti.dev/tenants": "true"}}}, codes=(201,))
+        spec = {"provider": "fixture", "arguments": {"name": namespace, "content": content}}
+        self.cluster.call("POST", files, {"metadata": {"name": "a"}, "spec": spec}, codes=(201,))
+        wait_for(reason, lambda: reason in str(self.cluster.call("GET", f"{files}/a")))
+
+    def test_a_tenant_crashes_only_its_own_process(self):
+        self.add_tenant("victim")
+        running = set(processes())
+        self.add_tenant("hostile", "crash", "CreateUnconfirmed")
+        self.assertTrue(running)
+        self.assertLessEqual(running, set(processes()))
+
+    def test_tenants_beyond_the_limit_are_served(self):
+        for index in range(28):
+            self.add_tenant(f"tenant-{index}")
+        wait_for("at most 24 dedicated and 2 shared processes run", lambda: len(processes()) <= 26)
 
 
 if __name__ == "__main__":

@@ -731,29 +731,6 @@ class Providers(ProvidersTest):
     def test_a_provider_crash_does_not_create_a_duplicate(self):
         self.check_interrupted_creation("crashed", "crash", lambda: None)
 
-    def test_a_tenant_crashes_only_its_own_process(self):
-        def create(namespace, content, reason):
-            files = f"{GROUP.removesuffix('default')}{namespace}/fixturefiles"
-            self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {
-                "name": namespace, "annotations": {"tutti.dev/tenants": "true"}}}, codes=(201,))
-            self.cluster.call("POST", files, {"metadata": {"name": "a"}, "spec": {
-                "provider": "tenants", "deletionPolicy": "Retain",
-                "arguments": {"name": namespace, "content": content}}}, codes=(201,))
-            self.addCleanup(wait_for, "it is deleted",
-                            lambda: not self.cluster.call("GET", files)["items"])  # fmt: skip
-            self.addCleanup(self.cluster.call, "DELETE", f"{files}/a")
-            wait_for(reason, lambda: reason in str(self.cluster.call("GET", f"{files}/a")))
-
-        others = set(processes())
-        self.provide("fixture", ["fixture_file"], "tenants", namespaces=["victim", "hostile"],
-                     configuration={"folder": self.files}, secrets=[TOKEN])  # fmt: skip
-        self.addCleanup(self.cluster.call, "DELETE", "/apis/infra.tutti.dev/v1/providers/tenants")
-        create("victim", "well", "Synced")
-        running = set(processes()) - others
-        create("hostile", "crash", "CreateUnconfirmed")
-        self.assertTrue(running)
-        self.assertLessEqual(running, set(processes()))
-
     def test_the_crash_message_of_a_shared_provider_is_omitted(self):
         provider = "/apis/infra.tutti.dev/v1/providers/fixture"
         merge = {"Content-Type": "application/merge-patch+json"}

@@ -41,7 +41,7 @@ static bool may_modify(struct tt_admission *admission, const struct tt_kind *kin
     return is_allowed;
 }
 
-/* Returns the set of the uids of the cluster-scoped owners that `old`, which may be NULL, blocks. */
+/* Returns the uids of the cluster-scoped owners that `old`, which may be NULL, blocks. */
 static struct tt_map *blocked_uids_new(const struct tt_admission *admission,
                                        const struct tt_object *old)
 {
