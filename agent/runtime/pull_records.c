@@ -4,12 +4,12 @@
  *   pulled  image ID, repository  the agent pulled the image from there; "" means from anywhere
  *   grant   image ID, credentials these credentials pulled the image
  *   public  image ID              the image was preloaded or pulled anonymously
- *   origin  image ID, repository  the image was preloaded there; overrides intent and crowded
+ *   origin  image ID, repository  the image was preloaded there; overrides pulled, intent, crowded
  *   crowded image ID              replaces further pulled records: all repositories have one
  *   kept    image ID              the image was preloaded when it became crowded
  *
- * An image is preloaded if one of its names is in a repository that has no pulled record, and that
- * has either an origin record or no intent or crowded record. A pull first marks the preloaded
+ * An image is preloaded if one of its names is in a repository that has an origin record, or that
+ * has no pulled, intent or crowded record. A pull first marks the preloaded
  * images of its repository as public, so it cannot take them away from other pods.
  *
  * A name does not reveal the image, so each image also has a directory with hard links to its
@@ -191,15 +191,20 @@ static bool is_absent(const struct pull_records *records, struct record record)
     return look_up(records, record) == ENOENT;
 }
 
-/* Reports whether the image `id` is preloaded in `repository`. Any tenant can cause an intent or
- * crowd an image, so neither cancels what was recorded before. */
+static bool has_origin(const struct pull_records *records, const char *id, const char *repository)
+{
+    return look_up(records, (struct record){"origin", {id, repository}}) == 0;
+}
+
+/* Reports whether the image `id` is preloaded in `repository`. Any tenant can pull or crowd an
+ * image, so neither cancels an origin record. */
 static bool is_preloaded_in(const struct pull_records *records, const char *id,
                             const char *repository)
 {
-    return is_absent(records, (struct record){"pulled", {id, repository}}) &&
-           (look_up(records, (struct record){"origin", {id, repository}}) == 0 ||
-            (is_absent(records, (struct record){"intent", {repository}}) &&
-             is_absent(records, (struct record){"crowded", {id}})));
+    return has_origin(records, id, repository) ||
+           (is_absent(records, (struct record){"pulled", {id, repository}}) &&
+            is_absent(records, (struct record){"intent", {repository}}) &&
+            is_absent(records, (struct record){"crowded", {id}}));
 }
 
 const char *pull_records_preloaded_name(const struct pull_records *records,
@@ -220,9 +225,11 @@ static int put_preloaded(const struct pull_records *records, const Tutti__Cri__I
                          struct tt_err *err)
 {
     char repository[PULL_REPOSITORY_SIZE];
-    int r = put(records, (struct record){"public", {image->id}}, err);
+    const struct record public = {"public", {image->id}};
+    int r = look_up(records, public) == 0 ? TT_OK : put(records, public, err);
     for (size_t i = 0; r == TT_OK && repository_at(image, i, repository); i++) {
-        if (is_preloaded_in(records, image->id, repository)) {
+        if (!has_origin(records, image->id, repository) &&
+            is_preloaded_in(records, image->id, repository)) {
             r = put(records, (struct record){"origin", {image->id, repository}}, err);
         }
     }
@@ -268,7 +275,8 @@ bool pull_records_may_remove(const struct pull_records *records, const Tutti__Cr
         return may_remove && look_up(records, (struct record){"kept", {image->id}}) == ENOENT;
     }
     for (size_t i = 0; may_remove && repository_at(image, i, repository); i++) {
-        may_remove = look_up(records, (struct record){"pulled", {image->id, repository}}) == 0;
+        may_remove = look_up(records, (struct record){"pulled", {image->id, repository}}) == 0 &&
+                     !has_origin(records, image->id, repository);
     }
     return may_remove;
 }
@@ -328,8 +336,9 @@ static int classify(const struct pull_records *records, const char *repository,
         if (!is_in(image, repository)) {
             continue;
         }
-        int r = is_preloaded(records, image) ? put_preloaded(records, image, err)
-                                             : put_pulled(records, image, repository, err);
+        int r = is_preloaded_in(records, image->id, repository)
+                    ? put_preloaded(records, image, err)
+                    : put_pulled(records, image, repository, err);
         if (r != TT_OK) {
             return r;
         }
@@ -342,10 +351,9 @@ void pull_records_publish(const struct pull_records *records,
 {
     for (size_t i = 0; i < present->n_images; i++) {
         const Tutti__Cri__Image *image = present->images[i];
-        const struct record public = {"public", {image->id}};
         /* A running pull can register the ID of its image before the names. */
         bool has_name = image->n_repo_tags + image->n_repo_digests > 0;
-        if (has_name && look_up(records, public) != 0 && is_preloaded(records, image)) {
+        if (has_name && is_preloaded(records, image)) {
             (void)put_preloaded(records, image, NULL); /* a pull of its repository tries again */
         }
     }

@@ -106,6 +106,35 @@ static void a_running_pull_does_not_make_a_preloaded_image_removable(void **stat
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void pulls_do_not_change_where_an_image_is_preloaded(void **state)
+{
+    char root[] = "/tmp/tutti-pulls-XXXXXX", id[] = "1", tag[] = "docker.io/library/app:1";
+    char alias[] = "docker.io/tenant/app:1", *tags[] = {alias, tag};
+    Tutti__Cri__Image image = {.id = id, .n_repo_tags = 2, .repo_tags = tags}, *images = &image;
+    const Tutti__Cri__ListImagesResponse present = {.n_images = 1, .images = &images};
+    struct pull_records *records;
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    assert_int_equal(pull_records_new(root, &records, NULL), TT_OK);
+    /* An interrupted pull adds the alias, and a failed pull then removes the intent. */
+    assert_int_equal(pull_records_begin(records, alias, NULL, NULL), TT_OK);
+    pull_records_end(records, alias, false);
+    assert_int_equal(pull_records_begin(records, alias, &present, NULL), TT_OK);
+    pull_records_end(records, alias, true);
+    assert_ptr_equal(pull_records_preloaded_name(records, &image), tag);
+    assert_true(pull_records_has_pulled(records, &image, alias));
+    /* The image is public before it has an origin record. */
+    assert_int_equal(pull_records_add(records, alias, &image, &(struct rt_auth){0}, NULL), TT_OK);
+    pull_records_publish(records, &present);
+    assert_int_equal(pull_records_begin(records, tag, NULL, NULL), TT_OK);
+    assert_int_equal(pull_records_add(records, tag, &image, &(struct rt_auth){0}, NULL), TT_OK);
+    pull_records_end(records, tag, true);
+    assert_false(pull_records_may_remove(records, &image, "pause"));
+    assert_ptr_equal(pull_records_preloaded_name(records, &image), tag);
+    pull_records_free(records);
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
 static size_t count_files(const char *root)
 {
     TT_AUTO_FREE char *pattern = tt_xasprintf("%s/image-pulls/*", root);
@@ -195,6 +224,7 @@ int main(void)
         cmocka_unit_test(only_records_of_removed_images_are_pruned),
         cmocka_unit_test(a_pull_without_a_list_does_not_restrict_a_published_image),
         cmocka_unit_test(a_running_pull_does_not_make_a_preloaded_image_removable),
+        cmocka_unit_test(pulls_do_not_change_where_an_image_is_preloaded),
         cmocka_unit_test(the_records_of_an_image_are_limited),
         cmocka_unit_test(only_preloaded_images_survive_an_interrupted_pull)};
     return cmocka_run_group_tests(tests, NULL, NULL);
