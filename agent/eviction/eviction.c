@@ -38,6 +38,7 @@ enum {
     LAYERS_MS = 25000,        /* longest wait for the runtime to measure the layers again */
     IMAGES_MS = 30000,        /* between searches that find no unused image */
     FROZEN_MS = 120000,       /* then a scan is stuck, such as on the FUSE server of a frozen pod */
+    PULL_PAUSE_MS = 10000,    /* lets the pressure end before a canceled pull returns */
     PULL_CANCELS_MAX = 4,     /* per period of pressure */
     DISK_PERIODS_MAX = 4,     /* see count_disk_period */
     FREEZE_PAUSE_FACTOR = 20, /* between freezes, as a multiple of the last one's duration */
@@ -378,9 +379,10 @@ static void count_disk_period(struct eviction *eviction, struct backoff *backoff
     }
 }
 
-/* Cancels the oldest image pulls if the pods cannot explain the growth since pulls began. The data
- * of pulls that have ended is removed regardless. Returns true if it did either. */
-static bool cancel_pulls(struct eviction *eviction, struct usage_query query)
+/* Cancels the oldest image pulls if the pods cannot explain the growth since pulls began. If all
+ * namespaces `are_entitled`, any growth suffices, but starts no backoff. The data of pulls that
+ * have ended is removed regardless. Returns true if it did either. */
+static bool cancel_pulls(struct eviction *eviction, struct usage_query query, bool are_entitled)
 {
     struct rt_driver *driver = eviction->config.driver;
     const char *ns = driver->ops->oldest_pull(driver);
@@ -389,13 +391,16 @@ static bool cancel_pulls(struct eviction *eviction, struct usage_query query)
     for (size_t i = 0; i < eviction->scanned.count; i++) {
         unexplained = without(unexplained, usage_of(&eviction->scanned.items[i], query));
     }
+    bool is_cause = unexplained > threshold_of(eviction, query.signal) / 2;
+    bool may_be_cause = are_entitled && eviction->pull_growth[query.signal] > 0;
     if (ns == NULL || !concerns_images(eviction, query.signal) ||
-        (ns[0] != '\0' && unexplained <= threshold_of(eviction, query.signal) / 2)) {
+        (ns[0] != '\0' && !is_cause && !may_be_cause)) {
         return false;
     }
     const struct backoff *backoff =
-        ns[0] != '\0' ? back_off(eviction, query.signal, ns, true) : NULL;
-    driver->ops->cancel_pulls(driver, ns, backoff != NULL ? backoff->until_ms - now : 0);
+        ns[0] != '\0' && is_cause ? back_off(eviction, query.signal, ns, true) : NULL;
+    uint64_t pause_ms = ns[0] != '\0' && !is_cause ? PULL_PAUSE_MS : 0;
+    driver->ops->cancel_pulls(driver, ns, backoff != NULL ? backoff->until_ms - now : pause_ms);
     eviction->pressures[TT_PRESSURE_DISK].resume_ms = now + SETTLE_MS;
     eviction->pressures[TT_PRESSURE_DISK].cancel_count++;
     return true;
@@ -407,11 +412,12 @@ static bool is_conclusive(struct eviction *eviction, const struct pod_usage *cho
 {
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
     const struct observation fs = eviction->observed[query.signal];
-    if (chosen != NULL && usage_of(chosen, query) > (fs.capacity - fs.available) / 2) {
+    bool are_entitled = chosen == NULL || chosen->is_entitled;
+    if (!are_entitled && usage_of(chosen, query) > (fs.capacity - fs.available) / 2) {
         return true; /* nothing can hide more */
     }
     /* A stream of new pulls must not shield a pod. */
-    if (pressure->cancel_count < PULL_CANCELS_MAX && cancel_pulls(eviction, query)) {
+    if (pressure->cancel_count < PULL_CANCELS_MAX && cancel_pulls(eviction, query, are_entitled)) {
         return false;
     }
     /* The disk could fill up during a long pause between freezes. */
@@ -434,8 +440,7 @@ static void reclaim_disk(struct eviction *eviction)
         eviction->images_due_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
-    const struct pod_usage *chosen =
-        usage_choose(eviction->scanned.items, eviction->scanned.count, query);
+    const struct pod_usage *chosen = eviction_choose_for_disk(eviction, query);
     if (!is_conclusive(eviction, chosen, query)) {
         return;
     }
@@ -453,8 +458,10 @@ static void reclaim_disk(struct eviction *eviction)
         }
     } else if (chosen != NULL && (!awaits_layers || usage_of(chosen, query) >=
                                                         threshold_of(eviction, query.signal))) {
-        count_disk_period(eviction, evict(eviction, chosen, query), *chosen, query);
-        eviction_evict_image_users(eviction, chosen, query);
+        struct pod_usage usage = *chosen;
+        usage_add(&usage.images, usage.is_entitled ? usage.uncharged : (struct disk_usage){0});
+        count_disk_period(eviction, evict(eviction, &usage, query), usage, query);
+        eviction_evict_image_users(eviction, &usage, query);
     }
 }
 
@@ -572,10 +579,12 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
             deleted_files_add_container(usage, container->id);
         }
         if (layer->parent[0] != '\0') {
-            usage_add_image(eviction->scanned.items, eviction->scanned.count, layer,
-                            &eviction->storage,
-                            tt_map_get(eviction->storage.removable_images,
-                                       tt_str_c(container->image_ref)) != NULL);
+            usage_add_image(
+                eviction->scanned.items, eviction->scanned.count, layer, &eviction->storage,
+                tt_map_get(eviction->storage.removable_images, tt_str_c(container->image_ref)));
+            usage->images_ms = tt_u64_max(usage->images_ms, container->started_ms > 0
+                                                                ? (uint64_t)container->started_ms
+                                                                : UINT64_MAX);
         }
         if (layer->directory[0] != '\0') {
             continue; /* the pool measures it */
@@ -649,7 +658,7 @@ static void start_scan(struct eviction *eviction, bool scans_all)
         return;
     }
     eviction->storage.image_layers = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, tt_free) : NULL;
-    eviction->storage.removable_images = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, NULL) : NULL;
+    eviction->storage.removable_images = scans_all ? tt_map_new(IMAGE_LAYERS_MAX, tt_free) : NULL;
     eviction->call = (struct rt_call){
         .verb = RT_STORAGE, .storage = &eviction->storage, .done = storage_read, .ctx = eviction};
     eviction->is_busy = rt_start(eviction->config.driver, &eviction->call, NULL) == TT_OK;

@@ -105,9 +105,11 @@ void eviction_refresh_baseline(struct eviction *eviction);
 bool eviction_is_workload(const struct pod *pod);
 /* Reports whether `ns` shares the node with another namespace, apart from system pods. */
 bool eviction_is_shared(const struct eviction *eviction, const char *ns);
-/* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
- * allowance first, because they could otherwise leave less free space than that. */
+/* Charges each namespace on a shared node for the images beyond its allowance. */
 void eviction_charge_images(struct eviction *eviction);
+/* Sets `is_entitled` of the scanned pods, and returns the pod to evict or NULL. */
+const struct pod_usage *eviction_choose_for_disk(struct eviction *eviction,
+                                                 struct usage_query query);
 /* Evicts the pods that share the largest image layer of `evicted`, if images are most of its usage.
  * Spares pods with a higher priority. */
 void eviction_evict_image_users(struct eviction *eviction, const struct pod_usage *evicted,

@@ -245,10 +245,15 @@ void usage_measure(struct pod_usage *usages, size_t count, const struct usage_sc
 
 /* ---- images ---- */
 
+static struct disk_usage *image_usage(struct pod_usage *usage, bool is_blob)
+{
+    return is_blob ? &usage->uncharged : &usage->images;
+}
+
 /* Records that the last of `usages` uses `layer`. A layer's mark is the position of the pod that is
  * charged for it, or SIZE_MAX for none. */
 static void charge_layer(struct pod_usage *usages, size_t count, struct rt_layer *layer,
-                         bool is_chargeable)
+                         bool is_chargeable, bool is_blob)
 {
     struct pod_usage *user = &usages[count - 1];
     if (layer->mark == SIZE_MAX) {
@@ -260,27 +265,31 @@ static void charge_layer(struct pod_usage *usages, size_t count, struct rt_layer
         if (is_chargeable && !charged->pod->is_finished) {
             return;
         }
-        usage_add(&charged->images, (struct disk_usage){-layer->bytes, -layer->inodes});
+        usage_add(image_usage(charged, is_blob),
+                  (struct disk_usage){-layer->bytes, -layer->inodes});
     }
     layer->mark = is_chargeable ? count : SIZE_MAX;
     if (is_chargeable) {
-        usage_add(&user->images, (struct disk_usage){layer->bytes, layer->inodes});
+        usage_add(image_usage(user, is_blob), (struct disk_usage){layer->bytes, layer->inodes});
     }
 }
 
 void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
-                     const struct rt_storage *storage, bool is_removable)
+                     const struct rt_storage *storage, struct rt_layer *blobs)
 {
     struct pod_usage *user = &usages[count - 1];
     const struct rt_layer *largest =
         tt_map_get(storage->image_layers, tt_str_c(user->largest_layer));
-    bool is_chargeable = is_removable && !usage_is_critical(user->pod);
+    bool is_chargeable = blobs != NULL && !usage_is_critical(user->pod);
+    if (blobs != NULL) {
+        charge_layer(usages, count, blobs, is_chargeable, true);
+    }
     for (size_t depth = 0; depth < IMAGE_DEPTH_MAX; depth++) {
         struct rt_layer *below = tt_map_get(storage->image_layers, tt_str_c(layer->parent));
         if (below == NULL) {
             return;
         }
-        charge_layer(usages, count, below, is_chargeable);
+        charge_layer(usages, count, below, is_chargeable, false);
         if (largest == NULL || below->bytes > largest->bytes) {
             largest = below;
             (void)snprintf(user->largest_layer, sizeof user->largest_layer, "%s", layer->parent);
@@ -300,11 +309,12 @@ void usage_finish_images(struct pod_usage *usages, size_t count, const struct rt
     }
 }
 
-static void deduct(int64_t *amount, int64_t *allowance)
+static int64_t deduct(int64_t *amount, int64_t *allowance)
 {
     int64_t both = *amount < *allowance ? *amount : *allowance;
     *amount -= both;
     *allowance -= both;
+    return both;
 }
 
 void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
@@ -312,8 +322,8 @@ void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(usages[i].pod->namespace, ns) == 0) {
-            deduct(&usages[i].images.bytes, &allowance.bytes);
-            deduct(&usages[i].images.inodes, &allowance.inodes);
+            usages[i].uncharged.bytes += deduct(&usages[i].images.bytes, &allowance.bytes);
+            usages[i].uncharged.inodes += deduct(&usages[i].images.inodes, &allowance.inodes);
         }
     }
 }
@@ -513,7 +523,7 @@ const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t coun
     for (size_t i = 0; i < count; i++) {
         const struct pod *pod = usages[i].pod;
         int64_t used = usage_of(&usages[i], query);
-        if (used == 0 || pod->is_finished || usage_is_critical(pod)) {
+        if (used == 0 || usages[i].is_entitled || pod->is_finished || usage_is_critical(pod)) {
             continue;
         }
         const struct rank rank = {(tt_i128)used - usage_request(pod, query.signal),

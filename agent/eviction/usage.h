@@ -30,9 +30,12 @@ struct runtime_directory {
 };
 struct pod_usage {
     struct pod *pod;
-    struct disk_usage files;                     /* own volumes on disk, logs, messages */
-    struct disk_usage layers;                    /* writable layers and runtime directories */
-    struct disk_usage images;                    /* see usage_charge_images */
+    struct disk_usage files;     /* own volumes on disk, logs, messages */
+    struct disk_usage layers;    /* writable layers and runtime directories */
+    struct disk_usage images;    /* see usage_charge_images */
+    struct disk_usage uncharged; /* the images' blobs, and their layers within the allowance */
+    uint64_t images_ms; /* Unix time of the last container start, which can change an image */
+    bool is_entitled;   /* its namespace is within its disk entitlement */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */
@@ -56,12 +59,13 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
 void usage_runtime_path(const char *image_fs, const char *name, char out[PATH_MAX]);
 /* Accounts for the image below `layer`, a writable layer of the last of `usages`. A layer counts
  * toward the `images` of one of its users if all of them are in one namespace, none is critical,
- * and each image `is_removable`. */
+ * and each image is removable. `blobs` is the image's entry in storage->removable_images, or NULL,
+ * and counts toward `uncharged` on the same conditions. */
 void usage_add_image(struct pod_usage *usages, size_t count, const struct rt_layer *layer,
-                     const struct rt_storage *storage, bool is_removable);
+                     const struct rt_storage *storage, struct rt_layer *blobs);
 /* Clears each `largest_layer` for which no pod is charged. Call it after all images are added. */
 void usage_finish_images(struct pod_usage *usages, size_t count, const struct rt_storage *storage);
-/* Reduces the `images` of the pods of `ns` to the part of their sum that exceeds `allowance`. */
+/* Moves `allowance` in total from `images` to `uncharged` for the pods of `ns`. */
 void usage_charge_images(struct pod_usage *usages, size_t count, const char *ns,
                          struct disk_usage allowance);
 struct usage_scan {
@@ -108,8 +112,8 @@ int64_t usage_of(const struct pod_usage *usage, struct usage_query query);
 int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
 /* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
  * then those with the lowest priority. Among those that exceed their requests, the namespace with
- * the largest sum of excesses goes first, and in it the pod with the largest excess. Skips finished
- * and critical pods, and those for which usage_of returns 0. */
+ * the largest sum of excesses goes first, and in it the pod with the largest excess. Skips
+ * finished, critical and entitled pods, and those for which usage_of returns 0. */
 const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
                                      struct usage_query query);
 /* Returns the largest sum of what the running pods of one namespace use beyond their requests, or

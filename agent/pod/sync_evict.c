@@ -197,6 +197,7 @@ static struct shortage find_shortage(const struct sync_pod *sp)
     const struct sync_limits *limits = &sp->sync->config.limits;
     struct sync_limits left = *limits;
     struct pod_resources requested = pod_requests(sp->pod);
+    int64_t storage = limits->storage > 0 ? usage_request(sp->pod, EVICTION_NODEFS) : 0;
     struct tt_str uid;
     void *value;
     bool has_port_conflict = false;
@@ -209,6 +210,9 @@ static struct shortage find_shortage(const struct sync_pod *sp)
         struct pod_resources requests = pod_requests(other->pod);
         left.cpu_milli -= requests.cpu_milli;
         left.memory -= requests.memory;
+        if (storage > 0 && left.storage > 0) {
+            left.storage -= usage_request(other->pod, EVICTION_NODEFS);
+        }
         left.pods--;
         slots -= strcmp(other->pod->namespace, sp->pod->namespace) == 0;
         has_port_conflict |= pod_ports_conflict(sp->pod, other->pod);
@@ -224,6 +228,10 @@ static struct shortage find_shortage(const struct sync_pod *sp)
     }
     if (requested.memory > left.memory) {
         return (struct shortage){"OutOfmemory", "memory", requested.memory, left.memory};
+    }
+    if (storage > left.storage) {
+        return (struct shortage){"OutOfephemeral-storage", "ephemeral-storage", storage,
+                                 left.storage};
     }
     return (struct shortage){.reason = has_port_conflict ? "NodePorts" : NULL};
 }

@@ -128,6 +128,17 @@ static void mounts_read(struct cri_op *op, const struct tt_err *err)
     }
 }
 
+static int add_removable(struct tt_map *images, const char *reference, uint64_t size)
+{
+    struct rt_layer *blobs = TT_NEW(struct rt_layer);
+    blobs->bytes = (int64_t)tt_u64_min(size, UINT64_C(1) << 40); /* a manifest can claim any size */
+    int r = tt_map_set(images, tt_str_c(reference), blobs, NULL);
+    if (r != TT_OK) {
+        tt_free(blobs);
+    }
+    return r;
+}
+
 static void removable_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Cri__ListImagesResponse *reply = (const void *)op->cri.reply;
@@ -137,9 +148,9 @@ static void removable_listed(struct cri_op *op, const struct tt_err *err)
         const Tutti__Cri__Image *image = reply->images[i];
         if (!image->pinned &&
             pull_records_may_remove(op->driver->records, image, op->driver->sandbox_image)) {
-            r = tt_map_set(set, tt_str_c(image->id), set, NULL);
+            r = add_removable(set, image->id, image->size);
             for (size_t k = 0; r == TT_OK && k < image->n_repo_digests; k++) {
-                r = tt_map_set(set, tt_str_c(image->repo_digests[k]), set, NULL);
+                r = add_removable(set, image->repo_digests[k], image->size);
             }
         }
     }

@@ -78,8 +78,8 @@ struct rt_storage {
     /* Receives the containers' image layers by name, and requests `directory` and `parent`. Stays
      * empty unless the runtime is containerd. NULL = not requested. */
     struct tt_map *image_layers;
-    /* Required with image_layers. Receives as keys the IDs and digests of the images that
-     * RT_COLLECT_IMAGE may remove once they have no container. */
+    /* Required with image_layers. Receives by ID and digest a struct rt_layer for the blobs of each
+     * image that RT_COLLECT_IMAGE may remove once it has no container. */
     struct tt_map *removable_images;
 };
 

@@ -453,6 +453,10 @@ class PressureTest(PressureCase):
         wait_for("the scheduler finds no room", lambda: "too little free ephemeral-storage" in
                  condition(self.get("large"), "PodScheduled").get("message", ""))  # fmt: skip
         self.cluster.ctl("delete", "pod", "large")
+        manifest["spec"]["nodeName"] = "n1"
+        self.create(manifest)
+        self.assertEqual(self.get("large")["status"].get("reason"), "OutOfephemeral-storage")
+        self.cluster.ctl("delete", "pod", "large")
         self.restart_agent()
 
     def test_storage_limits_are_enforced(self):

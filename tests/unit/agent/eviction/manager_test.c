@@ -33,6 +33,7 @@
 #include "agent/eviction/attribution.c"     // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/baseline.c"        // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/consistent_scan.c" // NOLINT(bugprone-suspicious-include)
+#include "agent/eviction/disk_ranking.c"    // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/eviction.c"        // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/recurrence.c"      // NOLINT(bugprone-suspicious-include)
 
@@ -62,8 +63,9 @@ static struct {
     uint64_t now_ms;
     uint64_t tick_ms;     /* the last delay of the timer */
     int64_t disk, memory; /* available without the pods */
-    int64_t image_size;
-    uint64_t relief_ms; /* from then on, the disk has ample space; 0 = never */
+    int64_t image_size, blob_size;
+    int64_t volume_size; /* of a new volume of the namespace "tenant" */
+    uint64_t relief_ms;  /* from then on, the disk has ample space; 0 = never */
     const char *pulling;
     unsigned evictions;
     bool has_pressure[TT_PRESSURES], has_backoff;
@@ -206,7 +208,13 @@ void fake_unblock(struct claims *claims)
 void fake_list_volumes(struct local_volumes *volumes, const struct claims *claims,
                        const struct tt_map *baseline)
 {
-    (void)volumes, (void)claims, (void)baseline;
+    (void)claims, (void)baseline;
+    volumes->count = 1;
+    volumes->items = TT_NEW(struct local_volume);
+    *volumes->items = (struct local_volume){.namespace = tt_xstrdup("tenant"),
+                                            .directory = tt_xstrdup(""),
+                                            .capacity = sim.volume_size,
+                                            .allocated_ms = INT64_MAX};
 }
 
 void fake_set_node_backoff(struct node *node, struct tt_str namespaces)
@@ -251,8 +259,7 @@ static int start_call(struct rt_driver *driver, struct rt_call *call, struct tt_
             put_layer(storage->image_layers, image, sim.image_size, "");
         }
         if (strcmp(image, "imported") != 0) {
-            assert_int_equal(tt_map_set(storage->removable_images, tt_str_c(image), call, NULL),
-                             TT_OK);
+            put_layer(storage->removable_images, image, sim.blob_size, "");
         }
     }
     sim.call = call;
@@ -326,8 +333,9 @@ static struct sim_pod *add_pod(const char *ns, const char *request)
     TT_AUTO_FREE char *json = tt_xasprintf(
         "{\"metadata\":{\"uid\":\"%c\",\"namespace\":\"%s\",\"name\":\"p\"},\"spec\":{"
         "\"containers\":[{\"name\":\"c\",\"resources\":{\"requests\":{\"ephemeral-storage\":"
-        "\"%s\"}}}]}}",
-        (int)('a' + sim.count++), ns, request);
+        "\"%s\"}}}]},\"status\":{\"startTime\":\"2026-01-01T00:00:%02zuZ\"}}",
+        (int)('a' + sim.count), ns, request, sim.count);
+    sim.count++;
     assert_int_equal(pod_new(tt_str_c(json), &pod->pod, NULL), TT_OK);
     pod->image = "";
     return pod;
@@ -383,9 +391,11 @@ static void images_are_free_within_the_allowance_or_on_an_unshared_node(void **s
     add_pod("a", "0")->image = "own";
     run(60);
     sim.image_size = CAPACITY / 5;
-    (void)add_pod("b", "0");
-    run(60);
     assert_int_equal(sim.evictions, 0);
+    struct sim_pod *writer = add_pod("b", "0");
+    writer->files = 30 * MI;
+    run_until_eviction();
+    assert_true(writer->is_evicted);
 }
 
 /* ---- repeated pressure ---- */
@@ -395,11 +405,11 @@ static void growing_host_file_does_not_evict_a_namespace(void **state)
     (void)state;
     (void)add_pod("other", "0");
     for (int i = 0; i < 10; i++) {
-        add_pod("a", "0")->files = 2 * MI;
+        add_pod("a", "0")->files = 10 * MI;
     }
-    sim.disk = THRESHOLD + 21 * MI;
+    sim.disk = THRESHOLD + 101 * MI;
     for (unsigned i = 1; i <= 6; i++) {
-        sim.disk -= 2 * MI;
+        sim.disk -= 10 * MI;
         run_until_eviction();
         assert_int_equal(sim.evictions, i);
     }
@@ -542,8 +552,8 @@ static void long_pause_between_freezes_does_not_delay_evictions(void **state)
     add_pod("a", "0")->scan_ms = 5000;
     sim.disk = MI;
     run(15);
-    sim.disk += 2 * MI;
-    add_pod("b", "0")->files = 2 * MI;
+    sim.disk += 30 * MI;
+    add_pod("b", "0")->files = 30 * MI;
     run(20);
     assert_int_equal(sim.evictions, 1);
 }
@@ -562,6 +572,79 @@ static void users_of_a_large_image_are_evicted_together(void **state)
     run_until_eviction();
     assert_true(first->is_evicted && second->is_evicted);
     assert_int_equal(sim.evictions, 2);
+}
+
+/* ---- entitlements and overcommitment ---- */
+
+static void small_namespace_is_not_evicted_for_unattributed_usage(void **state)
+{
+    (void)state;
+    add_pod("a", "0")->files = 3 * MI;
+    (void)add_pod("b", "0");
+    sim.disk = THRESHOLD + 2 * MI;
+    run(60);
+    assert_int_equal(sim.evictions, 0);
+    assert_false(sim.has_backoff);
+}
+
+static void pod_within_its_request_is_not_evicted_in_vain(void **state)
+{
+    (void)state;
+    add_pod("a", "50Mi")->files = sim.disk = 50 * MI;
+    run(60);
+    assert_int_equal(sim.evictions, 0);
+}
+
+static void assert_only_eviction(const struct sim_pod *pod)
+{
+    run_until_eviction();
+    assert_true(pod->is_evicted);
+    assert_int_equal(sim.evictions, 1);
+}
+
+static void newest_significant_request_is_revoked(void **state)
+{
+    (void)state;
+    add_pod("old", "700Mi")->files = 700 * MI;
+    struct sim_pod *pod = add_pod("tenant", "5Gi");
+    pod->files = 200 * MI;
+    add_pod("new", "40Mi")->files = 40 * MI;
+    add_pod("old", "0")->files = 3 * MI;
+    add_pod("small", "0")->files = 3 * MI;
+    assert_only_eviction(pod);
+}
+
+static void new_image_of_an_old_pod_does_not_displace_requests(void **state)
+{
+    (void)state;
+    struct sim_pod *pod = add_pod("tenant", "0");
+    pod->image = "own";
+    sim.image_size = sim.blob_size = 70 * MI; /* only the sum is significant */
+    add_pod("a", "1Gi")->files = 950 * MI;
+    assert_only_eviction(pod);
+}
+
+static void new_volume_counts_against_its_namespace(void **state)
+{
+    (void)state;
+    struct sim_pod *pod = add_pod("tenant", "1Gi");
+    pod->files = 200 * MI;
+    add_pod("a", "750Mi")->files = 750 * MI;
+    sim.volume_size = 500 * MI;
+    assert_only_eviction(pod);
+}
+
+static void small_pull_is_canceled_before_a_request_is_revoked(void **state)
+{
+    (void)state;
+    add_pod("a", "1Gi")->files = 850 * MI;
+    sim.pulling = "puller";
+    run(1);
+    sim.disk -= 60 * MI;
+    run(2);
+    assert_null(sim.pulling);
+    assert_int_equal(sim.evictions, 0);
+    assert_false(sim.has_backoff);
 }
 
 /* ---- recurring pressure ---- */
@@ -587,8 +670,8 @@ static void small_release_does_not_prevent_the_eviction(void **state)
     (void)state;
     struct sim_pod *pod = add_pod("a", "0");
     (void)add_pod("b", "0");
-    sim.disk = THRESHOLD + 5 * MI;
-    pod->files = 10 * MI;
+    sim.disk = THRESHOLD + 25 * MI;
+    pod->files = 30 * MI;
     pod->release_ms = 150;
     run(40);
     assert_true(pod->is_evicted);
@@ -641,6 +724,12 @@ int main(void)
         TEST(pod_that_releases_its_files_during_each_scan_is_evicted),
         TEST(small_release_does_not_prevent_the_eviction),
         TEST(brief_pressure_from_the_host_evicts_no_pod),
+        TEST(small_namespace_is_not_evicted_for_unattributed_usage),
+        TEST(pod_within_its_request_is_not_evicted_in_vain),
+        TEST(newest_significant_request_is_revoked),
+        TEST(new_image_of_an_old_pod_does_not_displace_requests),
+        TEST(new_volume_counts_against_its_namespace),
+        TEST(small_pull_is_canceled_before_a_request_is_revoked),
         TEST(observations_have_jitter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
