@@ -8,7 +8,6 @@
 #include <sched.h>
 
 #include "agent/runtime/own_layers.h"
-#include "base/log.h"
 #include "lib/json/build.h"
 #include "proto/containerd.pb-c.h"
 
@@ -202,22 +201,33 @@ void cri_confine(struct cri_op *op)
     read_container(op);
 }
 
-/* Succeeds regardless, because the sandbox is running. The next sandbox tries again. */
+static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err cause = op->naming->failure;
+    (void)TT_WRAP(&cause, cause.code, "give the sandbox image an immutable name");
+    cri_op_end(op, err != NULL ? err : &cause);
+}
+
 static void sandbox_image_named(struct cri_op *op, const struct tt_err *err)
 {
-    /* A sandbox that a shim manages has no container. */
-    if (err != NULL && !op->driver->closing && op->cri.grpc.status != TT_GRPC_NOT_FOUND) {
-        TT_LOG(TT_LOG_WARN, "agent", "cannot give the sandbox image an immutable name",
-               TT_F_ERR(err));
+    if (err == NULL || op->driver->closing) {
+        cri_op_end(op, err);
+        return;
     }
-    cri_op_end(op, NULL);
+    Tutti__Cri__SandboxId request = TUTTI__CRI__SANDBOX_ID__INIT;
+    request.id = op->call->new_id;
+    op->naming->failure = *err;
+    op->next = sandbox_stopped;
+    cri_op_send(op, CRI_RUNTIME "StopPodSandbox", &request.base, &tutti__cri__empty__descriptor,
+                CALL_MS);
 }
 
 static void sandbox_read(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
     if (err != NULL || reply->container == NULL || cri_name_is_immutable(reply->container->image)) {
-        sandbox_image_named(op, err);
+        /* A sandbox that a shim manages has no container. */
+        cri_op_end(op, op->cri.grpc.status == TT_GRPC_NOT_FOUND ? NULL : err);
     } else {
         cri_name_image(op, reply->container->image, NULL, sandbox_image_named);
     }

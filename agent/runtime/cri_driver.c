@@ -1,5 +1,5 @@
 /* Each operation of the driver interface is a short chain of CRI calls:
- *   prepare  Status -> RunPodSandbox
+ *   prepare  Status -> cri_sandbox_image.c -> RunPodSandbox
  *   start    device plugins -> ImageStatus -> CreateContainer -> StartContainer
  *   resize   UpdateContainerResources
  *   stop     StopContainer
@@ -125,10 +125,13 @@ static void job_done(struct files_job *job, const struct tt_err *err)
 void cri_op_run(struct cri_op *op, int (*work)(struct files_job *job, struct tt_err *err))
 {
     op->job = (struct files_job){.work = work, .done = job_done, .ctx = op};
-    (void)snprintf(op->job.pod, sizeof op->job.pod, "%.63s", op->id);
+    /* Checks are serialized by namespace, because an image can be in several namespaces. */
+    bool is_check = op->call->verb == RT_IMAGE;
+    (void)snprintf(op->job.pod, sizeof op->job.pod, "%.63s",
+                   is_check ? cri_op_namespace(op) : op->id);
     (void)snprintf(op->job.namespace, sizeof op->job.namespace, "%s", cri_op_namespace(op));
     op->driver->parts_open++;
-    files_run(&op->driver->files, &op->job);
+    files_run(is_check ? &op->driver->checks : &op->driver->deletions, &op->job);
 }
 
 static bool is_missing(const struct cri_op *op, const struct tt_err *err)
@@ -198,7 +201,7 @@ static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
     }
 }
 
-static int run_sandbox(struct cri_op *op, struct tt_err *err)
+int cri_run_sandbox(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     Tutti__Cri__RunPodSandboxRequest request;
@@ -238,7 +241,7 @@ static void status_done(struct cri_op *op, const struct tt_err *err)
                       "network is not ready: %s: %s (only hostNetwork pods can start)",
                       not_ready->reason, not_ready->message);
         cri_op_end(op, &local_err);
-    } else if (run_sandbox(op, &local_err) != TT_OK) {
+    } else if (cri_prepare_sandbox_image(op, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);
     }
 }
@@ -248,7 +251,7 @@ static void status_done(struct cri_op *op, const struct tt_err *err)
 static int start_prepare(struct cri_op *op, struct tt_err *err)
 {
     if (op->call->pod->host_network) {
-        return run_sandbox(op, err);
+        return cri_prepare_sandbox_image(op, err);
     }
     Tutti__Cri__StatusRequest request;
     tutti__cri__status_request__init(&request);
@@ -678,7 +681,8 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     struct cri_driver *driver = TT_NEW(struct cri_driver);
     driver->base.ops = &ops;
     driver->loop = loop;
-    files_init(&driver->files, loop, NULL);
+    files_init(&driver->checks, loop, NULL);
+    files_init(&driver->deletions, loop, NULL);
     driver->devices = config->devices;
     driver->is_unified = pids_limit_is_unified();
     if (config->pids_limit > 0) {

@@ -37,7 +37,7 @@ struct cri_driver {
     uint64_t round;                              /* recover counter, for evicting details */
     struct tt_map *image_uses;                   /* by image ID (cri_storage.c) */
     struct tt_map *inspected;                    /* IDs of images that passed the check, or NULL */
-    struct files files;                          /* runs the jobs of cri_op_run */
+    struct files checks, deletions;              /* run the jobs of cri_op_run */
     uint64_t image_round;                        /* counts image collections */
     char sandbox_image[320];                     /* as last reported by the runtime, or "" */
     struct rt_events events;                     /* all NULL until watch is called */
@@ -65,6 +65,10 @@ struct cri_naming {
     char tag[CRI_NAME_SIZE];           /* REPOSITORY:TAG of the new name */
     char media_type[256], digest[160]; /* of its manifest or index */
     int64_t size;                      /* likewise; bytes */
+    struct cri_op *op;                 /* borrowed */
+    struct tt_timer delay;             /* open between two polls */
+    unsigned poll_count;
+    struct tt_err failure; /* kept while the affected sandbox stops */
     void (*done)(struct cri_op *op, const struct tt_err *err);
 };
 
@@ -84,7 +88,7 @@ struct cri_op {
     struct files_job job;       /* see cri_op_run */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
-    size_t cursor;                    /* counts layers, containers or polls */
+    size_t cursor;                                             /* counts layers or containers */
     struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
     char id[RT_ID_SIZE];              /* copy of call->id, or "" */
     char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
@@ -129,6 +133,8 @@ void cri_details_free(void *detail);
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_IMAGE operation `op`, which pulls the image if its policy requires that. */
 int cri_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Pulls the image of the RT_IMAGE operation `op`, and then checks it. */
+int cri_image_pull(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_STORAGE operation `op`, which fills in op->call->storage: the mount point of the
  * image file system and, unless `layers` is NULL, the usage of each container's writable layer. */
 int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
@@ -165,7 +171,13 @@ bool cri_has_immutable_name(const Tutti__Cri__Image *image);
  * `name`. Then calls `done`, or ends `op` if a call cannot be sent. Overwrites op->id. */
 void cri_name_image(struct cri_op *op, const char *name, const char *id,
                     void (*done)(struct cri_op *op, const struct tt_err *err));
-/* Gives the image of containerd's sandbox op->call->new_id an immutable name, and ends `op`. */
+/* Gives the sandbox image an immutable name if containerd reports which image it is, and pulls it
+ * if necessary. Then calls cri_run_sandbox. Fails like cri_op_first. */
+int cri_prepare_sandbox_image(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Sends RunPodSandbox like cri_op_first. */
+int cri_run_sandbox(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Gives the image of containerd's sandbox op->call->new_id an immutable name, and ends `op`. Stops
+ * the sandbox if that fails. */
 void cri_protect_sandbox_image(struct cri_op *op);
 /* Checks that containerd can safely use the image op->call->found, and ends `op`. */
 void cri_inspect_image(struct cri_op *op);

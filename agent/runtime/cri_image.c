@@ -7,8 +7,6 @@
 
 enum { QUICK_MS = 20000, PULL_MS = 900000, NAME_SIZE_MAX = 600 };
 
-static int start_pull(struct cri_op *op, struct tt_err *err);
-
 /* Records the image's ID and user: a UID, a name, or root if the image specifies neither. */
 static void store_image(struct rt_image *found, const Tutti__Cri__Image *image)
 {
@@ -34,7 +32,7 @@ static void image_status_done(struct cri_op *op, const struct tt_err *err)
                       "Container image \"%s\" is not present with pull policy of Never",
                       op->call->image);
         cri_op_end(op, &local_err);
-    } else if (start_pull(op, &local_err) != TT_OK) {
+    } else if (cri_image_pull(op, &local_err) != TT_OK) {
         cri_op_end(op, &local_err);
     }
 }
@@ -160,7 +158,7 @@ static void images_listed(struct cri_op *op, const struct tt_err *err)
 }
 
 /* Lists the images first, because the pull must not restrict those that are preloaded. */
-static int start_pull(struct cri_op *op, struct tt_err *err)
+int cri_image_pull(struct cri_op *op, struct tt_err *err)
 {
     Tutti__Cri__Empty request;
     tutti__cri__empty__init(&request);
@@ -190,7 +188,7 @@ int cri_image_start(struct cri_op *op, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST, "the name of the image is too long");
     }
     if (op->call->policy == RT_IMAGE_ALWAYS) {
-        return start_pull(op, err);
+        return cri_image_pull(op, err);
     }
     op->next = image_status_done;
     return cri_send_image_status(op, op->call->image, err);

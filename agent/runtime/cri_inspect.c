@@ -90,6 +90,21 @@ static void layers_checked(struct cri_op *op, const struct tt_err *err)
     create_view(op);
 }
 
+/* Unpacks an image that was pulled for another snapshotter. Only a pull can do that without
+ * creating a container from the unchecked files. */
+static void unpack(struct cri_op *op)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    op->cri.reply_size_max = 0;
+    int r = op->call->policy == RT_IMAGE_NEVER
+                ? TT_FAIL(&err, TT_ENOTFOUND, "it is not unpacked, and the pull policy is Never")
+                : cri_image_pull(op, &err);
+    if (r != TT_OK) {
+        finish(op, &err);
+    }
+}
+
 static void view_created(struct cri_op *op, const struct tt_err *err)
 {
     if (err == NULL) {
@@ -97,6 +112,8 @@ static void view_created(struct cri_op *op, const struct tt_err *err)
         cri_op_run(op, check_layers);
     } else if (op->is_preloaded && op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
         name_image(op); /* an administrator has imported it without unpacking it */
+    } else if (!op->has_intent && op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
+        unpack(op);
     } else {
         finish(op, err);
     }

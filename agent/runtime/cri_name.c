@@ -10,8 +10,8 @@
 #include "agent/runtime/image_check.h"
 #include "proto/containerd.pb-c.h"
 
-enum { CALL_MS = 20000, POLLS_MAX = 100 };
-enum { MANIFEST_SIZE_MAX = 1 << 20 }; /* containerd sends that much in one message */
+enum { CALL_MS = 20000, POLLS_MAX = 11 }; /* the delays double from 1 ms, and add up to 2 s */
+enum { MANIFEST_SIZE_MAX = 1 << 20 };     /* containerd sends that much in one message */
 
 bool cri_name_is_immutable(const char *name)
 {
@@ -42,14 +42,33 @@ static void read_status(struct cri_op *op, const char *reference)
     }
 }
 
+static void delay_closed(struct tt_timer *timer)
+{
+    struct cri_op *op = TT_CONTAINER_OF(timer, struct cri_naming, delay)->op;
+    struct cri_driver *driver = op->driver;
+    if (driver->closing) {
+        fail(op, TT_ECANCELED, "the runtime driver is closing");
+    } else {
+        read_status(op, op->id);
+    }
+    cri_driver_part_closed(driver);
+}
+
+static void delay_fired(struct tt_timer *timer)
+{
+    tt_timer_close(timer, delay_closed);
+}
+
 /* Waits until CRI lists the name, which it learns from an event. */
 static void status_polled(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Cri__ImageStatusResponse *reply = (const void *)op->cri.reply;
     if (err != NULL || cri_has_immutable_name(reply->image)) {
         op->naming->done(op, err);
-    } else if (op->cursor++ < POLLS_MAX) {
-        read_status(op, op->id);
+    } else if (op->naming->poll_count < POLLS_MAX) {
+        op->driver->parts_open++;
+        tt_timer_init(&op->naming->delay, op->driver->loop, delay_fired);
+        tt_timer_start(&op->naming->delay, UINT64_C(1) << op->naming->poll_count++, 0);
     } else {
         fail(op, TT_EBUSY, "containerd has not registered its immutable name yet");
     }
@@ -186,8 +205,9 @@ static void status_read(struct cri_op *op, const struct tt_err *err)
 void cri_name_image(struct cri_op *op, const char *name, const char *id,
                     void (*done)(struct cri_op *op, const struct tt_err *err))
 {
-    TT_ASSERT(op->naming == NULL);
+    tt_free(op->naming);
     op->naming = TT_NEW(struct cri_naming);
+    op->naming->op = op;
     op->naming->done = done;
     (void)snprintf(op->naming->requested, sizeof op->naming->requested, "%s", name);
     op->next = status_read;

@@ -7,6 +7,7 @@
 
 #include "agent/runtime/cri_driver_internal.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "proto/containerd.pb-c.h"
 
 enum { CALL_MS = 120000 };
@@ -45,6 +46,9 @@ static int delete_tree(const char *path, struct tt_err *err)
 {
     int r = tt_dir_remove_tree(path, err);
     if (r == TT_EFORBIDDEN || r == TT_EBUSY) {
+        TT_LOG(TT_LOG_WARN, "agent",
+               "cannot delete all files of a container; they remain on the disk",
+               TT_F_C("path", path), TT_F_ERR(err));
         tt_err_init(err);
         return TT_OK;
     }

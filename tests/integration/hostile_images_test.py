@@ -6,6 +6,7 @@ import json
 import os
 import resource
 import socketserver
+import subprocess
 import sys
 import tarfile
 import threading
@@ -126,6 +127,34 @@ class HostileImages(unittest.TestCase):
         self.cluster.ctl("delete", "pod", "mover")
         wait_for("the image that CRI ignores is removed",
                  lambda: digest_of(blobs["a"]) not in self.node.ctr("images", "ls"))  # fmt: skip
+
+    def test_every_sandbox_uses_an_immutable_name(self):
+        self.registry.blobs.update(image_blobs("plain", [], {}))
+        self.start("plain", "plain")
+        self.assertNotIn("sys:pause ", self.node.ctr("containers", "ls"))
+
+    def test_image_that_is_not_unpacked_is_pulled_again(self):
+        self.registry.blobs.update(image_blobs("packed", [], {}))
+        container = self.start("unpacks", "packed")["containerID"].split("//")[1]
+        layer = json.loads(self.node.ctr("snapshots", "info", container))["Parent"]
+        config = json.loads(self.registry.blobs["packed"])["config"]["digest"]
+        # Without this label, the image loses its layers as after a change of the snapshotter.
+        self.node.ctr("content", "label", config, "containerd.io/gc.ref.snapshot.overlayfs=")
+        self.cluster.ctl("delete", "pod", "unpacks", "--grace-period", "1")
+        wait_for("the layer is removed", lambda: layer not in self.node.ctr("snapshots", "ls"))
+        self.node.agent.stop()
+        self.node.agent.start()
+        self.assertIn("running", self.start("packed", "packed")["state"])
+
+    def test_file_that_cannot_be_deleted_is_logged(self):
+        self.registry.blobs.update(image_blobs("busy", [], {"Volumes": {"/data": {}}}))
+        container = self.start("busy", "busy")["containerID"].split("//")[1]
+        (volume,) = glob.glob(f"{self.node.runtime_dir}/root/*/containers/{container}/volumes/*")
+        if subprocess.run(["chattr", "+i", volume], check=False).returncode != 0:
+            self.skipTest("the file system has no immutable files")
+        self.addCleanup(lan.sh, f"chattr -i {volume}")
+        self.cluster.call("DELETE", f"{PODS}/busy?gracePeriodSeconds=1")
+        wait_for("the agent logs it", lambda: "cannot delete all files" in self.node.log())
 
     def test_name_that_the_agent_cannot_record_is_rejected(self):
         self.assertIn("image is too long", json.dumps(self.start("long", "t" * 600)))

@@ -1,0 +1,104 @@
+/* Tests how operations of the CRI driver wait for threads and for containerd. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#undef fail /* cri_name.c has a function with this name */
+#define cri_send_image_status fake_send_status
+#include "agent/runtime/cri_name.c" // NOLINT(bugprone-suspicious-include)
+
+enum { OPS = 7 };
+
+static struct {
+    struct cri_driver driver;
+    struct cri_op ops[OPS];
+    struct rt_call calls[OPS];
+    struct cri_naming naming;
+    unsigned pending, polls;
+} test;
+
+static void op_ended(struct cri_op *op, const struct tt_err *err)
+{
+    (void)err;
+    if (--test.pending == 0) {
+        tt_loop_stop(op->driver->loop);
+    }
+}
+
+int fake_send_status(struct cri_op *op, const char *name, struct tt_err *err)
+{
+    (void)name, (void)err;
+    test.polls++;
+    op_ended(op, NULL);
+    return TT_OK;
+}
+
+static void run(void (*start)(void *ctx))
+{
+    const struct tt_loop_config config = {.name = "test", .mailbox_max = 8, .on_start = start};
+    memset(&test, 0, sizeof test);
+    test.driver.loop = tt_loop_new(&config, NULL);
+    tt_loop_run_here(test.driver.loop);
+    tt_loop_free(test.driver.loop);
+    assert_int_equal(test.driver.parts_open, 0);
+}
+
+static int succeed(struct files_job *job, struct tt_err *err)
+{
+    (void)job, (void)err;
+    return TT_OK;
+}
+
+static void start_jobs(void *ctx)
+{
+    static const char *const namespaces[OPS] = {"a", "a", "b", "a", "a", "a", "c"};
+    (void)ctx;
+    files_init(&test.driver.checks, test.driver.loop, NULL);
+    files_init(&test.driver.deletions, test.driver.loop, NULL);
+    test.pending = OPS;
+    for (int i = 0; i < OPS; i++) { /* three deletions, then checks of one image */
+        test.calls[i] = (struct rt_call){.verb = i < 3 ? RT_REMOVE_CONTAINER : RT_IMAGE,
+                                         .namespace = namespaces[i]};
+        test.ops[i] = (struct cri_op){
+            .driver = &test.driver, .call = &test.calls[i], .next = op_ended, .id = {"123iiii"[i]}};
+        cri_op_run(&test.ops[i], succeed);
+    }
+    assert_int_equal(test.ops[OPS - 1].job.uv.type, UV_WORK); /* the job has a thread */
+}
+
+static void check_does_not_wait_for_the_jobs_of_other_namespaces(void **state)
+{
+    (void)state;
+    run(start_jobs);
+}
+
+static void start_poll(void *ctx)
+{
+    Tutti__Cri__ImageStatusResponse reply = {0};
+    (void)ctx;
+    test.pending = 1;
+    test.naming = (struct cri_naming){.op = test.ops, .done = op_ended};
+    test.ops[0] = (struct cri_op){.driver = &test.driver, .naming = &test.naming};
+    test.ops[0].cri.reply = &reply.base;
+    status_polled(test.ops, NULL);
+    test.ops[0].cri.reply = NULL;
+    assert_int_equal(test.polls, 0);
+}
+
+static void poll_for_a_name_is_delayed(void **state)
+{
+    (void)state;
+    run(start_poll);
+    assert_int_equal(test.polls, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(check_does_not_wait_for_the_jobs_of_other_namespaces),
+        cmocka_unit_test(poll_for_a_name_is_delayed)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
