@@ -195,14 +195,10 @@ static int drop_references(struct tt_pass *pass, const struct tt_view *dependent
     }
     yyjson_mut_val *list = tt_json_mut_get(object.root, "metadata.ownerReferences");
     for (size_t u = 0; u < uid_count; u++) {
-        size_t i;
-        size_t count;
-        yyjson_mut_val *reference;
-        yyjson_mut_arr_foreach(list, i, count, reference)
-        {
+        yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(list);
+        for (yyjson_mut_val *reference; (reference = yyjson_mut_arr_iter_next(&all)) != NULL;) {
             if (tt_str_eq(tt_json_mut_get_str(reference, "uid"), uids[u])) {
-                (void)yyjson_mut_arr_remove(list, i); /* i is in range */
-                break;
+                tt_json_remove_item(&all); /* a uid can be repeated */
             }
         }
     }

@@ -603,6 +603,18 @@ class Deputies(DeputyTest):
         wait_for("the owner is removed", lambda: not self.exists(f"{roles}/owner"))
         self.assertFalse(self.exists(f"{self.maps}/a"))
 
+    def test_repeated_references_are_orphaned_at_once(self):
+        uid = self.call("POST", self.maps, named("a"))["metadata"]["uid"]
+        owners = [{"apiVersion": "v1", "kind": "X", "name": str(i), "uid": uid} for i in range(256)]
+        self.call("POST", self.maps, a_map("b", ownerReferences=owners))
+        self.call("DELETE", f"{self.maps}/a", {"propagationPolicy": "Orphan"})
+
+        def count():
+            return len(self.call("GET", f"{self.maps}/b")["metadata"].get("ownerReferences", []))
+
+        wait_for("the dependent is updated", lambda: count() < len(owners))
+        self.assertEqual(count(), 0)
+
     def test_rbac_size_is_limited(self):
         roles = f"{RBAC}/namespaces/{self.ns}/roles"
         self.grant_admin()
