@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -19,6 +20,8 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,9 +31,10 @@
 #include "reconciler/provider/sandbox.h"
 
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 7 };
+enum { SPACE_CHECK_MS = 250, SCARCE_DIVISOR = 4, SHARE_DIVISOR = 16 };
 
 struct guard {
-    const char *dir;          /* working directory, removed on exit */
+    char *dir;                /* working directory, removed on exit */
     uint64_t timeout_ms;      /* until SIGTERM */
     uint64_t cpu_s;           /* 0: no limit */
     uint64_t memory_size;     /* 0: no limit */
@@ -123,7 +127,8 @@ _Noreturn static void exec_program(const struct guard *guard)
 static void end_group(struct guard *guard, enum guard_outcome why)
 {
     bool is_first = guard->ended == GUARD_EXITED;
-    (void)kill(-guard->pid, is_first && !guard->is_orphaned ? SIGTERM : SIGKILL);
+    (void)kill(-guard->pid,
+               is_first && !guard->is_orphaned && why != GUARD_NO_SPACE ? SIGTERM : SIGKILL);
     guard->ended = is_first ? why : guard->ended;
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + GRACE_MS;
 }
@@ -146,6 +151,38 @@ static void read_signals(struct guard *guard)
     }
 }
 
+/* Returns how many of a file system's `total` blocks or inodes one program may use. */
+static uint64_t share_of(uint64_t available, uint64_t total)
+{
+    return available < total / SCARCE_DIVISOR ? total / SHARE_DIVISOR : UINT64_MAX;
+}
+
+/* Reports whether the working directory takes too much of a nearly full file system, which all
+ * programs share. An unreadable directory counts as too large, because it could hide anything. */
+static bool exceeds_share(const struct guard *guard)
+{
+    struct statvfs fs;
+    if (statvfs(guard->dir, &fs) != 0) {
+        return false;
+    }
+    uint64_t size_max = share_of(fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize);
+    uint64_t count_max = share_of(fs.f_favail, fs.f_files), size = 0, count = 0;
+    char *const roots[] = {guard->dir, NULL};
+    FTS *tree =
+        tt_u64_min(size_max, count_max) < UINT64_MAX ? fts_open(roots, FTS_PHYSICAL, NULL) : NULL;
+    if (tree == NULL) {
+        return false;
+    }
+    bool is_exceeded = false;
+    for (const FTSENT *entry; !is_exceeded && (entry = fts_read(tree)) != NULL;) {
+        size += entry->fts_info == FTS_F ? (uint64_t)entry->fts_statp->st_blocks * 512 : 0;
+        count += entry->fts_info != FTS_DP;
+        is_exceeded = size > size_max || count > count_max || entry->fts_errno == EACCES;
+    }
+    (void)fts_close(tree); /* fails only if it cannot return to the guard's directory */
+    return is_exceeded;
+}
+
 static void watch(struct guard *guard)
 {
     while (!has_exited(guard)) {
@@ -153,9 +190,11 @@ static void watch(struct guard *guard)
                                {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD}};
         uint64_t now = tt_clock_ms(tt_clock_real());
         uint64_t left = guard->deadline_ms > now ? guard->deadline_ms - now : 0;
-        int count = poll(fds, 2, (int)tt_u64_min(left, INT32_MAX));
-        if (count == 0 && left <= INT32_MAX) {
+        int count = poll(fds, 2, (int)tt_u64_min(left, SPACE_CHECK_MS));
+        if (count == 0 && left <= SPACE_CHECK_MS) {
             end_group(guard, GUARD_TIMED_OUT);
+        } else if (count == 0 && exceeds_share(guard)) {
+            end_group(guard, GUARD_NO_SPACE);
         }
         if (count > 0 && fds[1].revents != 0) {
             guard->is_orphaned = true;

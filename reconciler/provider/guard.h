@@ -19,6 +19,7 @@ enum guard_outcome {
     GUARD_CANCELLED,    /* terminated by the guard */
     GUARD_NOT_STARTED,  /* value: errno */
     GUARD_NOT_CONFINED, /* the sandbox failed; the cause is on stderr */
+    GUARD_NO_SPACE,     /* killed because its directory was too large */
 };
 struct guard_report {
     int32_t outcome; /* enum guard_outcome */

@@ -121,6 +121,9 @@ static int report_to_error(const struct tt_process_call *call, const struct guar
         return TT_FAIL(err, TT_ETIMEOUT, "the program timed out");
     case GUARD_CANCELLED:
         return TT_FAIL(err, TT_ETIMEOUT, "the program was cancelled");
+    case GUARD_NO_SPACE:
+        return TT_FAIL(err, TT_ETIMEOUT,
+                       "the program was killed because its working directory took too much space");
     case GUARD_NOT_STARTED:
         return TT_FAIL_ERRNO(err, report->value, "the program cannot be started");
     case GUARD_NOT_CONFINED:

@@ -2,7 +2,9 @@
 #include "reconciler/provider/process.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <signal.h>
+#include <sys/mount.h>
 #include <sys/wait.h>
 
 #include "reconciler/provider/guard.h"
@@ -272,6 +274,24 @@ static void nothing_outlives_the_server(void **state)
     } while (world->exit_status != 0);
 }
 
+static void program_that_fills_the_file_system_is_killed(void **state)
+{
+    struct world *world = *state;
+    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
+        mount("none", world->dir, "tmpfs", 0, "size=1m,nr_inodes=256") != 0) {
+        print_message("mounting a tmpfs requires root\n");
+        skip();
+    }
+    (void)run(world, "head -c 900k /dev/zero >large; sleep 600", PLAIN);
+    assert_non_null(strstr(world->message, "too much space"));
+    (void)run(world, "mkdir $(seq 220); sleep 600", PLAIN);
+    assert_non_null(strstr(world->message, "too much space"));
+    /* The space that others take does not count. The program outlasts two checks. */
+    assert_int_equal(run(world, "head -c 900k /dev/zero >../other; date >own; sleep 0.6", PLAIN),
+                     TT_OK);
+    assert_int_equal(umount(world->dir), 0);
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "guard") == 0) {
@@ -288,6 +308,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(cpu_time_includes_killed_descendants),
         cmocka_unit_test(resource_limits_are_enforced),
         cmocka_unit_test(nothing_outlives_the_server),
+        cmocka_unit_test(program_that_fills_the_file_system_is_killed),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
