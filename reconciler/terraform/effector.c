@@ -40,6 +40,7 @@ struct terraform_effector {
     const struct tt_sandbox *sandbox;         /* borrowed */
     const char *data_dir;                     /* borrowed */
     const struct tt_install_options *options; /* borrowed */
+    uint64_t memory_size;                     /* of the server */
     char token_file[TT_UUID_TEXT_SIZE];       /* see launch.h */
     struct tf_installer *installer;           /* valid from open to close */
     struct tf_host *host;                     /* valid from open to close */
@@ -47,7 +48,7 @@ struct terraform_effector {
 };
 struct work {
     struct terraform_effector *effector;
-    struct tf_throttled throttled; /* linked while the call waits for CPU time */
+    struct tf_throttled throttled; /* linked while the call waits for CPU time or memory */
     struct tf_install install;     /* pending while the provider is being installed */
     struct tt_effect_call *call;   /* the dispatcher's, until tt_effect_done */
     struct tt_arena *arena;        /* owned; holds secrets */
@@ -611,13 +612,15 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     struct tf_session_config config = {.launch = launch,
                                        .provider = tt_json_get_str(work->call->request, "by"),
                                        .ns = tt_json_get_str(work->call->request, "namespace")};
-    struct tt_str goal = tt_json_get_str(work->call->request, "do");
-    config.is_write = tt_str_eq_c(goal, goals[TF_APPLY]) || tt_str_eq_c(goal, goals[TF_DELETE]);
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     const struct tf_launch_source source = {self->options, self->token_file, work->call,
                                             work->arena};
     config.needs_isolation = tf_launch_needs_isolation(&source, config.provider, config.ns);
+    if (!tf_host_admit(self->host, &config)) {
+        tf_throttle_defer(&work->effector->throttle, &work->throttled);
+        return TT_OK;
+    }
     int r = tf_launch_prepare(&source, &config.launch, err);
     if (r == TT_OK) {
         r = settings_of(work, yyjson_obj_get(provider, "configuration"),
@@ -746,7 +749,7 @@ static void open_effector(struct tt_effector *base)
 {
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
     tf_throttle_open(&self->throttle, base->loop, base->cpu);
-    self->host = tf_host_new(base->loop, self->sandbox);
+    self->host = tf_host_new(base->loop, self->sandbox, self->memory_size);
     self->installer = tf_installer_new(base->loop, self->options, self->data_dir);
 }
 
@@ -763,6 +766,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
     struct terraform_effector *self = TT_NEW(struct terraform_effector);
     self->dir = env->providers_dir;
     self->sandbox = env->sandbox;
+    self->memory_size = env->memory;
     self->data_dir = env->data_dir;
     self->options = env->install;
     tt_uuid_v4(self->token_file);

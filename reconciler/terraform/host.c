@@ -8,8 +8,8 @@
 #include "reconciler/terraform/host.h"
 
 #include <openssl/evp.h>
+#include <sys/stat.h>
 
-#include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/sm.h"
@@ -18,9 +18,12 @@
 #include "reconciler/terraform/settings.h"
 
 enum {
-    SESSIONS_MAX = 32,
-    DEDICATED_MAX = 24, /* of these; also at most one for each GiB of memory */
-    RETIRED_MAX = 2,    /* with the same fingerprint */
+    COMMON_MAX = 32, /* sessions that are not dedicated */
+    DEDICATED_MAX = 128,
+    SESSIONS_MAX = COMMON_MAX + DEDICATED_MAX,
+    OVERCOMMIT_MS = 1000, /* between starts beyond the memory budget */
+    SETTLE_MS = 5000,     /* added to that during a start; also the idle time beyond the budget */
+    RETIRED_MAX = 2,      /* with the same fingerprint */
     DESCRIPTIONS_MAX = 32,
     SCHEMA_SIZE_MAX = 64 << 20,
     ARENA_CHUNK = 16 << 10,
@@ -42,7 +45,9 @@ struct tf_host {
     struct tt_map *descriptions;      /* owned: checksum → owned struct tf_description */
     struct tt_list retired;           /* sessions whose process runs until their members leave */
     struct tt_timer tick;             /* until close */
-    size_t dedicated_max;             /* joinable sessions with is_dedicated */
+    uint64_t budget;                  /* bytes of memory for dedicated sessions */
+    uint64_t overcommit_ms;           /* monotonic time of the last start beyond the budget */
+    uint64_t overcommit_ns_hash;      /* of the namespace of that start */
     size_t refs;                      /* one per session, plus one for the timer */
 };
 
@@ -57,6 +62,8 @@ struct tf_session {
     struct tt_list link;           /* in host->retired, or empty */
     char *ns;                      /* owned; of the first member that had one, or NULL */
     bool is_dedicated;             /* only members of `ns` can join */
+    char *provider;                /* owned; the name of the Provider */
+    uint64_t memory_size;          /* estimated; 0 unless it is dedicated */
     bool is_shared;                /* a member of another namespace has joined since */
     size_t member_count;           /* including waiting ones */
     struct tt_grpc_call describe;  /* in state DESCRIBING */
@@ -131,6 +138,7 @@ static void session_free(struct tf_session *session)
     tf_description_free(session->description);
     tt_free(session->sha256);
     tt_free(session->ns);
+    tt_free(session->provider);
     tt_free(session);
     host_unref(host);
 }
@@ -388,8 +396,7 @@ static void plugin_opened(void *ctx)
 
 /* ---- members ---- */
 
-static void fingerprint_of(const struct tf_session_config *desired, bool is_dedicated,
-                           char out[DIGEST_SIZE])
+static void fingerprint_of(const struct tf_session_config *desired, char out[DIGEST_SIZE])
 {
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     const struct tt_str parts[] = {tt_str_c(desired->launch.path),
@@ -398,8 +405,7 @@ static void fingerprint_of(const struct tf_session_config *desired, bool is_dedi
                                    desired->launch.env,
                                    desired->settings,
                                    desired->provider,
-                                   is_dedicated ? desired->ns
-                                                : tt_str_c(desired->needs_isolation ? "*" : "")};
+                                   desired->needs_isolation ? desired->ns : TT_STR("")};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         uint64_t size = parts[i].len; /* length prefix, to keep the parts distinct */
@@ -411,56 +417,104 @@ static void fingerprint_of(const struct tf_session_config *desired, bool is_dedi
     EVP_MD_CTX_free(md);
 }
 
-/* Stops the least recently used session without members, and reports whether there was one.
- * Otherwise the processes of superseded configurations, such as the versions of a Secret, could
- * keep other Providers from starting. */
-static bool evict_idle(struct tf_host *host, bool only_dedicated)
+/* Estimates the private memory of a process from the size of its executable (ADR 0582). Unlike a
+ * measurement, the estimate is known before the start, and a tenant cannot inflate it. */
+static uint64_t estimate_memory(const struct tf_session_config *desired)
 {
-    struct tf_session *oldest = NULL;
+    struct stat file;
+    return desired->needs_isolation && stat(desired->launch.path, &file) == 0
+               ? (16 << 20) + (uint64_t)file.st_size / 4
+               : 0;
+}
+
+/* The joinable sessions that are dedicated, or those that are not. */
+struct usage {
+    size_t count;
+    uint64_t memory_size, busy_memory_size;
+    struct tf_session *idle; /* the least recently used without members, or NULL */
+    bool is_starting;        /* one is not ready yet */
+    bool has_own;            /* one belongs to the desired Provider and namespace */
+};
+
+static struct usage usage_of(const struct tf_host *host, const struct tf_session_config *desired)
+{
+    struct usage usage = {.count = 0};
     struct tt_str key;
     void *value;
     for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
         struct tf_session *session = value;
-        if (session->member_count == 0 && (session->is_dedicated || !only_dedicated) &&
-            (oldest == NULL || session->since_ms < oldest->since_ms)) {
-            oldest = session;
+        if (session->is_dedicated != desired->needs_isolation) {
+            continue;
+        }
+        usage.count++;
+        usage.is_starting |= tt_sm_state(&session->sm) != READY;
+        usage.memory_size += session->memory_size;
+        usage.has_own |= session->is_dedicated && tt_str_eq_c(desired->ns, session->ns) &&
+                         tt_str_eq_c(desired->provider, session->provider);
+        if (session->member_count > 0) {
+            usage.busy_memory_size += session->memory_size;
+        } else if (usage.idle == NULL || session->since_ms < usage.idle->since_ms) {
+            usage.idle = session;
         }
     }
-    if (oldest != NULL) {
-        withdraw(oldest);
-        tf_plugin_stop(oldest->plugin);
-    }
-    return oldest != NULL;
+    return usage;
 }
 
-/* Reports whether a dedicated session can start. Only a write evicts another, because the periodic
- * refreshes of many namespaces would keep restarting processes. */
-static bool make_room_for_dedicated(struct tf_host *host, bool is_write)
+bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired)
 {
-    size_t count = 0;
-    struct tt_str key;
-    void *value;
-    for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
-        count += ((const struct tf_session *)value)->is_dedicated;
+    if (!desired->needs_isolation) {
+        return true;
     }
-    return (count < host->dedicated_max && tt_map_count(host->sessions) < SESSIONS_MAX) ||
-           (is_write && evict_idle(host, count >= host->dedicated_max));
+    struct usage usage = usage_of(host, desired);
+    if (usage.has_own || usage.busy_memory_size + estimate_memory(desired) <= host->budget) {
+        return true;
+    }
+    /* Calls can take hours, so the budget only slows starts. Namespaces take turns. */
+    uint64_t now_ms = tt_loop_now_ms(host->loop), hash = tt_str_hash(desired->ns);
+    uint64_t turns = hash == host->overcommit_ns_hash ? 3 : 1;
+    if (now_ms <
+        host->overcommit_ms + turns * OVERCOMMIT_MS + (usage.is_starting ? SETTLE_MS : 0)) {
+        return false;
+    }
+    host->overcommit_ms = now_ms;
+    host->overcommit_ns_hash = hash;
+    return true;
+}
+
+/* Stops idle sessions until a new one fits. Otherwise the processes of superseded configurations,
+ * such as the versions of a Secret, could keep other Providers from starting. */
+static int make_room(struct tf_host *host, const struct tf_session_config *desired,
+                     uint64_t memory_size, struct tt_err *err)
+{
+    size_t count_max = desired->needs_isolation ? DEDICATED_MAX : COMMON_MAX;
+    struct usage usage = usage_of(host, desired);
+    while (usage.idle != NULL &&
+           (usage.count == count_max || usage.memory_size + memory_size > host->budget)) {
+        withdraw(usage.idle);
+        tf_plugin_stop(usage.idle->plugin);
+        usage = usage_of(host, desired);
+    }
+    return usage.count < count_max
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY, "the limit of %zu running providers is reached", count_max);
 }
 
 static int new_session(struct tf_host *host, const struct tf_session_config *desired,
                        const char fingerprint[DIGEST_SIZE], struct tf_session **ret,
                        struct tt_err *err)
 {
-    if (tt_map_count(host->sessions) == SESSIONS_MAX) {
-        (void)(evict_idle(host, true) || evict_idle(host, false)); /* or the insertion fails */
+    uint64_t memory_size = estimate_memory(desired);
+    int r = make_room(host, desired, memory_size, err);
+    if (r != TT_OK) {
+        return r;
     }
     struct tf_session *session = TT_NEW(struct tf_session);
     memcpy(session->fingerprint, fingerprint, DIGEST_SIZE);
-    int r = tt_map_set(host->sessions, tt_str(fingerprint, DIGEST_SIZE), session, NULL);
-    if (r != TT_OK) {
-        tt_free(session);
-        return TT_FAIL(err, r, "the limit of %d running providers is reached", SESSIONS_MAX);
-    }
+    r = tt_map_set(host->sessions, tt_str(fingerprint, DIGEST_SIZE), session, NULL);
+    TT_ASSERT(r == TT_OK); /* SESSIONS_MAX is the sum of the limits in make_room */
+    session->is_dedicated = desired->needs_isolation;
+    session->provider = tt_str_xdup(desired->provider);
+    session->memory_size = memory_size;
     session->host = host;
     session->sha256 = tt_str_xdup(desired->launch.sha256);
     session->settings = tt_secret_new(desired->settings);
@@ -490,14 +544,8 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
         return TT_FAIL(err, TT_ETOOLARGE, "the configuration and its Secrets exceed %d MiB",
                        TT_SEAL_SIZE_MAX >> 20);
     }
-    bool is_dedicated = desired->needs_isolation;
-    fingerprint_of(desired, is_dedicated, fingerprint);
+    fingerprint_of(desired, fingerprint);
     struct tf_session *session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
-    if (session == NULL && is_dedicated && !make_room_for_dedicated(host, desired->is_write)) {
-        is_dedicated = false;
-        fingerprint_of(desired, is_dedicated, fingerprint);
-        session = tt_map_get(host->sessions, tt_str(fingerprint, DIGEST_SIZE));
-    }
     int r = session == NULL ? new_session(host, desired, fingerprint, &session, err) : TT_OK;
     if (r != TT_OK) {
         return r;
@@ -506,7 +554,6 @@ int tf_session_join(struct tf_host *host, const struct tf_session_config *desire
         session->ns = session->ns != NULL ? session->ns : tt_str_xdup(desired->ns);
         session->is_shared |= !tt_str_eq_c(desired->ns, session->ns);
     }
-    session->is_dedicated = is_dedicated;
     member->session = session;
     session->member_count++;
     tt_list_init(&member->link);
@@ -578,30 +625,32 @@ static void on_tick(struct tt_timer *timer)
 {
     struct tf_host *host = TT_CONTAINER_OF(timer, struct tf_host, tick);
     uint64_t now = tt_loop_now_ms(host->loop);
+    struct usage usage = usage_of(host, &(struct tf_session_config){.needs_isolation = true});
+    bool is_overcommitted = usage.count > 1 && usage.memory_size > host->budget;
     struct tt_str key;
     void *value;
     for (size_t i = 0; tt_map_next(host->sessions, &i, &key, &value);) {
         struct tf_session *session = value;
         bool is_ready = tt_sm_state(&session->sm) == READY;
+        uint64_t idle_ms = is_overcommitted && session == usage.idle ? SETTLE_MS : IDLE_MS;
         if (!is_ready && now > session->since_ms + START_MS && session->err.code == TT_OK) {
             TT_IGNORE(TT_FAIL(&session->err, TT_EUNAVAILABLE,
                               "the provider was not ready within %d s", START_MS / 1000));
             tf_plugin_stop(session->plugin); /* plugin_ended notifies the members */
-        } else if (is_ready && session->member_count == 0 && now > session->since_ms + IDLE_MS) {
+        } else if (is_ready && session->member_count == 0 && now > session->since_ms + idle_ms) {
             withdraw(session);
             tf_plugin_stop(session->plugin);
         }
     }
 }
 
-struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox)
+struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox,
+                            uint64_t memory_size)
 {
     struct tf_host *host = TT_NEW(struct tf_host);
     const struct tt_process_config config = {
         .dir = sandbox_work_dir(), .sandbox = sandbox, .calls_max = 2 * SESSIONS_MAX};
-    uint64_t memory = uv_get_total_memory(), limit = uv_get_constrained_memory();
-    memory = limit > 0 ? tt_u64_min(memory, limit) : memory;
-    host->dedicated_max = tt_u64_min(memory >> 30, DEDICATED_MAX);
+    host->budget = memory_size / 4;
     host->loop = loop;
     host->runner = tt_process_runner_new(loop, &config);
     host->sessions = tt_map_new(SESSIONS_MAX, NULL);

@@ -1,7 +1,7 @@
 /* Hosts the running providers. There is one process (a session) per Provider and configuration.
  * It is shared by its members and stopped when idle. Providers never share a process, because their
  * grants can differ, and its users can read its working directory and crash it. For the same
- * reason, a namespace with tenants gets a dedicated process if one is available (ADR 0582).
+ * reason, a namespace with tenants gets a dedicated process (ADR 0582).
  *
  *   tf_session_join → process, schema, configuration → member.ready, once
  *   independent calls → tf_session_leave
@@ -34,8 +34,10 @@ enum tf_rpc {
 
 struct tf_host;
 struct tt_sandbox;
-/* Creates a host whose providers run in `sandbox`, which must outlive it. */
-struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox);
+/* Creates a host whose providers run in `sandbox`, which must outlive it. `memory_size` is the
+ * number of bytes that the server may use. */
+struct tf_host *tf_host_new(struct tt_loop *loop, const struct tt_sandbox *sandbox,
+                            uint64_t memory_size);
 /* Stops all provider processes and returns without waiting; the host frees itself once they have
  * exited. Every caller of tf_session_join must have called tf_session_leave. */
 void tf_host_close(struct tf_host *host);
@@ -46,7 +48,6 @@ struct tf_session_config {
     struct tt_str settings; /* the configuration as JSON, including secrets */
     struct tt_str ns;       /* of the member's resource; empty if it has none */
     bool needs_isolation;   /* `ns` has tenants, and shares the Provider */
-    bool is_write;          /* the member changes a resource, so it may replace an idle process */
 };
 struct tf_member {
     struct tt_list link;        /* in the session's waiting list */
@@ -55,6 +56,10 @@ struct tf_member {
      * schema may still be available from tf_session_description. */
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
+/* Reports whether a member may join now. Returns false if it needs a new dedicated process while
+ * those with members exceed their memory budget; the caller then tries again later. Ignores
+ * desired->settings. */
+bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired);
 /* Attaches `member` to the Terraform provider process for this Provider and configuration,
  * starting one if necessary. member->ready is called once it is usable or has failed, which is
  * before this function returns if the process is already usable. If this function fails, `ready` is

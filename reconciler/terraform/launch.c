@@ -192,8 +192,9 @@ bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_
     TT_AUTO_FREE char *key =
         tt_xasprintf("o/infra.tutti.dev/providers//%.*s", TT_STR_ARG(provider));
     const struct tt_item *item = tt_version_get(version, tt_str_c(key));
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 64 << 20);
     yyjson_doc *doc;
-    if (item == NULL || tt_json_read(source->arena, item->value.bytes, &doc, NULL) != TT_OK) {
+    if (item == NULL || tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
         return true;
     }
     yyjson_val *all = tt_json_get(yyjson_doc_get_root(doc), "spec.namespaces");

@@ -58,8 +58,13 @@ void tf_throttle_submit(struct tf_throttle *throttle, const struct tt_clock *clo
     throttle->clock = clock;
     if (!must_wait(throttle, call->account) && !has_waiting(throttle, call->account)) {
         call->start(call);
-        return;
+    } else {
+        tf_throttle_defer(throttle, call);
     }
+}
+
+void tf_throttle_defer(struct tf_throttle *throttle, struct tf_throttled *call)
+{
     if (tt_list_empty(&throttle->waiting)) {
         tt_timer_start(&throttle->timer, TICK_MS, TICK_MS);
     }

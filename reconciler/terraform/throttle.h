@@ -31,5 +31,7 @@ void tf_throttle_close(struct tf_throttle *throttle);
  * `clock` is that of the CPU share. */
 void tf_throttle_submit(struct tf_throttle *throttle, const struct tt_clock *clock,
                         struct tf_throttled *call);
+/* Queues a call that has been started and cannot proceed yet, so that it is started again later. */
+void tf_throttle_defer(struct tf_throttle *throttle, struct tf_throttled *call);
 
 #endif

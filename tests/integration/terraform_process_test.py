@@ -65,10 +65,12 @@ class TenantProcessTest(ProvidersTest):
         self.assertTrue(running)
         self.assertLessEqual(running, set(processes()))
 
-    def test_tenants_beyond_the_limit_are_served(self):
-        for index in range(28):
+    def test_many_tenants_share_no_process(self):
+        started = set()
+        for index in range(34):  # more than the limit on other processes
             self.add_tenant(f"tenant-{index}")
-        wait_for("at most 24 dedicated and 2 shared processes run", lambda: len(processes()) <= 26)
+            self.assertTrue(set(processes()) - started)
+            started |= set(processes())
 
 
 if __name__ == "__main__":
