@@ -15,6 +15,7 @@
 #include "agent/eviction/eviction.h"
 #include "agent/identity.h"
 #include "agent/ingress/ingress.h"
+#include "agent/memory/monitor.h"
 #include "agent/metrics/sampler.h"
 #include "agent/network/network.h"
 #include "agent/node.h"
@@ -70,6 +71,7 @@ struct agent {
     struct sessions *sessions;         /* closed after the port */
     struct sampler *sampler;           /* stopped first; freed after the loop exits */
     struct eviction *eviction;         /* stopped first; freed after the loop exits */
+    struct memory_monitor *memory;     /* stopped first; freed after the loop exits */
     struct devices *devices;           /* stopped first; freed after the loop exits */
     struct port *port;                 /* closed after the pod informer */
     struct tt_informer *volumes;       /* PersistentVolumes; closed first */
@@ -161,6 +163,7 @@ static void runtime_changed(void *ctx)
     struct agent *agent = ctx;
     if (agent->sync != NULL) {
         sync_runtime_changed(agent->sync);
+        memory_monitor_wake(agent->memory);
     }
 }
 
@@ -228,6 +231,7 @@ static void pod_changed(void *ctx, enum tt_informer_change change,
     } else {
         pod_cache_put(agent->options.root, object->uid, object->json);
         sync_pod_changed(agent->sync, object->json);
+        memory_monitor_wake(agent->memory);
     }
 }
 
@@ -486,6 +490,8 @@ static void open_node(struct agent *agent, struct sync_limits capacity)
                                              .root = o->root,
                                              .options = &o->eviction};
     agent->eviction = eviction_new(&eviction);
+    int64_t threshold = thresholds_value(&o->eviction.hard[EVICTION_MEMORY], capacity.memory);
+    agent->memory = memory_monitor_new(agent->loop, agent->sync, threshold);
 }
 
 /* Returns the directory in which container logs are published, or NULL. */
@@ -711,6 +717,7 @@ static void loop_stopping(void *ctx)
     tt_timer_close(&agent->tick, NULL);
     orphans_stop(&agent->orphans);
     eviction_stop(agent->eviction);
+    memory_monitor_stop(agent->memory);
     devices_stop(agent->devices);
     sampler_stop(agent->sampler);
     if (agent->volumes != NULL) {
@@ -769,6 +776,7 @@ void agent_free(struct agent *agent)
         return;
     }
     eviction_free(agent->eviction);
+    memory_monitor_free(agent->memory);
     devices_free(agent->devices);
     sampler_free(agent->sampler);
     tokens_free(agent->tokens);

@@ -6,6 +6,7 @@
 #include <glob.h>
 #include <stdio.h>
 
+#include "agent/memory/oom_score.h"
 #include "agent/pod/dns_config.h"
 
 enum {
@@ -281,22 +282,6 @@ Tutti__Cri__PodSandboxConfig *cri_sandbox_config(struct tt_arena *arena, const s
     return config;
 }
 
-/* Returns the container's oom_score_adj, based on the pod's QoS class as in Kubernetes. */
-static int64_t oom_score(const struct pod *pod, const struct pod_container *container)
-{
-    const char *qos = pod_qos(pod);
-    int64_t memory = 0;
-    if (strcmp(qos, "Guaranteed") == 0) {
-        return -997;
-    }
-    if (strcmp(qos, "BestEffort") == 0 || !pod_quantity(container, "requests", "memory", &memory)) {
-        return strcmp(qos, "BestEffort") == 0 ? 1000 : 999;
-    }
-    const int64_t large = INT64_C(8) << 30; /* requests this large get the lowest score */
-    int64_t score = 1000 - (memory > large ? large : memory) * 1000 / large;
-    return score < 3 ? 3 : score > 999 ? 999 : score;
-}
-
 Tutti__Cri__LinuxContainerResources *cri_resources(struct tt_arena *arena, const struct pod *pod,
                                                    const struct pod_container *container)
 {
@@ -316,7 +301,7 @@ Tutti__Cri__LinuxContainerResources *cri_resources(struct tt_arena *arena, const
     if (pod_quantity(container, "limits", "memory", &value) && value > 0) {
         limits->memory_limit_in_bytes = value;
     }
-    limits->oom_score_adj = oom_score(pod, container);
+    limits->oom_score_adj = oom_score_of(pod);
     return limits;
 }
 

@@ -1,0 +1,18 @@
+/* The oom_score_adj of containers. The kernel kills the process for which the sum of this score and
+ * its usage, in thousandths of the memory, is highest. See ADR 0574.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: the loop thread.
+ * Errors: none. */
+#ifndef AGENT_MEMORY_OOM_SCORE_H
+#define AGENT_MEMORY_OOM_SCORE_H
+
+#include "agent/pod/pod.h"
+
+enum { OOM_SCORE_MAX = 1000 };
+
+/* Returns the score with which the pod's containers start. The QoS classes have the same order as
+ * in Kubernetes, but a process within the pod's requests ranks below any with OOM_SCORE_MAX. */
+int oom_score_of(const struct pod *pod);
+
+#endif
