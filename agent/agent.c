@@ -517,6 +517,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
         const struct cri_driver_config runtime = {.endpoint = o->runtime_endpoint,
                                                   .root = o->root,
                                                   .pids_limit = o->pids_limit,
+                                                  .raises_limits = o->raises_limits,
                                                   .devices = agent->devices};
         r = cri_driver_new(agent->loop, &runtime, &agent->driver, err);
     }

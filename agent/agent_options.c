@@ -11,8 +11,8 @@
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 31,
-    FIRST_COUNT = 15,
+    OPTION_COUNT = 32,
+    FIRST_COUNT = 16,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
     SHUTDOWN_S_MAX = 3600,
@@ -102,6 +102,9 @@ static void fill_table(struct agent_options *o, struct tt_option table[OPTION_CO
          "Unsafe sysctls that pods may set, such as kernel.msg*"},
         {"seccomp-default", 0, TT_OPTION_FLAG, &o->has_seccomp_default, NULL,
          "Apply a default seccomp profile to containers that set none (default: true)"},
+        {"kernel-limits", 0, TT_OPTION_STRING, &o->kernel_limits, "raise|keep",
+         "Whether to raise the kernel limits that pods share (default: raise if --data-dir "
+         "is " SYSTEM_ROOT ")"},
         {"container-pids-limit", 0, TT_OPTION_U64, &o->pids_limit, "COUNT",
          "Maximum number of processes and threads per container; 0 is unlimited (default: 4096)"},
     };
@@ -274,6 +277,11 @@ static int check_host_options(struct agent_options *o, struct tt_err *err)
                        "--shutdown-grace-period must be at most %d and exceed "
                        "--shutdown-grace-period-critical-pods",
                        SHUTDOWN_S_MAX);
+    }
+    o->raises_limits = o->kernel_limits != NULL ? strcmp(o->kernel_limits, "raise") == 0
+                                                : strcmp(o->data_dir, SYSTEM_ROOT) == 0;
+    if (!o->raises_limits && o->kernel_limits != NULL && strcmp(o->kernel_limits, "keep") != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--kernel-limits must be raise or keep");
     }
     int r = choose_dir(o, &o->log_dir, "--log-dir", "/var/log", err);
     return r == TT_OK ? choose_dir(o, &o->device_plugin_dir, "--device-plugin-dir", PLUGIN_DIR, err)

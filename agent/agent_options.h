@@ -23,6 +23,8 @@ struct agent_options {
     const char *advertise;        /* advertised address; NULL = host of listen */
     const char *node_labels;      /* a=b,c=d */
     const char *unsafe_sysctls;   /* allowed, e.g. kernel.msg*,net.core.somaxconn */
+    const char *kernel_limits;    /* "raise", "keep" or NULL */
+    bool raises_limits;           /* kernel_limits with its default applied */
     bool has_seccomp_default;     /* containers without a profile get a default */
     const char *pod_network;      /* "tutti", or "runtime" for its own CNI setup */
     const char *ingress_listen;   /* IPv4 address of HAProxy, or "none" */

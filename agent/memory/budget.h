@@ -15,8 +15,8 @@ struct memory_supply {
     size_t namespace_count;
 };
 struct memory_budget {
-    uint64_t limit;      /* of the namespace's cgroup; never below its requests */
-    uint64_t soft_limit; /* beyond it, the pods that exceed their requests are killed first */
+    uint64_t limit;            /* of the namespace's cgroup; never below its requests */
+    uint64_t soft_limit;       /* beyond it, the pods that exceed their requests are killed first */
     uint64_t persistent_limit; /* for the usage that would remain after those kills */
 };
 /* Returns the budget of a namespace. `supply` includes that namespace. */

@@ -15,9 +15,9 @@ enum { PROCESSES_MAX = 32768 }; /* per container */
 
 void memory_cgroup_set_limit(const struct counters_host *host, const char *cgroup, uint64_t limit)
 {
-    TT_AUTO_FREE char *path =
-        tt_xasprintf("%s/sys/fs/cgroup%s%s/memory.%s", host->root, host->is_unified ? "" : "/memory",
-                     cgroup, host->is_unified ? "max" : "limit_in_bytes");
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/sys/fs/cgroup%s%s/memory.%s", host->root,
+                                           host->is_unified ? "" : "/memory", cgroup,
+                                           host->is_unified ? "max" : "limit_in_bytes");
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd >= 0) {
         (void)dprintf(fd, "%" PRIu64, limit);

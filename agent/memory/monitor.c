@@ -239,7 +239,8 @@ static void timer_fired(struct tt_timer *timer)
     TT_ASSERT(r == 0); /* fails only without a callback */
 }
 
-struct memory_monitor *memory_monitor_new(struct tt_loop *loop, struct sync *sync, int64_t threshold)
+struct memory_monitor *memory_monitor_new(struct tt_loop *loop, struct sync *sync,
+                                          int64_t threshold)
 {
     struct memory_monitor *monitor = TT_NEW(struct memory_monitor);
     monitor->loop = loop;

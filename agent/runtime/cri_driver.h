@@ -14,6 +14,7 @@ struct cri_driver_config {
     const char *endpoint;    /* a unix:// URL or an absolute socket path */
     const char *root;        /* the agent's data directory */
     uint64_t pids_limit;     /* processes and threads per container; 0 = unlimited */
+    bool raises_limits;      /* see kernel_limits.h */
     struct devices *devices; /* borrowed, and stopped before the driver closes; NULL = none */
 };
 

@@ -27,6 +27,7 @@ exec "$@"
 PRIVILEGES = ["--capability=all", "--system-call-filter=@known @keyring bpf"]
 HOST_CONTAINERS = """
 mount -o remount,bind,rw /proc/sys
+mount -o bind,ro /proc/sys/fs /proc/sys/fs # the agent must not change the limits of the host
 mount -o remount,rw /sys/fs/cgroup
 for group in /sys/fs/cgroup/*/; do mount -o remount,bind,rw $group; done
 mkdir /var/lib/containerd && mount -t tmpfs tmpfs /var/lib/containerd # no overlay lies on another

@@ -16,6 +16,7 @@ from network_test import pod  # noqa: E402
 from nodes import CLONE_NEWNS, Nodes, skip_reason  # noqa: E402
 
 CLONE_NEWCGROUP = 0x02000000
+PR_CAPBSET_READ, CAP_SYS_RESOURCE = 23, 24
 IS_V2 = os.path.exists("/sys/fs/cgroup/cgroup.controllers")
 ROOT = Path("/sys/fs/cgroup" if IS_V2 else "/sys/fs/cgroup/memory")
 LIMIT = "memory.max" if IS_V2 else "memory.limit_in_bytes"
@@ -151,6 +152,22 @@ class MemoryIsolation(unittest.TestCase):
         self.assertEqual(self.node.agent.stop(), 0)
         self.assertEqual(limit.read_text(), (ROOT / "system" / LIMIT).read_text())
         self.node.agent.start()
+
+    def test_5_only_memory_limits_the_kernel_objects_of_a_user(self):
+        # A tmpfs hides the machine's sysctls from the agent.
+        instances = Path("/proc/sys/fs/inotify/max_user_instances")
+        lan.sh(f"mount -t tmpfs none /proc/sys/fs; mkdir {instances.parent}; echo 128 >{instances}")
+        self.node.agent.kill()
+        self.node.agent.options += ["--kernel-limits", "raise"]
+        self.node.agent.start()
+        self.start("modest", "exec sleep 1000")
+        (process,) = wait_for("modest runs", lambda: processes("modest", "sleep"))
+        self.assertEqual(int(instances.read_text()), 2**31 - 1)
+        if lan.LIBC.prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) != 1:
+            self.assertIn("the container runtime's rlimits", self.node.log())
+            return
+        for name in ("pending signals", "msgqueue size", "locked memory"):
+            self.assertRegex((process / "limits").read_text(), f"{name} +unlimited")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,17 @@
+/* Raises the kernel's limits for each user ID and for the whole machine, which one pod could
+ * otherwise exhaust for all. Covers only objects that the kernel charges to the memory cgroup, so
+ * that a pod's memory limits them instead. See ADR 0575.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any; no function blocks.
+ * Errors: the first failure is reported. */
+#ifndef AGENT_RUNTIME_KERNEL_LIMITS_H
+#define AGENT_RUNTIME_KERNEL_LIMITS_H
+
+#include "base/err.h"
+
+/* Raises the sysctls that the kernel has, and the rlimits of the container runtime that listens on
+ * `socket_path`. CRI has no field for rlimits, so a new pod inherits those of the runtime. */
+int kernel_limits_raise(const char *socket_path, struct tt_err *err) TT_MUST_USE;
+
+#endif
