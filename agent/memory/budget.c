@@ -15,6 +15,7 @@ struct memory_budget memory_budget_of(struct memory_supply supply, uint64_t used
     uint64_t entitlement =
         tt_u64_max(requests + unrequested / supply.namespace_count, ENTITLEMENT_MIN);
     return (struct memory_budget){
+        .entitlement = entitlement,
         /* The last eighth lets other namespaces grow until the next sample. */
         .limit = tt_u64_max(entitlement, used + supply.available / 8 * 7),
         /* The scores must change before the namespace reaches its limit. */

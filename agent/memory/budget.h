@@ -15,6 +15,7 @@ struct memory_supply {
     size_t namespace_count;
 };
 struct memory_budget {
+    uint64_t entitlement;      /* what the namespace can use without borrowing */
     uint64_t limit;            /* of the namespace's cgroup; never below its requests */
     uint64_t soft_limit;       /* beyond it, the pods that exceed their requests are killed first */
     uint64_t persistent_limit; /* for the usage that would remain after those kills */

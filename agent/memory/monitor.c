@@ -30,6 +30,8 @@ enum {
     RESCORE_MS = 1000,     /* new containers and exec sessions start with the initial score */
     EVICTION_MS = 3000,    /* between evictions */
     EVICTED_MIN = 4 << 20, /* bytes that an eviction must recover */
+    BACKOFF_MS = 900000,   /* after an eviction, the namespace cannot borrow */
+    BACKOFFS_MAX = 32,
     ENTRIES_MAX = 1 << 20,
 };
 
@@ -37,6 +39,7 @@ struct namespace_state {
     char cgroup[PIDS_CGROUP_SIZE];
     uint64_t requests, used;
     bool is_known;
+    bool is_backed_off;
     bool is_exempt; /* it has a critical pod, or the monitor is disabled */
     struct memory_budget budget;
     uint64_t killable; /* anonymous memory of the pods that exceed their requests */
@@ -57,7 +60,12 @@ struct memory_monitor {
     struct tt_timer timer;
     uv_work_t work;
     bool is_busy, is_woken, is_stopped;
-    uint64_t eviction_due_ms;     /* monotonic */
+    uint64_t eviction_due_ms; /* monotonic */
+    struct {
+        char cgroup[PIDS_CGROUP_SIZE];
+        uint64_t end_ms;      /* monotonic */
+    } backoffs[BACKOFFS_MAX]; /* a ring; an entry outlives the namespace's pods */
+    size_t eviction_count;
     struct tt_map *previous_pods; /* only while the pods are listed */
     /* The pool thread's while is_busy is set: */
     struct tt_map *namespaces, *pods; /* owned; by name and by UID */
@@ -133,9 +141,13 @@ static void sample(uv_work_t *work)
     struct pod_state *pod;
     measure(monitor);
     for (size_t cursor = 0; (ns = next_value(monitor->namespaces, &cursor)) != NULL;) {
-        ns->budget = (struct memory_budget){MEMORY_UNLIMITED, MEMORY_UNLIMITED, MEMORY_UNLIMITED};
+        ns->budget =
+            (struct memory_budget){.limit = MEMORY_UNLIMITED, .soft_limit = MEMORY_UNLIMITED};
         if (ns->is_known && !ns->is_exempt) {
             ns->budget = memory_budget_of(monitor->supply, ns->used, ns->requests);
+            if (ns->is_backed_off) {
+                ns->budget.limit = tt_u64_max(ns->budget.entitlement, ns->used);
+            }
         }
         if (ns->is_known) {
             memory_cgroup_set_limit(&monitor->host, ns->cgroup, ns->budget.limit);
@@ -172,6 +184,10 @@ static void enforce_persistent_limits(struct memory_monitor *monitor)
                          largest / 1024);
         sync_evict(monitor->sync, id, message, true);
         monitor->eviction_due_ms = monitor->now_ms + EVICTION_MS;
+        const struct pod_state *pod = tt_map_get(monitor->pods, chosen);
+        size_t slot = monitor->eviction_count++ % BACKOFFS_MAX;
+        memcpy(monitor->backoffs[slot].cgroup, pod->ns->cgroup, PIDS_CGROUP_SIZE);
+        monitor->backoffs[slot].end_ms = monitor->now_ms + BACKOFF_MS;
     }
 }
 
@@ -207,6 +223,10 @@ static void list_pod(void *ctx, struct pod *pod, const struct rt_pod *observed)
         ns = add_entry(monitor->namespaces, pod->namespace, TT_NEW(struct namespace_state));
         *ns = (struct namespace_state){.used = UINT64_MAX, .is_known = true};
         pids_limit_cgroup(pod->namespace, ns->cgroup);
+        for (size_t i = 0; i < BACKOFFS_MAX; i++) {
+            ns->is_backed_off |= monitor->now_ms < monitor->backoffs[i].end_ms &&
+                                 strcmp(monitor->backoffs[i].cgroup, ns->cgroup) == 0;
+        }
     }
     const struct pod_state *previous = tt_map_get(monitor->previous_pods, tt_str_c(pod->uid));
     struct pod_state *state = add_entry(monitor->pods, pod->uid, TT_NEW(struct pod_state));
@@ -230,9 +250,9 @@ static void timer_fired(struct tt_timer *timer)
     monitor->namespaces = tt_map_new(ENTRIES_MAX, tt_free);
     monitor->previous_pods = monitor->pods;
     monitor->pods = tt_map_new(ENTRIES_MAX, tt_free);
+    monitor->now_ms = tt_clock_ms(tt_clock_real());
     sync_each_present(monitor->sync, list_pod, monitor);
     tt_map_free(TT_TAKE(monitor->previous_pods));
-    monitor->now_ms = tt_clock_ms(tt_clock_real());
     monitor->is_woken = false;
     monitor->is_busy = true;
     int r = uv_queue_work(tt_loop_uv(monitor->loop), &monitor->work, sample, sampled);

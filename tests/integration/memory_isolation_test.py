@@ -145,6 +145,13 @@ class MemoryIsolation(unittest.TestCase):
         self.start("greedy", f"dd if=/dev/zero of=/v/f bs=1M count={mib(70)}; exec sleep 1000")
         wait_for("greedy is evicted", lambda: self.status("greedy")["phase"] == "Failed")
         self.assertIn("shared and kernel memory", self.status("greedy")["message"])
+        self.cluster.call("DELETE", "/api/v1/namespaces/greedy/pods/greedy")
+        wait_for("greedy is gone", lambda: not (ROOT / "k8s.io/ns-greedy").exists())
+        self.start("greedy", "exec sleep 1000")
+        wait_for("greedy runs again", lambda: processes("greedy", "sleep"))
+        limit = ROOT / "k8s.io/ns-greedy" / LIMIT
+        wait_for("greedy cannot borrow",
+                 lambda: 0 < int(limit.read_text().replace("max", "0")) < mib(20) << 20)
 
     def test_4_stopped_agent_leaves_no_limit(self):
         limit = ROOT / "k8s.io/ns-small" / LIMIT
