@@ -160,9 +160,9 @@ void files_size_pool(void)
 {
     /* One tenant can occupy libuv's default of 4 threads. The pool serves the queues of pods,
      * claims, image checks and container deletions, the lane, two scans of disk usage, the scan of
-     * tracked connections, and lookups. */
-    _Static_assert(4 * FILES_THREADS + 6 == 18, "the pool has a thread for each user");
-    (void)setenv("UV_THREADPOOL_SIZE", "18", 0); /* fails only without memory */
+     * tracked connections, the memory monitor, and lookups. */
+    _Static_assert(4 * FILES_THREADS + 7 == 19, "the pool has a thread for each user");
+    (void)setenv("UV_THREADPOOL_SIZE", "19", 0); /* fails only without memory */
 }
 
 void files_lane_init(struct files_lane *lane)
