@@ -326,9 +326,9 @@ static void amount_of_claim(struct tt_str name, yyjson_val *claim, struct tt_qua
 
 bool tt_quota_limits_requests(yyjson_val *quota, const char *resource)
 {
-    char requests[64], limits[64];
+    char requests[336], limits[336];
     yyjson_val *hard = tt_json_get(quota, "spec.hard");
-    (void)snprintf(requests, sizeof requests, "requests.%s", resource); /* names are short */
+    (void)snprintf(requests, sizeof requests, "requests.%s", resource); /* a valid name fits */
     (void)snprintf(limits, sizeof limits, "limits.%s", resource);
     /* Only for these does a quota require the limit, which then bounds the request. */
     bool needs_limit = strcmp(resource, "cpu") == 0 || strcmp(resource, "memory") == 0;

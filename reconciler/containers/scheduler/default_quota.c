@@ -2,6 +2,7 @@
  * (base/share.h), plus its dedicated nodes. The capacity includes nodes that are not ready and
  * those that a shared pool can add, so that a quota prevents neither a failover nor a scale-up. A
  * limit never falls below the namespace's peak requests, so that its pods can always be replaced.
+ * A limit on an extended resource or on huge pages allows at least one device or page (ADR 0584).
  *
  * Each namespace has its own key, because its pods' admission keeps writing its quota. */
 #include "reconciler/containers/scheduler/default_quota.h"
@@ -10,37 +11,44 @@
 #include "lib/json/build.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/schema/format.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/pass_capacity.h"
 
-#define KEY_SUFFIX "/*quota" /* no object has this name */
-#define NO_LIMIT   (-1)
+#define KEY_SUFFIX  "/*quota" /* no object has this name */
+#define PEAK_PREFIX "tutti.dev/peak-"
+#define NO_LIMIT    (-1)
 
 enum {
     NAMESPACES_MAX = 1 << 22,
     USAGES_MAX = 1 << 24, /* more than all candidates, cached pods and nodes together */
-    RESOURCES = 3,
+    STANDARD_RESOURCES = 3,
+    RESOURCES_MAX = STANDARD_RESOURCES + 32,
+    NAME_SIZE = 336,           /* more than the longest qualified name */
+    PEAK_SUFFIX_SIZE_MAX = 58, /* what "peak-" leaves of an annotation's name */
     PERIOD_MS = 1000,
     PERIOD_MS_PER_NAMESPACE = 20, /* at most 50 passes per second */
     PODS_PER_PERIOD_MS = 20,      /* a measurement visits every pod */
     TOLERANCE = 16,               /* a change of less than 1/16 is not written */
 };
 
-static const struct {
-    const char *name, *hard, *peak;
+struct resource {
+    char name[NAME_SIZE], hard[NAME_SIZE], peak[NAME_SIZE];
     int64_t step;   /* amounts are rounded up to a multiple of it */
     tt_i128 nano;   /* of one unit */
     bool is_binary; /* the format of its quantities */
-} resources[RESOURCES] = {
+};
+
+static const struct resource standard_resources[STANDARD_RESOURCES] = {
     {"cpu", "requests.cpu", "tutti.dev/peak-cpu", 1, TT_QUANTITY_ONE / 1000, false},
     {"memory", "requests.memory", "tutti.dev/peak-memory", 1 << 20, TT_QUANTITY_ONE, true},
     {"ephemeral-storage", "requests.ephemeral-storage", "tutti.dev/peak-ephemeral-storage", 1 << 20,
      TT_QUANTITY_ONE, true},
 };
 
-/* Millicores and bytes, in the order of `resources`. */
+/* Millicores, bytes and devices, in the order of `resources`. */
 struct amounts {
-    tt_i128 of[RESOURCES];
+    tt_i128 of[RESOURCES_MAX];
 };
 struct namespace_usage {
     struct amounts requested; /* by its pods on all nodes */
@@ -54,13 +62,17 @@ struct default_quotas {
     bool is_outdated;               /* the measurement must be repeated at due_ms */
     /* The last measurement: */
     struct tt_map *usage; /* owned; namespace → struct namespace_usage; NULL: none yet */
-    struct amounts capacity, requested; /* of the shared nodes */
+    struct amounts capacity, requested;       /* of the shared nodes */
+    struct resource resources[RESOURCES_MAX]; /* the standard ones, then those of shared nodes */
+    size_t resource_count;
 };
 struct quota_pass {
-    struct tt_pass *pass;       /* borrowed */
-    struct tt_view quota;       /* the default quota; item NULL: none */
-    bool is_limited[RESOURCES]; /* by another quota */
-    struct amounts hard, peak;  /* desired; NO_LIMIT: omitted */
+    const struct resource *resources; /* borrowed from the measurement */
+    size_t resource_count;            /* 0: the namespace needs no default quota */
+    struct tt_pass *pass;             /* borrowed */
+    struct tt_view quota;             /* the default quota; item NULL: none */
+    bool is_limited[RESOURCES_MAX];   /* by another quota */
+    struct amounts hard, peak;        /* desired; NO_LIMIT: omitted */
 };
 
 struct default_quotas *default_quotas_new(void)
@@ -68,6 +80,7 @@ struct default_quotas *default_quotas_new(void)
     struct default_quotas *quotas = TT_NEW(struct default_quotas);
     quotas->candidates = tt_map_new(NAMESPACES_MAX, NULL);
     quotas->pool_namespaces = tt_map_new(NAMESPACES_MAX, NULL);
+    memcpy(quotas->resources, standard_resources, sizeof standard_resources);
     return quotas;
 }
 
@@ -181,10 +194,56 @@ static tt_i128 larger(tt_i128 a, tt_i128 b)
     return a > b ? a : b;
 }
 
-static void add(struct amounts *sum, const struct resources *part)
+/* Describes an extended resource or a size of huge pages that `node` lists. Returns false for any
+ * other name. Accepts an extended resource without capacity, because its plugin may restart. */
+static bool describe(const struct node_info *node, struct tt_str name, struct resource *resource)
 {
-    for (size_t i = 0; i < RESOURCES; i++) {
-        sum->of[i] += resources_amount(part, tt_str_c(resources[i].name));
+    const struct tt_str pages = TT_STR("hugepages-");
+    struct tt_quantity size;
+    *resource = (struct resource){
+        .step = 1, .nano = TT_QUANTITY_ONE, .is_binary = tt_str_find(name, '/') < 0};
+    if (resource->is_binary &&
+        !(tt_str_starts(name, pages) && resources_amount(&node->allocatable, name) > 0 &&
+          tt_quantity_parse(tt_str_skip(name, pages.len), &size) &&
+          tt_quantity_value(&size, &resource->step) && resource->step > 0)) {
+        return false;
+    }
+    struct tt_str suffix =
+        tt_str_skip(name, name.len > PEAK_SUFFIX_SIZE_MAX ? name.len - PEAK_SUFFIX_SIZE_MAX : 0);
+    /* A truncated name is too long to be valid. */
+    (void)snprintf(resource->name, NAME_SIZE, "%.*s", TT_STR_ARG(name));
+    (void)snprintf(resource->hard, NAME_SIZE, "requests.%.*s", TT_STR_ARG(name));
+    (void)snprintf(resource->peak, NAME_SIZE, PEAK_PREFIX "%.*s", TT_STR_ARG(suffix));
+    char *slash = strchr(resource->peak + sizeof PEAK_PREFIX - 1, '/');
+    if (slash != NULL) {
+        *slash = '_';
+    }
+    return format_qualified_name(name) == NULL &&
+           format_qualified_name(tt_str_c(resource->hard)) == NULL;
+}
+
+/* Appends the resources of a shared node that quotas->resources lacks. */
+static void discover(struct default_quotas *quotas, const struct node_info *node)
+{
+    yyjson_val *allocatable = tt_json_get(node->view.root, "status.allocatable"), *key;
+    yyjson_obj_iter names = yyjson_obj_iter_with(allocatable);
+    while (quotas->resource_count < RESOURCES_MAX && (key = yyjson_obj_iter_next(&names)) != NULL) {
+        struct tt_str name = tt_json_str_of(key);
+        size_t i = 0;
+        while (i < quotas->resource_count && !tt_str_eq_c(name, quotas->resources[i].name)) {
+            i++;
+        }
+        if (i == quotas->resource_count && describe(node, name, &quotas->resources[i])) {
+            quotas->resource_count++;
+        }
+    }
+}
+
+static void add(const struct default_quotas *quotas, struct amounts *sum,
+                const struct resources *part)
+{
+    for (size_t i = 0; i < quotas->resource_count; i++) {
+        sum->of[i] += resources_amount(part, tt_str_c(quotas->resources[i].name));
     }
 }
 
@@ -202,22 +261,22 @@ static struct namespace_usage *usage_of(struct default_quotas *quotas, struct tt
 static void measure_node(struct default_quotas *quotas, const struct node_info *node)
 {
     bool is_shared = node->dedicated.len == 0;
-    add(is_shared ? &quotas->capacity : &usage_of(quotas, node->dedicated)->dedicated,
+    add(quotas, is_shared ? &quotas->capacity : &usage_of(quotas, node->dedicated)->dedicated,
         &node->allocatable);
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         struct namespace_usage *usage = usage_of(quotas, pod->ns);
-        add(&usage->requested, &pod->requests);
+        add(quotas, &usage->requested, &pod->requests);
         if (is_shared && pod->priority >= 0) { /* an ordinary pod can preempt the others */
-            add(&usage->shared, &pod->requests);
-            add(&quotas->requested, &pod->requests);
+            add(quotas, &usage->shared, &pod->requests);
+            add(quotas, &quotas->requested, &pod->requests);
         }
     }
 }
 
 struct pool_scan {
     const struct autoscaler *scaler; /* borrowed */
-    struct amounts *capacity;        /* borrowed */
+    struct default_quotas *quotas;   /* borrowed */
 };
 
 /* Adds the nodes that a pool can still create, each as large as its largest location. */
@@ -238,15 +297,16 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
         struct node_info *node = template_add_node(&pool, (int64_t)at);
         struct amounts one = {0};
         if (node != NULL) {
-            add(&one, &node->allocatable);
+            discover(scan->quotas, node);
+            add(scan->quotas, &one, &node->allocatable);
             sched_cache_remove_simulated(scan->scaler->cache, node);
         }
-        for (size_t i = 0; i < RESOURCES; i++) {
+        for (size_t i = 0; i < RESOURCES_MAX; i++) {
             largest.of[i] = larger(largest.of[i], one.of[i]);
         }
     }
-    for (size_t i = 0; i < RESOURCES; i++) {
-        scan->capacity->of[i] += largest.of[i] * missing;
+    for (size_t i = 0; i < RESOURCES_MAX; i++) {
+        scan->quotas->capacity.of[i] += largest.of[i] * missing;
     }
     return TT_OK;
 }
@@ -258,13 +318,19 @@ static int measure(struct default_quotas *quotas, const struct autoscaler *scale
 {
     struct tt_object_ref pools = {.group = TT_STR(NODE_POOL_GROUP),
                                   .resource = TT_STR("serverpools")};
-    struct pool_scan scan = {scaler, &quotas->capacity};
+    struct pool_scan scan = {scaler, quotas};
     const struct tt_pass_search search = {&pools, TT_STR("\"nodeAutoscaling\""), measure_pool,
                                           &scan};
     void *value;
     int r = TT_OK;
     tt_map_free(TT_TAKE(quotas->usage));
     quotas->capacity = quotas->requested = (struct amounts){0};
+    quotas->resource_count = STANDARD_RESOURCES;
+    for (size_t i = 0; i < scaler->cache->node_count; i++) {
+        if (scaler->cache->nodes[i]->dedicated.len == 0) {
+            discover(quotas, scaler->cache->nodes[i]);
+        }
+    }
     for (size_t at = 0;
          r == TT_OK && tt_map_next(quotas->pool_namespaces, &at, &pools.ns, &value);) {
         if (template_is_shared(scaler->pass, pools.ns)) {
@@ -285,27 +351,27 @@ static int measure(struct default_quotas *quotas, const struct autoscaler *scale
 
 /* ---- decision ---- */
 
-static tt_i128 parse_amount(size_t i, struct tt_str text)
+static tt_i128 parse_amount(const struct quota_pass *rec, size_t i, struct tt_str text)
 {
     struct tt_quantity quantity;
-    return tt_quantity_parse(text, &quantity) ? quantity.nano / resources[i].nano : NO_LIMIT;
+    return tt_quantity_parse(text, &quantity) ? quantity.nano / rec->resources[i].nano : NO_LIMIT;
 }
 
 static tt_i128 stored_hard(const struct quota_pass *rec, size_t i)
 {
     yyjson_val *hard = tt_json_get(rec->quota.root, "spec.hard");
-    return parse_amount(i, tt_json_str_of(yyjson_obj_get(hard, resources[i].hard)));
+    return parse_amount(rec, i, tt_json_str_of(yyjson_obj_get(hard, rec->resources[i].hard)));
 }
 
 static tt_i128 stored_peak(const struct quota_pass *rec, size_t i)
 {
-    return parse_amount(i, tt_node_annotation(rec->quota.root, resources[i].peak));
+    return parse_amount(rec, i, tt_node_annotation(rec->quota.root, rec->resources[i].peak));
 }
 
-static tt_i128 round_up(size_t i, tt_i128 amount)
+static tt_i128 round_up(const struct quota_pass *rec, size_t i, tt_i128 amount)
 {
     amount = amount < INT64_MAX / 2 ? amount : INT64_MAX / 2; /* pods may request any amount */
-    return (amount + resources[i].step - 1) / resources[i].step * resources[i].step;
+    return (amount + rec->resources[i].step - 1) / rec->resources[i].step * rec->resources[i].step;
 }
 
 static void decide(struct quota_pass *rec, struct default_quotas *quotas, size_t i)
@@ -314,16 +380,20 @@ static void decide(struct quota_pass *rec, struct default_quotas *quotas, size_t
     tt_i128 capacity = quotas->capacity.of[i], hard = stored_hard(rec, i);
     tt_i128 available = larger(capacity - (quotas->requested.of[i] - usage->shared.of[i]), 0);
     tt_i128 requested = usage->requested.of[i];
-    if (rec->is_limited[i] || capacity == 0 || capacity >= INT64_MAX) { /* or unknown */
+    tt_i128 share = available * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1);
+    bool is_standard = i < STANDARD_RESOURCES;
+    if (!is_standard) {
+        share = larger(share / rec->resources[i].step, 1) * rec->resources[i].step;
+    }
+    if (rec->is_limited[i] || (capacity == 0 && is_standard) ||
+        capacity >= INT64_MAX) { /* or unknown */
         rec->hard.of[i] = rec->peak.of[i] = NO_LIMIT;
         return;
     }
     /* The scheduler rounds requests up, which must not let a tenant raise its limit in steps. */
     requested = hard != NO_LIMIT && requested > hard ? hard : requested;
-    rec->peak.of[i] = round_up(i, larger(stored_peak(rec, i), requested));
-    rec->hard.of[i] = round_up(
-        i, larger(available * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1) + usage->dedicated.of[i],
-                  rec->peak.of[i]));
+    rec->peak.of[i] = round_up(rec, i, larger(stored_peak(rec, i), requested));
+    rec->hard.of[i] = round_up(rec, i, larger(share + usage->dedicated.of[i], rec->peak.of[i]));
 }
 
 static bool differs(tt_i128 stored, tt_i128 desired)
@@ -336,11 +406,12 @@ static bool differs(tt_i128 stored, tt_i128 desired)
 
 /* ---- reconciliation ---- */
 
-static struct tt_str format_amount(size_t i, tt_i128 amount, char out[TT_QUANTITY_TEXT_SIZE])
+static struct tt_str format_amount(const struct quota_pass *rec, size_t i, tt_i128 amount,
+                                   char out[TT_QUANTITY_TEXT_SIZE])
 {
-    const struct tt_quantity quantity = {amount * resources[i].nano, resources[i].is_binary
-                                                                         ? TT_QUANTITY_BINARY
-                                                                         : TT_QUANTITY_DECIMAL};
+    const struct tt_quantity quantity = {amount * rec->resources[i].nano,
+                                         rec->resources[i].is_binary ? TT_QUANTITY_BINARY
+                                                                     : TT_QUANTITY_DECIMAL};
     return tt_str(out, amount != NO_LIMIT ? tt_quantity_format(&quantity, out) : 0);
 }
 
@@ -350,13 +421,13 @@ static int fill(const struct quota_pass *rec, struct tt_object *object, struct t
     yyjson_mut_val *hard = yyjson_mut_obj(object->doc);
     yyjson_mut_val *spec = TT_JSON_BUILD(object->doc, "{hard: %}", TT_IN(hard));
     bool ok = spec != NULL && tt_json_put(object->doc, object->root, TT_STR("spec"), spec);
-    for (size_t i = 0; ok && i < RESOURCES; i++) {
+    for (size_t i = 0; ok && i < rec->resource_count; i++) {
         char text[TT_QUANTITY_TEXT_SIZE];
-        ok = tt_object_annotate(object, tt_str_c(resources[i].peak),
-                                format_amount(i, rec->peak.of[i], text), NULL) == TT_OK &&
+        ok = tt_object_annotate(object, tt_str_c(rec->resources[i].peak),
+                                format_amount(rec, i, rec->peak.of[i], text), NULL) == TT_OK &&
              (rec->hard.of[i] == NO_LIMIT ||
-              tt_json_put_str(object->doc, hard, tt_str_c(resources[i].hard),
-                              format_amount(i, rec->hard.of[i], text)));
+              tt_json_put_str(object->doc, hard, tt_str_c(rec->resources[i].hard),
+                              format_amount(rec, i, rec->hard.of[i], text)));
     }
     return ok ? TT_OK : TT_TOO_LARGE(err, "the default quota");
 }
@@ -387,8 +458,9 @@ static int visit_quota(void *ctx, const struct tt_view *view, struct tt_err *err
 {
     struct quota_pass *rec = ctx;
     (void)err; /* cannot fail */
-    for (size_t i = 0; i < RESOURCES && !tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME); i++) {
-        rec->is_limited[i] |= tt_quota_limits_requests(view->root, resources[i].name);
+    for (size_t i = 0;
+         i < rec->resource_count && !tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME); i++) {
+        rec->is_limited[i] |= tt_quota_limits_requests(view->root, rec->resources[i].name);
     }
     return TT_OK;
 }
@@ -422,11 +494,13 @@ static int compute_limits(struct quota_pass *rec, struct default_quotas *quotas,
 {
     const struct tt_object_ref all = {.resource = TT_STR("resourcequotas"), .ns = rec->pass->ns};
     bool is_due = quotas->is_outdated && rec->pass->monotonic_ms >= quotas->due_ms;
-    int r = tt_pass_each(rec->pass, &all, visit_quota, rec, err);
-    if (r == TT_OK && (quotas->usage == NULL || is_due)) {
-        r = measure(quotas, scaler, err);
+    int r = quotas->usage == NULL || is_due ? measure(quotas, scaler, err) : TT_OK;
+    rec->resources = quotas->resources;
+    rec->resource_count = quotas->resource_count;
+    if (r == TT_OK) {
+        r = tt_pass_each(rec->pass, &all, visit_quota, rec, err);
     }
-    for (size_t i = 0; r == TT_OK && i < RESOURCES; i++) {
+    for (size_t i = 0; r == TT_OK && i < rec->resource_count; i++) {
         decide(rec, quotas, i);
     }
     return r;
@@ -440,7 +514,8 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
                                       .ns = pass->ns,
                                       .name = TT_STR(TT_DEFAULT_QUOTA_NAME)};
     struct quota_pass rec = {.pass = pass};
-    bool is_enabled = false, has_limit = false, has_changed = false;
+    bool is_enabled = false, has_changed = false;
+    size_t limit_count = 0;
     int r = tt_pass_get(pass, &ref, &rec.quota, err);
     if (r == TT_OK) {
         r = check_enabled(pass, &is_enabled, err);
@@ -454,12 +529,13 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
     if (pass->monotonic_ms < quotas->due_ms) { /* this pass may have replaced the batched one */
         tt_pass_requeue_after(pass, quotas->due_ms - pass->monotonic_ms);
     }
-    for (size_t i = 0; is_enabled && i < RESOURCES; i++) {
-        has_limit |= rec.hard.of[i] != NO_LIMIT;
+    for (size_t i = 0; i < rec.resource_count; i++) {
+        limit_count += rec.hard.of[i] != NO_LIMIT;
         has_changed |= differs(stored_hard(&rec, i), rec.hard.of[i]) ||
                        differs(stored_peak(&rec, i), rec.peak.of[i]);
     }
-    if (!has_limit) {
+    has_changed |= limit_count != yyjson_obj_size(tt_json_get(rec.quota.root, "spec.hard"));
+    if (limit_count == 0) {
         return rec.quota.item != NULL ? tt_pass_delete(pass, &rec.quota, -1, err) : TT_OK;
     }
     return has_changed ? write_quota(&rec, err) : TT_OK;

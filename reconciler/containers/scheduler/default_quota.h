@@ -1,5 +1,5 @@
 /* Maintains the default ResourceQuota of each namespace that has tenants, so that one namespace
- * cannot reserve all CPU, memory and ephemeral storage of the nodes (ADR 0565). It runs in the
+ * cannot reserve all CPU, memory, storage and devices of the nodes (ADR 0565). It runs in the
  * scheduler's controller, because it reads the reservations from the scheduler's cache.
  *
  * Ownership: the caller owns the struct. It borrows the cache during a call.

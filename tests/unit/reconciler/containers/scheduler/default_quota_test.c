@@ -237,6 +237,35 @@ static void only_shared_pools_add_capacity(void **state)
     world_free(world);
 }
 
+static void devices_are_limited_to_a_share_of_at_least_one(void **state)
+{
+    struct world *world = cluster_new(SETTING("enabled"));
+    (void)state;
+    add_node(world, "g",
+             ",\"a.io/gpu\":\"8\",\"a.io/two\":\"2\",\"a.io/one\":\"1\",\"a.io/none\":\"0\","
+             "\"hugepages-1Gi\":\"2Gi\",\"hugepages-2Mi\":\"0\"");
+    add_namespace(world, "new", TENANTS);
+    settle(world);
+    assert_limit(world, "new", "requests.a.io/gpu", "6");
+    assert_limit(world, "team", "requests.a.io/two", "1");
+    assert_limit(world, "team", "requests.a.io/one", "1");
+    assert_limit(world, "team", "requests.a.io/none", "1");
+    assert_limit(world, "team", "requests.hugepages-1Gi", "1Gi");
+    assert_limit(world, "team", "requests.hugepages-2Mi", "");
+    add_pod(world, "other", "\"a.io/gpu\":\"4\"", "");
+    settle(world);
+    assert_limit(world, "team", "requests.a.io/gpu", "3");
+    world_create(
+        world, "v1", "ResourceQuota", "team",
+        "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"requests.a.io/gpu\":\"8\"}}}");
+    settle(world);
+    assert_limit(world, "team", "requests.a.io/gpu", "");
+    world_delete(world, world_ref("", "nodes", "", "g"));
+    settle(world);
+    assert_limit(world, "team", "requests.a.io/one", "");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +277,7 @@ int main(void)
         cmocka_unit_test(quota_of_an_administrator_replaces_the_default),
         cmocka_unit_test(annotations_select_the_namespaces),
         cmocka_unit_test(dedicated_node_counts_only_for_its_namespace),
+        cmocka_unit_test(devices_are_limited_to_a_share_of_at_least_one),
         cmocka_unit_test(only_shared_pools_add_capacity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
