@@ -60,6 +60,7 @@ struct tt_admission_plugin {
     X(admission_vpa_pod_plugin)                                                                    \
     X(admission_vpa_plugin)                                                                        \
     X(admission_resize_plugin)                                                                     \
+    X(admission_node_reservation_plugin)                                                           \
     X(admission_pod_security_plugin)                                                               \
     X(admission_job_plugin)                                                                        \
     X(admission_autoscaler_plugin)                                                                 \

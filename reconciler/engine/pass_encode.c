@@ -1,5 +1,6 @@
 /* Turns the writes of a pass into one transaction: encrypts them, checks the store's limits and
  * shortens updates to edits. */
+#include "reconciler/engine/eviction/force_remove.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -30,8 +31,10 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
     size_t compare_count = 0;
     for (size_t i = 0; i < pass->write_count; i++) {
         const struct tt_pass_write *write = &pass->writes[i];
-        compares[compare_count++] =
-            (struct tt_compare){.key = write->key, .mod_revision = write->mod_revision};
+        if (write->mod_revision != PASS_ANY_REVISION) {
+            compares[compare_count++] =
+                (struct tt_compare){.key = write->key, .mod_revision = write->mod_revision};
+        }
         int r = encode_write(pass, write, &ops[i], err);
         if (r != TT_OK) {
             return r;
@@ -51,7 +54,8 @@ int tt_pass_encode(const struct tt_pass *pass, struct tt_str actor, struct tt_by
         return r;
     }
     for (size_t i = 0; i < pass->write_count; i++) {
-        tt_txn_op_to_edit(&ops[i], &compares[i], pass->version);
+        const struct tt_compare compare = {pass->writes[i].key, pass->writes[i].mod_revision};
+        tt_txn_op_to_edit(&ops[i], &compare, pass->version);
     }
     TT_AUTO_BUF struct tt_buf events;
     tt_buf_init(&events, TT_TXN_SIZE_MAX);

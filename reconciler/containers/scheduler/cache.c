@@ -384,6 +384,12 @@ static void set_deleting(struct pod_info *pod, bool is_deleting)
     counted_pod_set_deleting(&pod->counted, is_deleting);
 }
 
+static uint64_t parse_deletion(struct tt_str timestamp)
+{
+    uint64_t ms = 0;
+    return timestamp.len == 0 || (tt_time_parse(timestamp, &ms) && ms > 0) ? ms : 1;
+}
+
 void sched_cache_nominate(struct pod_info *pod, struct node_info *node)
 {
     tt_list_remove(&pod->nomination);
@@ -438,7 +444,8 @@ static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struc
     retry_dependents(cache, pod);
 }
 
-static void add_pod(struct sched_cache *cache, const struct tt_view *view)
+static void add_pod(struct sched_cache *cache, const struct tt_view *view,
+                    struct evictions evictions)
 {
     struct tt_str node = tt_view_str(view, "spec.nodeName");
     struct tt_str key = view->item->key;
@@ -458,6 +465,8 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view)
     tt_list_init(&pod->in_uncounted);
     pod->priority = tt_view_i64(view, "spec.priority", 0);
     pod->is_deleting = tt_view_is_deleting(view);
+    pod->deletion_ms = parse_deletion(tt_view_str(view, "metadata.deletionTimestamp"));
+    pod->evictions = evictions;
     pod->is_daemon = tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
                      tt_str_eq_c(owner, "DaemonSet");
     if (tt_map_set(cache->pods_by_key, key, pod, NULL) != TT_OK) {
@@ -486,9 +495,9 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
     struct pod_info *pod = tt_map_get(cache->pods_by_key, key);
     struct tt_view view;
     if (keeps_charge(pod, observer, change)) {
-        bool is_deleting =
-            tt_observe_text(observer, change->item, TT_STR("metadata"), TT_STR("deletionTimestamp"))
-                .len > 0;
+        pod->deletion_ms = parse_deletion(tt_observe_text(
+            observer, change->item, TT_STR("metadata"), TT_STR("deletionTimestamp")));
+        bool is_deleting = pod->deletion_ms != 0;
         if (!tt_list_empty(&pod->link) ||
             (is_deleting && (pod->is_preempted || !pod->is_deleting))) {
             retry_dependents(cache, pod);
@@ -500,11 +509,13 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
     }
     bool was_charged = pod != NULL && pod->node != NULL;
     bool had_counts = pod != NULL && pod->counted.holds.count > 0;
+    struct evictions evictions = {0};
     if (pod != NULL) {
+        evictions = pod->evictions;
         remove_pod(cache, pod);
     }
     if (tt_observe_view(observer, change->item, &view)) {
-        add_pod(cache, &view);
+        add_pod(cache, &view, evictions);
     }
     if (was_charged) {
         retry_all(cache);
@@ -561,7 +572,7 @@ static void undo_preemption(struct node_info *node)
 {
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        set_deleting(pod, pod->is_deleting && !pod->is_preempted);
+        set_deleting(pod, pod->deletion_ms != 0);
         pod->is_preempted = false;
     }
 }

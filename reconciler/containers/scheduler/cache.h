@@ -50,6 +50,13 @@ struct node_info {
     uint32_t slot;             /* its unique index in the selector counts */
     struct tt_list pods;       /* by on_node; the pods summed in `requested` */
     struct tt_list nominees;   /* by nomination; pods that preempted others here */
+    uint64_t held_until_ms;    /* monotonic; see reservation_hold */
+    int64_t held_priority;
+};
+/* The attempts to preempt a pod. */
+struct evictions {
+    uint64_t revision; /* of the pod at the last attempt */
+    uint64_t count;    /* of its revisions that had an attempt */
 };
 struct pod_info {
     struct tt_list link;         /* in a queue or assumed list; otherwise unlinked */
@@ -61,14 +68,16 @@ struct pod_info {
     struct resources requests;
     struct counted_pod counted; /* its entry in the selector counts */
     int64_t priority;           /* higher is scheduled first */
-    bool is_deleting;           /* it is being deleted */
-    bool is_preempted;          /* by a run whose commit is not observed yet */
-    bool is_daemon;             /* a DaemonSet pod, bound by its controller */
-    bool is_counted;            /* it holds the selector counts of its required terms */
-    bool is_conflicted;         /* the commit of its last attempt failed */
-    uint64_t growth_note;       /* hash of the node autoscaler's last Event about it */
-    struct tt_str ns;           /* part of `key` */
-    struct tt_str key;          /* the store key, stored after the struct */
+    uint64_t deletion_ms;       /* its observed deletionTimestamp; 0: none */
+    struct evictions evictions;
+    bool is_deleting;     /* it is being deleted */
+    bool is_preempted;    /* by a run whose commit is not observed yet */
+    bool is_daemon;       /* a DaemonSet pod, bound by its controller */
+    bool is_counted;      /* it holds the selector counts of its required terms */
+    bool is_conflicted;   /* the commit of its last attempt failed */
+    uint64_t growth_note; /* hash of the node autoscaler's last Event about it */
+    struct tt_str ns;     /* part of `key` */
+    struct tt_str key;    /* the store key, stored after the struct */
 };
 struct sched_cache {
     struct tt_map *pods_by_key;   /* owned; key to struct pod_info */

@@ -4,28 +4,48 @@
 
 #include <stdlib.h>
 
+#include "reconciler/containers/scheduler/victim.h"
+
+enum { NAMESPACES_MAX = 1 << 22 }; /* as many as the cache has pods */
+
 struct cost {
     size_t violations; /* victims that violate a budget */
     int64_t highest;   /* highest victim priority */
     tt_i128 sum;       /* of priorities, offset so that each victim adds cost */
 };
 
+/* The simulated state of one node. */
+struct trial {
+    const struct tt_pass *pass;  /* borrowed */
+    const struct demand *demand; /* borrowed */
+    struct preemption *choice;   /* borrowed; names the node */
+    struct resources used;
+    /* Owned; a namespace beyond its pod slots to the number (intptr_t) of its removed pods. */
+    struct tt_map *removed;
+};
+
+/* Orders pods for the reprieve: running before terminating, then by descending priority. */
 static int by_priority(const void *left, const void *right)
 {
     const struct pod_info *const *a = left, *const *b = right;
+    if ((*a)->is_deleting != (*b)->is_deleting) {
+        return (*a)->is_deleting ? 1 : -1;
+    }
     if ((*a)->priority != (*b)->priority) {
         return (*a)->priority > (*b)->priority ? -1 : 1;
     }
     return tt_str_cmp((*a)->key, (*b)->key);
 }
 
-bool preempt_is_pending(const struct pod_info *pod)
+/* Reports whether trusted lower-priority pods are terminating on the pod's nominated node. */
+static bool is_pending(const struct tt_pass *pass, const struct pod_info *pod)
 {
     const struct node_info *node = pod->nominee;
     const struct tt_list *at = node != NULL ? node->pods.next : NULL;
     while (at != NULL && at != &node->pods) {
         const struct pod_info *other = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        if (other->is_deleting && other->priority < pod->priority) {
+        if (other->is_deleting && other->priority < pod->priority &&
+            !victim_is_untrusted(pass, other, pod->ns)) {
             return true;
         }
         at = at->next;
@@ -33,24 +53,66 @@ bool preempt_is_pending(const struct pod_info *pod)
     return false;
 }
 
-/* Returns the node's potential victims in an array that the caller frees. *ret_used is the node's
- * usage without them and without terminating lower-priority pods, plus the nominated pods of at
- * least equal priority. */
-static size_t list_candidates(const struct node_info *node, const struct demand *demand,
-                              struct pod_info ***ret_pods, struct resources *ret_used)
+static bool is_untrusted(const struct trial *trial, const struct pod_info *pod)
 {
+    return victim_is_untrusted(trial->pass, pod, trial->demand->self->ns);
+}
+
+static bool is_preemptible(const struct trial *trial, const struct pod_info *pod)
+{
+    const struct demand *demand = trial->demand;
+    return pod->priority < demand->self->priority &&
+           (!pod->is_daemon || is_untrusted(trial, pod)) &&
+           (demand->topology == NULL || !topology_needs(demand->topology, &pod->counted));
+}
+
+/* Removes a pod from the trial's usage (sign -1), or adds it back (sign 1). As in node->requested,
+ * the pods beyond the slots of their namespace take no slot. */
+static void adjust(struct trial *trial, const struct pod_info *pod, int sign)
+{
+    int64_t excess = -sched_cache_slots_left(trial->choice->node, pod->ns);
+    resources_add_relevant(&trial->used, &pod->requests, sign, trial->demand->requests);
+    if (excess <= 0) {
+        return;
+    }
+    if (trial->removed == NULL) {
+        trial->removed = tt_map_new(NAMESPACES_MAX, NULL);
+    }
+    intptr_t before = (intptr_t)tt_map_get(trial->removed, pod->ns), after = before - sign;
+    TT_IGNORE(tt_map_set(trial->removed, pod->ns, (void *)after, NULL)); /* it has room for all */
+    if (before <= excess && after <= excess) {
+        trial->used.pods -= sign * pod->requests.pods;
+    }
+}
+
+/* Reports whether a terminating pod has no more than an untrusted victim's grace period left. */
+static bool ends_soon(const struct trial *trial, const struct pod_info *pod)
+{
+    return pod->is_preempted ||
+           pod->deletion_ms <= trial->pass->now_ms + VICTIM_GRACE_SECONDS_MAX * UINT64_C(1000);
+}
+
+/* Returns the node's potential victims in an array that the caller frees. Sets trial->used to the
+ * node's usage without them and without terminating lower-priority pods, plus the nominated pods of
+ * at least equal priority. */
+static size_t list_candidates(struct trial *trial, struct pod_info ***ret_pods)
+{
+    const struct node_info *node = trial->choice->node;
+    const struct demand *demand = trial->demand;
     size_t count = 0, capacity = 0;
     struct pod_info **pods = NULL;
-    *ret_used = (struct resources){.cpu_milli = 0};
-    resources_add_relevant(ret_used, &node->requested, 1, demand->requests);
+    resources_add_relevant(&trial->used, &node->requested, 1, demand->requests);
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        if (pod->priority >= demand->self->priority || pod->is_daemon ||
-            (demand->topology != NULL && topology_needs(demand->topology, &pod->counted))) {
+        if (!is_preemptible(trial, pod)) {
             continue;
         }
-        resources_add_relevant(ret_used, &pod->requests, -1, demand->requests);
-        if (pod->is_deleting) {
+        adjust(trial, pod, -1);
+        if (pod->is_deleting && !is_untrusted(trial, pod)) {
+            continue;
+        }
+        if (pod->is_deleting && ends_soon(trial, pod)) {
+            trial->choice->has_untrusted = true;
             continue;
         }
         if (count == capacity) {
@@ -62,7 +124,7 @@ static size_t list_candidates(const struct node_info *node, const struct demand 
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != demand->self && pod->priority >= demand->self->priority) {
-            resources_add_relevant(ret_used, &pod->requests, 1, demand->requests);
+            resources_add_relevant(&trial->used, &pod->requests, 1, demand->requests);
         }
     }
     *ret_pods = pods;
@@ -87,37 +149,41 @@ static int64_t slots_without(const struct node_info *node, struct tt_str ns,
     return slots;
 }
 
-/* Selects the victims on one node. Returns false if preemption does not help there or needs too
- * many victims. */
-static bool try_node(struct node_info *node, const struct demand *demand,
-                     struct preemption *ret_choice, size_t *work)
+/* Selects the victims on one node. Returns false if preemption does not help there. A node on which
+ * untrusted pods terminate qualifies without victims, because it needs a reservation. */
+static bool try_node(const struct tt_pass *pass, struct node_info *node,
+                     const struct demand *demand, struct preemption *ret_choice, size_t *work)
 {
     struct pod_info **pods = NULL;
-    struct resources used;
-    size_t count = list_candidates(node, demand, &pods, &used);
-    int64_t slots = slots_without(node, demand->self->ns, pods, count);
-    bool helps = count > 0 && slots > 0 && fits(node, &used, demand);
+    struct trial trial = {.pass = pass, .demand = demand, .choice = ret_choice};
     *ret_choice = (struct preemption){.node = node};
+    size_t count = list_candidates(&trial, &pods);
+    int64_t slots = slots_without(node, demand->self->ns, pods, count);
+    bool helps =
+        (count > 0 || ret_choice->has_untrusted) && slots > 0 && fits(node, &trial.used, demand);
     *work += count + 1;
-    if (helps) {
+    if (helps && count > 0) {
         qsort(pods, count, sizeof(struct pod_info *), by_priority);
     }
     for (size_t i = 0; helps && i < count; i++) {
-        resources_add_relevant(&used, &pods[i]->requests, 1, demand->requests);
+        adjust(&trial, pods[i], 1);
         bool is_own = tt_str_eq(pods[i]->ns, demand->self->ns);
-        if (slots - is_own > 0 && fits(node, &used, demand)) {
+        if (slots - is_own > 0 && fits(node, &trial.used, demand)) {
             slots -= is_own;
             continue; /* reprieved */
         }
-        resources_add_relevant(&used, &pods[i]->requests, -1, demand->requests);
-        helps = ret_choice->victim_count < PREEMPT_VICTIMS_MAX;
-        if (helps) {
+        adjust(&trial, pods[i], -1);
+        ret_choice->has_untrusted = ret_choice->has_untrusted || is_untrusted(&trial, pods[i]);
+        if (ret_choice->victim_count < PREEMPT_VICTIMS_MAX) {
             ret_choice->victims[ret_choice->victim_count++] = pods[i];
+        } else {
+            ret_choice->deferred_count++;
         }
     }
-    resources_fini(&used);
+    resources_fini(&trial.used);
+    tt_map_free(trial.removed);
     tt_free(pods);
-    return helps && ret_choice->victim_count > 0;
+    return helps && (ret_choice->victim_count > 0 || ret_choice->has_untrusted);
 }
 
 static struct cost cost_of(const struct preemption *choice, const struct preempt_guard *guard)
@@ -126,10 +192,11 @@ static struct cost cost_of(const struct preemption *choice, const struct preempt
     guard->begin(guard->ctx);
     for (size_t i = 0; i < choice->victim_count; i++) {
         const struct pod_info *pod = choice->victims[i];
-        cost.violations += guard->violates_budget(guard->ctx, pod);
+        cost.violations += !pod->is_deleting && guard->violates_budget(guard->ctx, pod);
         cost.highest = pod->priority > cost.highest ? pod->priority : cost.highest;
         cost.sum += (tt_i128)pod->priority - INT32_MIN + 1;
     }
+    cost.sum += (tt_i128)choice->deferred_count * ((tt_i128)cost.highest - INT32_MIN + 1);
     return cost;
 }
 
@@ -146,7 +213,16 @@ void preempt_choose(const struct sched_cache *cache, const struct demand *demand
 {
     struct cost least = {.violations = SIZE_MAX};
     size_t tried = 0;
-    ret_choice->node = NULL;
+    struct node_info *nominee = demand->self->nominee;
+    if (nominee != NULL && nominee->arena != NULL && ranking_allows(nominee, demand) &&
+        try_node(guard->pass, nominee, demand, ret_choice, work) && ret_choice->has_untrusted) {
+        return; /* a tenant must not lure the pod away from its reservation */
+    }
+    *ret_choice = (struct preemption){.node = NULL};
+    if (is_pending(guard->pass, demand->self)) {
+        ret_choice->node = nominee;
+        return;
+    }
     for (size_t i = 0; i < cache->node_count && tried < PREEMPT_NODES_MAX; i++) {
         struct preemption choice;
         ++*work;
@@ -154,7 +230,7 @@ void preempt_choose(const struct sched_cache *cache, const struct demand *demand
             continue;
         }
         tried++;
-        if (!try_node(cache->nodes[i], demand, &choice, work)) {
+        if (!try_node(guard->pass, cache->nodes[i], demand, &choice, work)) {
             continue;
         }
         struct cost cost = cost_of(&choice, guard);

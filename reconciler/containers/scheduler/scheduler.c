@@ -31,6 +31,8 @@
 #include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/price_score.h"
 #include "reconciler/containers/scheduler/ranking.h"
+#include "reconciler/containers/scheduler/reservation.h"
+#include "reconciler/containers/scheduler/victim.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -361,42 +363,8 @@ static void charge_budgets(struct schedule_pass *rec, const struct preemption *c
     }
 }
 
-/* Deletes a victim gracefully and sets its DisruptionTarget condition. */
-static int evict_victim(const struct schedule_pass *rec, const struct pod_info *victim,
-                        const struct node_info *node, struct tt_err *err)
-{
-    const struct tt_item *item = tt_version_get(rec->pass->version, victim->key);
-    const struct tt_condition condition = {
-        .type = "DisruptionTarget",
-        .status = "True",
-        .reason = "PreemptionByScheduler",
-        .message = TT_STR("default-scheduler: preempting to accommodate a higher priority pod")};
-    const struct tt_deletion_options options = {.now_ms = rec->pass->now_ms, .grace_seconds = -1};
-    enum tt_deletion deletion = TT_DELETION_UNCHANGED;
-    struct tt_object object;
-    struct tt_view view;
-    TT_ASSERT(item != NULL);
-    int r = tt_pass_view(rec->pass, item, &view, err);
-    r = r ? r : tt_pass_edit(rec->pass, &view, &object, err);
-    if (r == TT_OK && !tt_object_set_condition(&object, &condition, rec->pass->now_ms, false)) {
-        r = TT_FAIL(err, TT_ETOOLARGE, "set the DisruptionTarget condition: memory limit exceeded");
-    }
-    r = r ? r : tt_object_prepare_delete(&object, &options, &deletion, err);
-    if (r == TT_OK && deletion == TT_DELETION_REMOVE) {
-        r = tt_pass_remove(rec->pass, &view, err);
-    } else if (r == TT_OK && deletion == TT_DELETION_MARK) {
-        r = tt_pass_replace(rec->pass, &view, &object, err);
-    }
-    if (r == TT_OK) {
-        tt_pass_event(rec->pass, &view, TT_EVENT_NORMAL, "Preempted",
-                      "Preempted by pod %.*s on node %s", TT_STR_ARG(tt_view_uid(&rec->pod)),
-                      node->name);
-    }
-    return r;
-}
-
 /* Keeps the victims that fit into one transaction, and at least one. The pod preempts the others
- * when these are gone. */
+ * in later batches. */
 static void limit_victims(const struct schedule_pass *rec, struct preemption *choice)
 {
     enum { VICTIMS_SIZE_MAX = 512 << 10 };
@@ -411,14 +379,19 @@ static void limit_victims(const struct schedule_pass *rec, struct preemption *ch
 }
 
 /* Evicts the victims and nominates the current pod, all or nothing, because other pods could take
- * the space without the nomination. */
-static int evict_victims(struct schedule_pass *rec, const struct preemption *choice,
-                         struct tt_err *err)
+ * the space without the nomination. After a conflict, commits a new reservation without the
+ * victims, so that a tenant cannot prevent it by replacing them. */
+static int evict_victims(struct schedule_pass *rec, struct preemption *choice, struct tt_err *err)
 {
     size_t writes = rec->pass->write_count, events = rec->pass->event_count;
-    int r = TT_OK;
+    int r = choice->node->arena != NULL
+                ? reservation_raise(rec->pass, choice->node, rec->self->priority, err)
+                : TT_OK;
+    if (choice->has_untrusted && rec->self->is_conflicted && rec->pass->write_count > writes) {
+        choice->victim_count = 0;
+    }
     for (size_t i = 0; r == TT_OK && i < choice->victim_count; i++) {
-        r = evict_victim(rec, choice->victims[i], choice->node, err);
+        r = victim_evict(rec->pass, choice->victims[i], &rec->pod, err);
     }
     size_t after_victims = rec->pass->write_count;
     sched_cache_nominate(rec->self, choice->node);
@@ -433,8 +406,9 @@ static int evict_victims(struct schedule_pass *rec, const struct preemption *cho
         sched_cache_preempt(choice->victims[i]);
     }
     charge_budgets(rec, choice);
-    if (rec->pass->write_count == after_victims) { /* the pod's status is unchanged, so no event */
-        rec->pass->requeue_after_ms = CONTINUE_MS; /* will release it from the assumed list */
+    /* If the pod's status is unchanged, no event will release it from the assumed list. */
+    if (after_victims > writes && rec->pass->write_count == after_victims) {
+        rec->pass->requeue_after_ms = CONTINUE_MS;
     }
     return TT_OK;
 }
@@ -443,16 +417,12 @@ static int evict_victims(struct schedule_pass *rec, const struct preemption *cho
  * deleted. */
 static int preempt(struct schedule_pass *rec, const struct demand *demand, struct tt_err *err)
 {
-    const struct preempt_guard guard = {begin_choice, violates_budget, rec};
+    const struct preempt_guard guard = {rec->pass, begin_choice, violates_budget, rec};
     struct preemption choice = {.node = NULL};
-    if (preempt_is_pending(rec->self)) {
-        return mark_unschedulable(rec, &rec->pod, err);
+    if (!tt_str_eq_c(tt_view_str(&rec->pod, "spec.preemptionPolicy"), "Never")) {
+        preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
     }
     sched_cache_nominate(rec->self, NULL);
-    if (tt_str_eq_c(tt_view_str(&rec->pod, "spec.preemptionPolicy"), "Never")) {
-        return mark_unschedulable(rec, &rec->pod, err);
-    }
-    preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
     limit_victims(rec, &choice);
     return choice.node != NULL ? evict_victims(rec, &choice, err)
                                : mark_unschedulable(rec, &rec->pod, err);
@@ -477,6 +447,9 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
     if (rec->problem == NULL) {
         node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
         demand.topology = rec->ranking->topology;
+    }
+    if (node != NULL && node == waiting->nominee) {
+        reservation_hold(rec->pass, node, waiting->priority);
     }
     if (node != NULL) {
         r = claims_select_node(rec->pass, &rec->claims, tt_str_c(node->name), err);
@@ -583,6 +556,9 @@ static void update_price_scores(struct scheduler *self, const struct tt_pass *pa
 static int reconcile_other(struct scheduler *self, struct tt_pass *pass, struct tt_str key,
                            struct tt_err *err)
 {
+    if (tt_str_eq_c(key, RESERVATIONS_KEY)) {
+        return reservations_reconcile(pass, self->cache, err);
+    }
     const struct autoscaler scaler = {pass, self->cache,
                                       tt_price_cache_get(&self->prices, pass->version)};
     return default_quotas_is_key(key) ? default_quotas_reconcile(self->quotas, &scaler, err)
@@ -655,6 +631,12 @@ static bool observe_pod(struct scheduler *self, const struct tt_change *change, 
     if (cpu_ns >= OBSERVED_NS_MIN) {
         sched_shares_charge(&self->cache->shares, ns, cpu_ns, self->meter.stalled_ns);
     }
+    const struct pod_info *pod = has_work && change->item != NULL
+                                     ? tt_map_get(self->cache->pods_by_key, change->item->key)
+                                     : NULL;
+    if (pod != NULL && pod->nominee != NULL) {
+        tt_observe_add(observer, TT_STR(RESERVATIONS_KEY), RESERVATIONS_PERIOD_MS);
+    }
     return has_work;
 }
 
@@ -709,6 +691,7 @@ static void free_schedule(struct tt_controller *base)
 static const struct tt_controller declaration = {
     .name = "scheduler",
     .component = "default-scheduler",
+    .always_key = RESERVATIONS_KEY,
     .observe = observe_schedule,
     .reconcile = reconcile_schedule,
     .is_cpu_exempt = true, /* it charges namespaces for their pods itself */

@@ -11,6 +11,7 @@
  * available. Daemon pods tolerate the node condition taints. */
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
+#include "model/kinds/workloads/node_reservation.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
@@ -221,10 +222,13 @@ static bool add_tolerations(yyjson_mut_doc *pod)
 }
 
 /* Clears a rejected create and schedules a retry, so that the pods within the quota are still
- * created. pod_create has recorded the Event. */
-static int retry_later(struct daemonset_pass *rec, struct tt_err *err)
+ * created. pod_create has recorded the Event. A reserved node does not stop the creation of pods on
+ * other nodes. */
+static int retry_later(struct daemonset_pass *rec, struct tt_str node, struct tt_err *err)
 {
-    rec->is_rejected = true;
+    const struct tt_item *row = NULL;
+    int r = tt_pass_row(rec->pass, TT_STR(TT_RESERVATION_TABLE), node, &row, NULL);
+    rec->is_rejected = r != TT_OK || row == NULL || rec->created == CHANGES_MAX;
     rec->pass->requeue_after_ms = RETRY_MS;
     tt_err_init(err);
     return TT_OK;
@@ -249,7 +253,7 @@ static int create(struct daemonset_pass *rec, struct tt_str node, struct tt_err 
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
     int r = pod_create(rec->pass, &rec->set, pod, err);
-    return r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating ? retry_later(rec, err) : r;
+    return r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating ? retry_later(rec, node, err) : r;
 }
 
 static int delete_pod(struct daemonset_pass *rec, struct member *pod, struct tt_err *err)

@@ -35,7 +35,7 @@ static void plugins_of_a_resource_run_in_order(void **state)
     (void)state;
     assert_chain("", "pods",
                  "ServiceAccount RuntimeClass PodNodeSelector Priority CrossNamespacePodAffinity "
-                 "LimitRanger VerticalPodAutoscalerPods PodResize PodSecurity");
+                 "LimitRanger VerticalPodAutoscalerPods PodResize NodeReservation PodSecurity");
     assert_chain("", "persistentvolumeclaims",
                  "LimitRanger StorageObjectInUseProtection DefaultStorageClass");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");

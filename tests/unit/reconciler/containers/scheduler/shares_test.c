@@ -299,7 +299,7 @@ static void resource_names_of_others_do_not_slow_an_attempt(void **state)
         size_t work = 0;
         assert_null(rankings_choose(rankings, &cache, &demand, &ranking, &work));
         assert_int_equal(ranking->rejections[PORT_TAKEN], 1);
-        preempt_choose(&cache, &demand, NULL, &choice, &work);
+        preempt_choose(&cache, &demand, &(struct preempt_guard){0}, &choice, &work);
     }
     rankings_free(rankings);
     resources_fini(&node.allocatable);

@@ -1,0 +1,20 @@
+/* The store record t/node-reservations/<node>, which the scheduler keeps while it preempts pods on
+ * the node. Admission then keeps tenants' pods of lower priority off the node (ADR 0583).
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_WORKLOADS_NODE_RESERVATION_H
+#define MODEL_KINDS_WORKLOADS_NODE_RESERVATION_H
+
+#include "base/buf.h"
+
+#define TT_RESERVATION_TABLE "node-reservations"
+#define TT_NOT_RESERVED      INT64_MIN
+
+/* Appends the JSON text of a reservation for pods of at least `priority`. */
+void tt_reservation_write(struct tt_buf *json, int64_t priority);
+/* Returns the priority in the JSON text of a reservation, or TT_NOT_RESERVED if it has none. */
+int64_t tt_reservation_priority(struct tt_str json);
+
+#endif

@@ -1,0 +1,90 @@
+#include "reconciler/containers/scheduler/reservation.h"
+
+#include <stdio.h>
+
+#include "model/kinds/workloads/node_reservation.h"
+#include "reconciler/containers/scheduler/victim.h"
+
+#define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
+
+enum { HOLD_MS = 5000 };
+
+static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
+{
+    if (priority == TT_NOT_RESERVED) {
+        return tt_pass_remove_row(pass, TT_STR(TT_RESERVATION_TABLE), node, err);
+    }
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, 64);
+    tt_reservation_write(&json, priority);
+    return tt_pass_put_row(pass, TT_STR(TT_RESERVATION_TABLE), node, &json, err);
+}
+
+int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
+                      struct tt_err *err)
+{
+    char key[TT_KEY_SIZE_MAX];
+    (void)snprintf(key, sizeof key, ROW_PREFIX "%s", node->name); /* a name fits */
+    const struct tt_item *row = tt_version_get(pass->version, tt_str_c(key));
+    if ((row != NULL && tt_reservation_priority(row->value.bytes) >= priority) ||
+        tt_pass_has_written(pass, tt_str_c(key))) {
+        return TT_OK;
+    }
+    return write_row(pass, tt_str_c(node->name), priority, err);
+}
+
+/* Returns the node's nominated pod of the highest priority, or NULL. */
+static const struct pod_info *highest_nominee(const struct node_info *node)
+{
+    const struct pod_info *highest = NULL;
+    for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
+        highest = highest == NULL || pod->priority > highest->priority ? pod : highest;
+    }
+    return highest;
+}
+
+/* Lowers or removes a reservation that exceeds the node's nominations. */
+static int lower(struct tt_pass *pass, const struct sched_cache *cache, const struct tt_item *row,
+                 struct tt_err *err)
+{
+    struct tt_str name = tt_str_skip(row->key, sizeof ROW_PREFIX - 1);
+    const struct node_info *node = tt_map_get(cache->nodes_by_name, name);
+    const struct pod_info *pod = node != NULL ? highest_nominee(node) : NULL;
+    int64_t priority = pod != NULL ? pod->priority : TT_NOT_RESERVED;
+    int64_t stored = tt_reservation_priority(row->value.bytes);
+    bool is_held =
+        node != NULL && pass->monotonic_ms < node->held_until_ms && node->held_priority >= stored;
+    return is_held || priority >= stored ? TT_OK : write_row(pass, name, priority, err);
+}
+
+int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache,
+                           struct tt_err *err)
+{
+    struct tt_scan *scan = NULL;
+    const struct tt_item *row;
+    int r = tt_scan_new(pass->version, TT_STR(ROW_PREFIX), TT_STR("t/" TT_RESERVATION_TABLE "0"), 0,
+                        &scan, err);
+    while (r == TT_OK && (row = tt_scan_next(scan)) != NULL) {
+        tt_pass_requeue_after(pass, RESERVATIONS_PERIOD_MS);
+        r = lower(pass, cache, row, err);
+    }
+    tt_scan_free(scan);
+    for (size_t i = 0; r == TT_OK && i < cache->node_count; i++) {
+        const struct pod_info *pod = highest_nominee(cache->nodes[i]);
+        if (pod != NULL) {
+            tt_pass_requeue_after(pass, RESERVATIONS_PERIOD_MS);
+            r = reservation_raise(pass, cache->nodes[i], pod->priority, err);
+            r = r ? r : victim_remove_overdue(pass, pod, err);
+        }
+    }
+    return r;
+}
+
+void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority)
+{
+    if (pass->monotonic_ms >= node->held_until_ms || priority >= node->held_priority) {
+        node->held_until_ms = pass->monotonic_ms + HOLD_MS;
+        node->held_priority = priority;
+    }
+}

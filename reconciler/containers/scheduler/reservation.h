@@ -1,0 +1,28 @@
+/* Maintains the reservations (model/kinds/workloads/node_reservation.h) of the nodes that have nominated
+ * pods. A preemption creates the reservation, and a periodic key lowers or removes it.
+ *
+ * Ownership: borrows the pass and the scheduler cache.
+ * Thread: the engine's loop.
+ * Errors: those of a pass. */
+#ifndef RECONCILER_CONTAINERS_SCHEDULER_RESERVATION_H
+#define RECONCILER_CONTAINERS_SCHEDULER_RESERVATION_H
+
+#include "reconciler/containers/scheduler/cache.h"
+
+#define RESERVATIONS_KEY "*reservations" /* no object has this name */
+
+enum { RESERVATIONS_PERIOD_MS = 5000 };
+
+/* Adds a write that reserves the node for `priority`, unless it is reserved for at least that
+ * priority or the pass already writes its reservation. */
+int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
+                      struct tt_err *err) TT_MUST_USE;
+/* Reconciles RESERVATIONS_KEY: updates all reservations from the nominations, and removes overdue
+ * victims. Requeues the key while a reservation or a nomination exists. */
+int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache,
+                           struct tt_err *err) TT_MUST_USE;
+/* Keeps the node's reservation for a few seconds after the binding of a nominated pod, because an
+ * agent admits the pods that it receives together in any order. */
+void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority);
+
+#endif

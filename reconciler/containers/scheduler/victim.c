@@ -1,0 +1,104 @@
+/* A tenant can make every write to its pod conflict: both the scheduler's deletion and the agent's
+ * final status. The fallback for both is a removal without a precondition, after which the agent
+ * kills the containers (ADR 0511). */
+#include "reconciler/containers/scheduler/victim.h"
+
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/pass_capacity.h"
+#include "reconciler/engine/eviction/force_remove.h"
+
+enum {
+    CONFLICTS_MAX = 10, /* more than the updates of a pod that is starting */
+    OVERDUE_MS = 60000, /* an unreachable node is no longer ready by then */
+};
+
+bool victim_is_untrusted(const struct tt_pass *pass, const struct pod_info *victim,
+                         struct tt_str preemptor_ns)
+{
+    return !tt_str_eq(victim->ns, preemptor_ns) && tt_pass_has_tenants(pass, victim->ns);
+}
+
+static int force_delete(struct tt_pass *pass, const struct tt_item *item, const char *cause,
+                        struct tt_err *err)
+{
+    struct tt_view view;
+    int r = tt_pass_peek(pass, item, &view, err);
+    r = r ? r : tt_pass_remove_unconditionally(pass, &view, err);
+    if (r == TT_OK) {
+        tt_pass_event(pass, &view, TT_EVENT_WARNING, "Preempted",
+                      "Force-deleted for a pod of higher priority, because %s", cause);
+    }
+    return r;
+}
+
+static int delete_gracefully(struct tt_pass *pass, const struct tt_view *view, bool is_untrusted,
+                             struct tt_err *err)
+{
+    const struct tt_condition condition = {
+        .type = "DisruptionTarget",
+        .status = "True",
+        .reason = "PreemptionByScheduler",
+        .message = TT_STR("default-scheduler: preempting to accommodate a higher priority pod")};
+    int64_t grace = tt_view_i64(view, "spec.terminationGracePeriodSeconds", 0);
+    bool is_capped = is_untrusted &&
+                     (tt_view_is_deleting(view) || grace < 0 || grace > VICTIM_GRACE_SECONDS_MAX);
+    const struct tt_deletion_options options = {
+        .now_ms = pass->now_ms, .grace_seconds = is_capped ? VICTIM_GRACE_SECONDS_MAX : -1};
+    enum tt_deletion deletion = TT_DELETION_UNCHANGED;
+    struct tt_object object;
+    int r = tt_pass_edit(pass, view, &object, err);
+    if (r == TT_OK && !tt_object_set_condition(&object, &condition, pass->now_ms, false)) {
+        r = TT_FAIL(err, TT_ETOOLARGE, "set the DisruptionTarget condition: memory limit exceeded");
+    }
+    r = r ? r : tt_object_prepare_delete(&object, &options, &deletion, err);
+    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
+        return r;
+    }
+    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(pass, view, err)
+                                          : tt_pass_replace(pass, view, &object, err);
+}
+
+int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_view *preemptor,
+                 struct tt_err *err)
+{
+    const struct tt_item *item = tt_version_get(pass->version, victim->key);
+    bool is_untrusted = victim_is_untrusted(pass, victim, preemptor->ref.ns);
+    struct tt_view view;
+    TT_ASSERT(item != NULL);
+    victim->evictions.count += victim->evictions.revision != item->mod_revision;
+    victim->evictions.revision = item->mod_revision;
+    if (is_untrusted && victim->evictions.count > CONFLICTS_MAX) {
+        return force_delete(pass, item, "updates kept conflicting with its deletion", err);
+    }
+    int r = tt_pass_view(pass, item, &view, err);
+    r = r ? r : delete_gracefully(pass, &view, is_untrusted, err);
+    if (r == TT_ETOOLARGE && is_untrusted && tt_pass_check_memory(pass, TT_OK, err) == TT_OK) {
+        tt_err_init(err);
+        return force_delete(pass, item, "it is too large to update", err);
+    }
+    if (r == TT_OK) {
+        tt_pass_event(pass, &view, TT_EVENT_NORMAL, "Preempted", "Preempted by pod %.*s on node %s",
+                      TT_STR_ARG(tt_view_uid(preemptor)), victim->node->name);
+    }
+    return r;
+}
+
+int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
+                          struct tt_err *err)
+{
+    const struct node_info *node = preemptor->nominee;
+    int r = TT_OK;
+    if (node->arena == NULL || !node->is_ready) {
+        return TT_OK;
+    }
+    for (const struct tt_list *at = node->pods.next; r == TT_OK && at != &node->pods;
+         at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (pod->deletion_ms != 0 && pod->deletion_ms + OVERDUE_MS <= pass->now_ms &&
+            pod->priority < preemptor->priority && victim_is_untrusted(pass, pod, preemptor->ns)) {
+            r = force_delete(pass, tt_version_get(pass->version, pod->key),
+                             "it did not finish after its grace period", err);
+        }
+    }
+    return r;
+}

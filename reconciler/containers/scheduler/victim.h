@@ -1,0 +1,25 @@
+/* Deletes the victims of a preemption, within a bounded time if a tenant controls them (ADR 0583).
+ *
+ * Ownership: borrows the pass and the scheduler cache.
+ * Thread: the engine's loop.
+ * Errors: those of a pass. */
+#ifndef RECONCILER_CONTAINERS_SCHEDULER_VICTIM_H
+#define RECONCILER_CONTAINERS_SCHEDULER_VICTIM_H
+
+#include "reconciler/containers/scheduler/cache.h"
+
+enum { VICTIM_GRACE_SECONDS_MAX = 30 }; /* of an untrusted victim; the default of a pod */
+
+/* Reports whether `victim` is in a namespace with tenants other than `preemptor_ns`. */
+bool victim_is_untrusted(const struct tt_pass *pass, const struct pod_info *victim,
+                         struct tt_str preemptor_ns);
+/* Adds the graceful deletion of a bound pod, and sets its DisruptionTarget condition. Caps the
+ * grace period of an untrusted victim, and force-deletes one that cannot be updated. */
+int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_view *preemptor,
+                 struct tt_err *err) TT_MUST_USE;
+/* Force-deletes the untrusted pods of lower priority that hold resources on the preemptor's
+ * nominated node long after their grace period. Does nothing if that node is not ready. */
+int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
+                          struct tt_err *err) TT_MUST_USE;
+
+#endif
