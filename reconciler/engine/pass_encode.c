@@ -1,7 +1,7 @@
 /* Turns the writes of a pass into one transaction: encrypts them, checks the store's limits and
  * shortens updates to edits. */
-#include "reconciler/engine/eviction/force_remove.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/eviction/force_remove.h"
 #include "reconciler/engine/pass_capacity.h"
 
 static int encrypt_value(const struct tt_pass *pass, struct tt_str key, struct tt_value *value,

@@ -11,7 +11,7 @@ int64_t tt_reservation_priority(struct tt_str json)
 {
     int64_t priority = 0;
     bool is_valid =
-        
+
         tt_str_to_i64(tt_json_find_value(json, TT_STR("priority")), &priority);
     return is_valid ? priority : TT_NOT_RESERVED;
 }

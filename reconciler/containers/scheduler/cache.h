@@ -52,6 +52,8 @@ struct node_info {
     struct tt_list nominees;   /* by nomination; pods that preempted others here */
     uint64_t held_until_ms;    /* monotonic; see reservation_hold */
     int64_t held_priority;
+    uint64_t contested_until_ms; /* monotonic; a tenant recently bypassed the scheduler here */
+    int64_t contested_priority;  /* the lowest of the pods that did */
 };
 /* The attempts to preempt a pod. */
 struct evictions {

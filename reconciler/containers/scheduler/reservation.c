@@ -4,10 +4,37 @@
 
 #include "model/kinds/workloads/node_reservation.h"
 #include "reconciler/containers/scheduler/victim.h"
+#include "reconciler/engine/cost/resize.h"
+#include "reconciler/engine/pass_capacity.h"
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
 
-enum { HOLD_MS = 5000 };
+enum { RESERVATIONS_PERIOD_MS = 5000, HOLD_MS = 5000, CONTESTED_MS = 15000 };
+
+void reservations_observe(const struct sched_cache *cache, const struct tt_change *change,
+                          struct tt_observer *observer)
+{
+    const struct tt_item *item = change->item;
+    const struct pod_info *pod = item != NULL ? tt_map_get(cache->pods_by_key, item->key) : NULL;
+    if (pod == NULL) {
+        return;
+    }
+    struct node_info *node = pod->node;
+    bool contests = node != NULL && node->arena != NULL &&
+                    tt_engine_has_tenants(observer->version, pod->ns) &&
+                    (change->prev != NULL ? tt_observe_is_resized(observer, change)
+                                          : item->create_revision == item->mod_revision);
+    if (contests) {
+        if (observer->now_ms >= node->contested_until_ms ||
+            pod->priority < node->contested_priority) {
+            node->contested_priority = pod->priority;
+        }
+        node->contested_until_ms = observer->now_ms + CONTESTED_MS;
+    }
+    if (contests || pod->nominee != NULL) {
+        tt_observe_add(observer, TT_STR(RESERVATIONS_KEY), RESERVATIONS_PERIOD_MS);
+    }
+}
 
 static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
 {
@@ -72,8 +99,12 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
     tt_scan_free(scan);
     for (size_t i = 0; r == TT_OK && i < cache->node_count; i++) {
         const struct pod_info *pod = highest_nominee(cache->nodes[i]);
-        if (pod != NULL) {
+        uint64_t until_ms =
+            tt_u64_max(cache->nodes[i]->contested_until_ms, cache->nodes[i]->held_until_ms);
+        if (pod != NULL || pass->monotonic_ms < until_ms) { /* a reservation may still commit */
             tt_pass_requeue_after(pass, RESERVATIONS_PERIOD_MS);
+        }
+        if (pod != NULL) {
             r = reservation_raise(pass, cache->nodes[i], pod->priority, err);
             r = r ? r : victim_remove_overdue(pass, pod, err);
         }
@@ -81,10 +112,18 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
     return r;
 }
 
-void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority)
+int reservation_hold(struct tt_pass *pass, struct node_info *node, const struct pod_info *pod,
+                     bool *ret_must_wait, struct tt_err *err)
 {
-    if (pass->monotonic_ms >= node->held_until_ms || priority >= node->held_priority) {
+    size_t writes = pass->write_count;
+    bool is_contested =
+        pass->monotonic_ms < node->contested_until_ms && pod->priority > node->contested_priority;
+    if ((is_contested || node == pod->nominee) &&
+        (pass->monotonic_ms >= node->held_until_ms || pod->priority >= node->held_priority)) {
         node->held_until_ms = pass->monotonic_ms + HOLD_MS;
-        node->held_priority = priority;
+        node->held_priority = pod->priority;
     }
+    int r = is_contested ? reservation_raise(pass, node, pod->priority, err) : TT_OK;
+    *ret_must_wait = pass->write_count > writes;
+    return r;
 }

@@ -4,8 +4,8 @@
 #include "reconciler/containers/scheduler/victim.h"
 
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/eviction/force_remove.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     CONFLICTS_MAX = 10, /* more than the updates of a pod that is starting */

@@ -11,8 +11,8 @@
  * available. Daemon pods tolerate the node condition taints. */
 #include "lib/json/build.h"
 #include "model/kinds/core/dedicated_node.h"
-#include "model/kinds/workloads/node_reservation.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/workloads/node_reservation.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"

@@ -24,10 +24,11 @@ static int check_reservation(struct tt_admission *admission, struct tt_object *p
         return TT_TOO_LARGE(err, "the pod");
     }
     const struct tt_item *row = tt_version_get(admission->version, tt_str_c(key));
-    if (row != NULL && tt_json_mut_get_i64(pod->root, "spec.priority", 0) < tt_reservation_priority(row->value.bytes)) {
+    if (row != NULL && tt_json_mut_get_i64(pod->root, "spec.priority", 0) <
+                           tt_reservation_priority(row->value.bytes)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: node \"%.*s\" is reserved for a pod of higher priority; "
-                       "retry when the preemption has finished",
+                       "retry after that pod has started",
                        admission_title(pod, admission->arena), TT_STR_ARG(node));
     }
     return tt_admission_compare(admission, tt_str_c(key), row != NULL ? row->mod_revision : 0, err);

@@ -157,6 +157,17 @@ static void node_is_reserved_until_after_the_binding(void **state)
     assert_true(may_bind(*state, "default"));
 }
 
+static void contested_node_is_reserved_without_a_preemption(void **state)
+{
+    add_pod(*state, "a", HALF, BOUND);
+    force_delete_pod(*state, "a");
+    preempt_from(*state, "prod");
+    assert_false(may_bind(*state, "default"));
+    assert_true(is_bound(*state));
+    advance(*state, 10);
+    assert_true(may_bind(*state, "default"));
+}
+
 static void reservation_ends_with_the_preemptor(void **state)
 {
     add_pod(*state, "a", HALF, BOUND);
@@ -279,6 +290,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(namespace_without_tenants_is_unaffected, setup, teardown),
         cmocka_unit_test_setup_teardown(overdue_victim_is_force_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(node_is_reserved_until_after_the_binding, setup, teardown),
+        cmocka_unit_test_setup_teardown(contested_node_is_reserved_without_a_preemption, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(reservation_ends_with_the_preemptor, setup, teardown),
         cmocka_unit_test_setup_teardown(daemonset_yields_only_the_reserved_node, setup, teardown),
         cmocka_unit_test_setup_teardown(batches_do_not_wait_for_each_other, setup, teardown),
