@@ -35,9 +35,6 @@ bool eviction_is_shared(const struct eviction *eviction, const char *ns)
 void eviction_charge_images(struct eviction *eviction)
 {
     const struct usages *all = &eviction->scanned;
-    const struct disk_usage allowance = {
-        eviction->observed[EVICTION_IMAGEFS].capacity / ALLOWANCE_DIVISOR,
-        eviction->observed[EVICTION_IMAGEFS_INODES].capacity / ALLOWANCE_DIVISOR};
     for (size_t index = 0; index < all->count; index++) {
         const char *ns = all->items[index].pod->namespace;
         size_t first = 0;
@@ -46,9 +43,23 @@ void eviction_charge_images(struct eviction *eviction)
         }
         if (!eviction_is_shared(eviction, ns)) {
             all->items[index].images = all->items[index].uncharged = (struct disk_usage){0};
-        } else if (first == index) {
-            usage_charge_images(all->items, all->count, ns, allowance);
+            continue;
         }
+        if (first < index) {
+            continue;
+        }
+        struct disk_usage allowance = {
+            eviction->observed[EVICTION_IMAGEFS].capacity / ALLOWANCE_DIVISOR,
+            eviction->observed[EVICTION_IMAGEFS_INODES].capacity / ALLOWANCE_DIVISOR};
+        size_t count =
+            eviction_is_one_fs(eviction) && eviction->reserved > 0 ? eviction->volumes.count : 0;
+        for (size_t i = 0; i < count; i++) {
+            const struct local_volume *volume = &eviction->volumes.items[i];
+            if (strcmp(volume->namespace, ns) == 0) {
+                allowance.bytes = without(allowance.bytes, volume->capacity);
+            }
+        }
+        usage_charge_images(all->items, all->count, ns, allowance);
     }
 }
 

@@ -582,9 +582,6 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
             usage_add_image(
                 eviction->scanned.items, eviction->scanned.count, layer, &eviction->storage,
                 tt_map_get(eviction->storage.removable_images, tt_str_c(container->image_ref)));
-            usage->images_ms = tt_u64_max(usage->images_ms, container->started_ms > 0
-                                                                ? (uint64_t)container->started_ms
-                                                                : UINT64_MAX);
         }
         if (layer->directory[0] != '\0') {
             continue; /* the pool measures it */

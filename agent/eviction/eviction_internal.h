@@ -105,7 +105,8 @@ void eviction_refresh_baseline(struct eviction *eviction);
 bool eviction_is_workload(const struct pod *pod);
 /* Reports whether `ns` shares the node with another namespace, apart from system pods. */
 bool eviction_is_shared(const struct eviction *eviction, const char *ns);
-/* Charges each namespace on a shared node for the images beyond its allowance. */
+/* Charges each namespace on a shared node for the images beyond its allowance. Its volumes use the
+ * allowance first, because they could otherwise leave less free space than that. */
 void eviction_charge_images(struct eviction *eviction);
 /* Sets `is_entitled` of the scanned pods, and returns the pod to evict or NULL. */
 const struct pod_usage *eviction_choose_for_disk(struct eviction *eviction,

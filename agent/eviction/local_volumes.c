@@ -116,11 +116,6 @@ void local_volumes_measure(struct local_volumes *volumes, const struct usage_sca
             walk.entries_left = scan->entries_max;
         }
         volume->used = usage_measure_directory(volume->directory, scan->root, &walk);
-        struct stat link, node; /* the directory of a preallocated volume is a link */
-        if (lstat(volume->directory, &link) == 0 && S_ISLNK(link.st_mode) &&
-            stat(scan->root, &node) == 0 && link.st_dev == node.st_dev) {
-            volume->allocated_ms = (uint64_t)link.st_mtime * 1000;
-        }
     }
 }
 

@@ -16,7 +16,6 @@ struct local_volume {
     int64_t capacity;            /* bytes */
     struct disk_usage baseline;  /* its usage when the disk last had ample space */
     struct disk_usage used;
-    uint64_t allocated_ms; /* Unix time; 0 = not a preallocated image on nodefs */
 };
 struct local_volumes {
     struct local_volume *items; /* owned; sorted by namespace */
@@ -55,7 +54,7 @@ struct tt_map *local_volumes_measure_baseline(const char *root, const atomic_boo
  * has a baseline of 0. */
 void local_volumes_list(struct local_volumes *volumes, const struct claims *claims,
                         const struct tt_map *baseline);
-/* Sets `used` and `allocated_ms` of each listed volume; they are 0 outside the file system of
+/* Sets `used` of each listed volume; it is 0 for a volume that is not on the file system of
  * scan->root. Limits the entries per namespace and returns early as usage_measure does. */
 void local_volumes_measure(struct local_volumes *volumes, const struct usage_scan *scan);
 /* Returns the namespace whose volumes have the largest charge. The charge is their total growth

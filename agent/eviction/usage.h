@@ -34,8 +34,7 @@ struct pod_usage {
     struct disk_usage layers;    /* writable layers and runtime directories */
     struct disk_usage images;    /* see usage_charge_images */
     struct disk_usage uncharged; /* the images' blobs, and their layers within the allowance */
-    uint64_t images_ms; /* Unix time of the last container start, which can change an image */
-    bool is_entitled;   /* its namespace is within its disk entitlement */
+    bool is_entitled;            /* its namespace is within its disk entitlement */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */

@@ -64,8 +64,7 @@ static struct {
     uint64_t tick_ms;     /* the last delay of the timer */
     int64_t disk, memory; /* available without the pods */
     int64_t image_size, blob_size;
-    int64_t volume_size; /* of a new volume of the namespace "tenant" */
-    uint64_t relief_ms;  /* from then on, the disk has ample space; 0 = never */
+    uint64_t relief_ms; /* from then on, the disk has ample space; 0 = never */
     const char *pulling;
     unsigned evictions;
     bool has_pressure[TT_PRESSURES], has_backoff;
@@ -208,13 +207,7 @@ void fake_unblock(struct claims *claims)
 void fake_list_volumes(struct local_volumes *volumes, const struct claims *claims,
                        const struct tt_map *baseline)
 {
-    (void)claims, (void)baseline;
-    volumes->count = 1;
-    volumes->items = TT_NEW(struct local_volume);
-    *volumes->items = (struct local_volume){.namespace = tt_xstrdup("tenant"),
-                                            .directory = tt_xstrdup(""),
-                                            .capacity = sim.volume_size,
-                                            .allocated_ms = INT64_MAX};
+    (void)volumes, (void)claims, (void)baseline;
 }
 
 void fake_set_node_backoff(struct node *node, struct tt_str namespaces)
@@ -333,9 +326,8 @@ static struct sim_pod *add_pod(const char *ns, const char *request)
     TT_AUTO_FREE char *json = tt_xasprintf(
         "{\"metadata\":{\"uid\":\"%c\",\"namespace\":\"%s\",\"name\":\"p\"},\"spec\":{"
         "\"containers\":[{\"name\":\"c\",\"resources\":{\"requests\":{\"ephemeral-storage\":"
-        "\"%s\"}}}]},\"status\":{\"startTime\":\"2026-01-01T00:00:%02zuZ\"}}",
-        (int)('a' + sim.count), ns, request, sim.count);
-    sim.count++;
+        "\"%s\"}}}]}}",
+        (int)('a' + sim.count++), ns, request);
     assert_int_equal(pod_new(tt_str_c(json), &pod->pod, NULL), TT_OK);
     pod->image = "";
     return pod;
@@ -602,35 +594,25 @@ static void assert_only_eviction(const struct sim_pod *pod)
     assert_int_equal(sim.evictions, 1);
 }
 
-static void newest_significant_request_is_revoked(void **state)
+static void large_request_is_revoked_before_small_pods_and_images(void **state)
 {
     (void)state;
-    add_pod("old", "700Mi")->files = 700 * MI;
     struct sim_pod *pod = add_pod("tenant", "5Gi");
-    pod->files = 200 * MI;
-    add_pod("new", "40Mi")->files = 40 * MI;
-    add_pod("old", "0")->files = 3 * MI;
+    pod->files = 950 * MI;
     add_pod("small", "0")->files = 3 * MI;
+    add_pod("new", "0")->image = "own";
+    sim.image_size = sim.blob_size = 70 * MI;
     assert_only_eviction(pod);
 }
 
-static void new_image_of_an_old_pod_does_not_displace_requests(void **state)
+static void pod_with_a_large_image_is_evicted_before_a_request_is_revoked(void **state)
 {
     (void)state;
     struct sim_pod *pod = add_pod("tenant", "0");
     pod->image = "own";
-    sim.image_size = sim.blob_size = 70 * MI; /* only the sum is significant */
+    pod->files = MI;
+    sim.image_size = sim.blob_size = 70 * MI;
     add_pod("a", "1Gi")->files = 950 * MI;
-    assert_only_eviction(pod);
-}
-
-static void new_volume_counts_against_its_namespace(void **state)
-{
-    (void)state;
-    struct sim_pod *pod = add_pod("tenant", "1Gi");
-    pod->files = 200 * MI;
-    add_pod("a", "750Mi")->files = 750 * MI;
-    sim.volume_size = 500 * MI;
     assert_only_eviction(pod);
 }
 
@@ -726,9 +708,8 @@ int main(void)
         TEST(brief_pressure_from_the_host_evicts_no_pod),
         TEST(small_namespace_is_not_evicted_for_unattributed_usage),
         TEST(pod_within_its_request_is_not_evicted_in_vain),
-        TEST(newest_significant_request_is_revoked),
-        TEST(new_image_of_an_old_pod_does_not_displace_requests),
-        TEST(new_volume_counts_against_its_namespace),
+        TEST(large_request_is_revoked_before_small_pods_and_images),
+        TEST(pod_with_a_large_image_is_evicted_before_a_request_is_revoked),
         TEST(small_pull_is_canceled_before_a_request_is_revoked),
         TEST(observations_have_jitter),
     };
