@@ -35,9 +35,10 @@ static bool minimize(yyjson_mut_doc *doc, yyjson_mut_val *profile)
 {
     yyjson_mut_arr_iter names = yyjson_mut_arr_iter_with(
         tt_json_mut_get(yyjson_mut_doc_get_root(doc), "process.capabilities.bounding"));
-    bool is_admin = false;
+    bool is_admin = false, may_profile = false;
     for (yyjson_mut_val *name; (name = yyjson_mut_arr_iter_next(&names)) != NULL;) {
         is_admin |= yyjson_mut_equals_str(name, "CAP_SYS_ADMIN");
+        may_profile |= yyjson_mut_equals_str(name, "CAP_PERFMON");
     }
     yyjson_mut_val *rules = is_admin
                                 ? yyjson_mut_arr(doc)
@@ -48,6 +49,11 @@ static bool minimize(yyjson_mut_doc *doc, yyjson_mut_val *profile)
                                                 TT_IN(deny(doc, "add_key", ENOSYS, 0)),
                                                 TT_IN(deny(doc, "keyctl", ENOSYS, 0)),
                                                 TT_IN(deny(doc, "request_key", ENOSYS, 0)));
+    /* The kernel charges the buffers of perf events to no cgroup. */
+    if (!is_admin && !may_profile &&
+        !yyjson_mut_arr_append(rules, deny(doc, "perf_event_open", EPERM, 0))) {
+        return false;
+    }
     (void)tt_json_remove(profile, TT_STR("defaultErrnoRet")); /* may be absent */
     return rules != NULL && tt_json_put(doc, profile, TT_STR("syscalls"), rules) &&
            tt_json_put_str(doc, profile, TT_STR("defaultAction"), TT_STR("SCMP_ACT_ALLOW"));

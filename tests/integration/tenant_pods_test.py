@@ -185,6 +185,7 @@ class TenantPodsTest(unittest.TestCase):
                 SHOW(SYS_add_key, 0, 0, 0, 0, 0); /* otherwise EFAULT */
                 SHOW(SYS_request_key, 0, 0, 0, 0);
                 SHOW(SYS_keyctl, -1); /* otherwise EOPNOTSUPP */
+                SHOW(SYS_perf_event_open, 0, 0, 0, 0, -1L); /* otherwise EINVAL */
             }"""
         explicit = {"securityContext": {"seccompProfile": {"type": "RuntimeDefault"}}}
         for name, more, other in (("unset", {}, 0), ("explicit", explicit, errno.EPERM)):
@@ -198,7 +199,7 @@ class TenantPodsTest(unittest.TestCase):
             shutil.copy(f"{self.cluster.dir}/calls", program)
             self.assertEqual(self.nodes["n1"].execute(container, "/tmp/calls"),
                              f"{errno.ENOSYS} {errno.ENOSYS} {errno.EPERM} {errno.EPERM} {other} "
-                             + f"{other or errno.ENOSYS} " * 3)
+                             + f"{other or errno.ENOSYS} " * 3 + f"{errno.EPERM} ")
         with self.assertRaisesRegex(AssertionError, "Unconfined"):
             self.create("tenant", pod("unconfined", "n1", SLEEP, securityContext={
                 "seccompProfile": {"type": "Unconfined"}}))  # fmt: skip
