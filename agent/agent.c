@@ -163,7 +163,6 @@ static void runtime_changed(void *ctx)
     struct agent *agent = ctx;
     if (agent->sync != NULL) {
         sync_runtime_changed(agent->sync);
-        memory_monitor_wake(agent->memory);
     }
 }
 
@@ -231,7 +230,6 @@ static void pod_changed(void *ctx, enum tt_informer_change change,
     } else {
         pod_cache_put(agent->options.root, object->uid, object->json);
         sync_pod_changed(agent->sync, object->json);
-        memory_monitor_wake(agent->memory);
     }
 }
 
@@ -490,8 +488,7 @@ static void open_node(struct agent *agent, struct sync_limits capacity)
                                              .root = o->root,
                                              .options = &o->eviction};
     agent->eviction = eviction_new(&eviction);
-    int64_t threshold = thresholds_value(&o->eviction.hard[EVICTION_MEMORY], capacity.memory);
-    agent->memory = memory_monitor_new(agent->loop, agent->sync, threshold);
+    agent->memory = memory_monitor_new(agent->loop, agent->sync);
 }
 
 /* Returns the directory in which container logs are published, or NULL. */

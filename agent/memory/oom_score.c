@@ -1,11 +1,16 @@
 /* The kubelet's formula, lowered by 500 and applied to the requests of the whole pod. */
 #include "agent/memory/oom_score.h"
 
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/intmath.h"
 
 enum { GUARANTEED = -997, BURSTABLE_MIN = 3, BEST_EFFORT = 500 };
+enum { PROCESSES_MAX = 32768 }; /* per container */
 
 int oom_score_of(const struct pod *pod)
 {
@@ -18,4 +23,42 @@ int oom_score_of(const struct pod *pod)
         (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), UINT64_C(8) << 30);
     uint64_t part = tt_u64_min((uint64_t)pod_requests(pod).memory, capacity) * 1000 / capacity;
     return BEST_EFFORT - (int)tt_u64_min(part + 1, BEST_EFFORT - BURSTABLE_MIN);
+}
+
+/* Sets a process's score, unless it is that of a sandbox. A score that is written with
+ * CAP_SYS_RESOURCE is also the lowest that the process and its children can select; see proc(5). */
+static void set_process_score(const char *root, long pid, int score)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/proc/%ld/oom_score_adj", root, pid);
+    char text[16] = "";
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    long current = pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
+    if (current >= GUARANTEED && current != 0 && current != score) {
+        (void)dprintf(fd, "%d", score);
+    }
+    (void)close(fd); /* the write has taken effect */
+}
+
+void oom_score_apply(const struct counters_host *host, const char *cgroup, int score)
+{
+    TT_AUTO_FREE char *children = tt_xasprintf("%s/*", cgroup);
+    TT_AUTO_FREE char *pattern = counters_procs_path(host, children);
+    glob_t found = {0};
+    (void)glob(pattern, GLOB_NOSORT, NULL, &found); /* no match is fine */
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        FILE *processes = fopen(found.gl_pathv[i], "re");
+        if (processes == NULL) {
+            continue;
+        }
+        /* With cgroup v2, a container that keeps forking can make its list endless. */
+        char line[32];
+        for (int n = 0; n < PROCESSES_MAX && fgets(line, sizeof line, processes) != NULL; n++) {
+            set_process_score(host->root, strtol(line, NULL, 10), score);
+        }
+        (void)fclose(processes); /* read-only */
+    }
+    globfree(&found);
 }

@@ -2,11 +2,12 @@
  * its usage, in thousandths of the memory, is highest. See ADR 0574.
  *
  * Ownership: arguments are borrowed.
- * Thread: the loop thread.
+ * Thread: the loop thread; any for oom_score_apply.
  * Errors: none. */
 #ifndef AGENT_MEMORY_OOM_SCORE_H
 #define AGENT_MEMORY_OOM_SCORE_H
 
+#include "agent/metrics/counters.h"
 #include "agent/pod/pod.h"
 
 enum { OOM_SCORE_MAX = 1000 };
@@ -14,5 +15,8 @@ enum { OOM_SCORE_MAX = 1000 };
 /* Returns the score with which the pod's containers start. The QoS classes have the same order as
  * in Kubernetes, but a process within the pod's requests ranks below any with OOM_SCORE_MAX. */
 int oom_score_of(const struct pod *pod);
+/* Sets the score of the containers in the pod's `cgroup`. Can block. Ignores errors, because a
+ * process can exit at any time. */
+void oom_score_apply(const struct counters_host *host, const char *cgroup, int score);
 
 #endif

@@ -248,37 +248,33 @@ static uint64_t reclaimable_slab_v1(const struct counters_host *host, const char
     return is_known ? tt_u64_min(own, node_kib * 1024) : 0;
 }
 
-bool counters_read_memory(const struct counters_host *host, const char *cgroup,
-                          struct counters_memory *out)
+uint64_t counters_unreclaimable(const struct counters_host *host, const char *cgroup)
 {
     struct text text;
     bool is_v2 = host->is_unified;
     uint64_t usage = 0, active = 0, inactive = 0;
     uint64_t slab = is_v2 ? 0 : reclaimable_slab_v1(host, cgroup);
-    *out = (struct counters_memory){0};
     if (!first_number(read_memory_file(&text, host, cgroup, "usage_in_bytes", "current"), &usage)) {
-        return false;
+        return 0;
     }
     struct tt_str stat = read_memory_file(&text, host, cgroup, "stat", "stat");
     if (!find_number(stat, is_v2 ? "active_file" : "total_active_file", &active) ||
-        !find_number(stat, is_v2 ? "inactive_file" : "total_inactive_file", &inactive) ||
-        !find_number(stat, is_v2 ? "anon" : "total_rss", &out->anonymous)) {
-        return false;
+        !find_number(stat, is_v2 ? "inactive_file" : "total_inactive_file", &inactive)) {
+        return 0;
     }
     (void)find_number(stat, "slab_reclaimable", &slab); /* absent with cgroup v1 */
-    out->unreclaimable = usage - tt_u64_min(usage, active + inactive + slab);
-    return true;
+    return usage - tt_u64_min(usage, active + inactive + slab);
 }
 
 uint64_t counters_memory_headroom(const struct counters_host *host, const char *cgroup)
 {
     struct text text;
-    struct counters_memory memory;
     uint64_t limit = 0;
     bool is_limited =
         first_number(read_memory_file(&text, host, cgroup, "limit_in_bytes", "max"), &limit) &&
-        limit < INT64_MAX / 2 && counters_read_memory(host, cgroup, &memory);
-    return is_limited ? limit - tt_u64_min(limit, memory.unreclaimable) : UINT64_MAX;
+        limit < INT64_MAX / 2;
+    return is_limited ? limit - tt_u64_min(limit, counters_unreclaimable(host, cgroup))
+                      : UINT64_MAX;
 }
 
 struct counters_supply counters_memory_supply(const char *root)

@@ -42,13 +42,9 @@ uint64_t counters_read_pids(const struct counters_host *host, const char *cgroup
 /* Formats the path of the file that lists the cgroup's processes. The caller frees it. */
 char *counters_procs_path(const struct counters_host *host, const char *cgroup);
 
-struct counters_memory {
-    uint64_t unreclaimable; /* bytes; the usage without the page cache and the kernel's caches */
-    uint64_t anonymous;     /* bytes; private to processes */
-};
-/* Reads the memory usage of the cgroup and its descendants. Stores zeros on failure. */
-bool counters_read_memory(const struct counters_host *host, const char *cgroup,
-                          struct counters_memory *out);
+/* Returns the bytes of memory that the cgroup and its descendants use, without the page cache and
+ * the kernel's caches. Returns 0 on failure. */
+uint64_t counters_unreclaimable(const struct counters_host *host, const char *cgroup);
 /* Returns how many more bytes the cgroup's memory limit permits, or UINT64_MAX without a limit. */
 uint64_t counters_memory_headroom(const struct counters_host *host, const char *cgroup);
 

@@ -202,15 +202,11 @@ static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
     }
 }
 
-/* Raises the limits for a new sandbox. The runtime may have restarted since the previous one. */
-static void raise_kernel_limits(struct cri_driver *driver)
+static void raise_kernel_limits(void)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (driver->limits_socket[0] != '\0' &&
-        kernel_limits_raise(driver->limits_socket, &cause) != TT_OK &&
-        !driver->has_limits_warning) {
-        driver->has_limits_warning = true;
+    if (kernel_limits_raise(&cause) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "agent", "cannot raise the limits that pods share; see --kernel-limits",
                TT_F_ERR(&cause));
     }
@@ -224,7 +220,6 @@ int cri_run_sandbox(struct cri_op *op, struct tt_err *err)
     request.config = cri_sandbox_config(arena, op->call->pod, op->driver->base.name_server,
                                         op->call->attempt, op->call->log_directory);
     set_cgroup_parent(op, op->call->pod, request.config);
-    raise_kernel_limits(op->driver);
     request.runtime_handler = cri_text(op->call->handler);
     op->next = prepared;
     return cri_op_first(op, CRI_RUNTIME "RunPodSandbox", &request.base,
@@ -702,7 +697,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->devices = config->devices;
     driver->is_unified = pids_limit_is_unified();
     if (config->raises_limits) {
-        (void)snprintf(driver->limits_socket, sizeof driver->limits_socket, "%s", path.ptr);
+        raise_kernel_limits();
     }
     if (config->pids_limit > 0) {
         (void)tt_u64_digits(config->pids_limit, driver->pids_limit);

@@ -31,8 +31,6 @@ struct cri_driver {
     struct devices *devices;                     /* borrowed; may be NULL */
     char pids_limit[TT_U64_DIGITS_MAX + 1];      /* decimal; "" = unlimited */
     bool is_unified;                             /* the runtime applies pids_limit */
-    char limits_socket[108];                     /* for kernel_limits_raise; "" = disabled */
-    bool has_limits_warning;                     /* its failure was logged */
     bool has_pids_warning;                       /* a failure to apply it was logged */
     bool has_cgroup_warning;                     /* a failure to limit a namespace was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */

@@ -10,8 +10,7 @@
 
 #include "base/err.h"
 
-/* Raises the sysctls that the kernel has, and the rlimits of the container runtime that listens on
- * `socket_path`. CRI has no field for rlimits, so a new pod inherits those of the runtime. */
-int kernel_limits_raise(const char *socket_path, struct tt_err *err) TT_MUST_USE;
+/* Raises the sysctls that the kernel has. */
+int kernel_limits_raise(struct tt_err *err) TT_MUST_USE;
 
 #endif

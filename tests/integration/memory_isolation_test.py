@@ -16,7 +16,6 @@ from network_test import pod  # noqa: E402
 from nodes import CLONE_NEWNS, Nodes, skip_reason  # noqa: E402
 
 CLONE_NEWCGROUP = 0x02000000
-PR_CAPBSET_READ, CAP_SYS_RESOURCE = 23, 24
 IS_V2 = os.path.exists("/sys/fs/cgroup/cgroup.controllers")
 ROOT = Path("/sys/fs/cgroup" if IS_V2 else "/sys/fs/cgroup/memory")
 LIMIT = "memory.max" if IS_V2 else "memory.limit_in_bytes"
@@ -120,14 +119,7 @@ class MemoryIsolation(unittest.TestCase):
 
         wait_for(f"{name} has allocated", is_done)
 
-    def test_1_burst_of_small_processes_kills_only_its_own(self):
-        self.start("modest", hold(20), 22)
-        self.wait_allocated("modest")
-        self.start("greedy", hold(5, 20), 40)
-        self.wait_allocated("greedy", 20)
-        self.assertEqual(len(processes("modest", "dd")), 1)
-
-    def test_2_borrowed_memory_returns_to_the_pod_that_requested_it(self):
+    def test_1_borrowed_memory_returns_to_the_pod_that_requested_it(self):
         self.start("modest", f"sleep 1000; {hold(50)}", 55)
         (trigger,) = wait_for("modest waits", lambda: processes("modest", "sleep"))
         self.start("greedy", hold(5, 13), 10)
@@ -140,27 +132,14 @@ class MemoryIsolation(unittest.TestCase):
         self.wait_allocated("modest")
         self.assertEqual(len(processes("modest", "dd")), 1)
 
-    def test_3_borrowed_shared_memory_is_evicted_in_advance(self):
+    def test_2_unused_request_evicts_no_shared_memory(self):
         self.start("modest", "exec sleep 1000", 60)
-        self.start("greedy", f"dd if=/dev/zero of=/v/f bs=1M count={mib(70)}; exec sleep 1000")
-        wait_for("greedy is evicted", lambda: self.status("greedy")["phase"] == "Failed")
-        self.assertIn("shared and kernel memory", self.status("greedy")["message"])
-        self.cluster.call("DELETE", "/api/v1/namespaces/greedy/pods/greedy")
-        wait_for("greedy is gone", lambda: not (ROOT / "k8s.io/ns-greedy").exists())
-        self.start("greedy", "exec sleep 1000")
-        wait_for("greedy runs again", lambda: processes("greedy", "sleep"))
-        limit = ROOT / "k8s.io/ns-greedy" / LIMIT
-        wait_for("greedy cannot borrow",
-                 lambda: 0 < int(limit.read_text().replace("max", "0")) < mib(20) << 20)
+        self.start("greedy", f"head -c {mib(70)}m /dev/zero >/v/f; {hold(1)}")
+        self.wait_allocated("greedy")
+        wait_for("greedy runs, and ranks first", lambda: scores("greedy") == [1000])
+        self.assertEqual(self.status("greedy")["phase"], "Running")
 
-    def test_4_stopped_agent_leaves_no_limit(self):
-        limit = ROOT / "k8s.io/ns-small" / LIMIT
-        self.assertLess(int(limit.read_text()), CAPACITY_MIB << 20)
-        self.assertEqual(self.node.agent.stop(), 0)
-        self.assertEqual(limit.read_text(), (ROOT / "system" / LIMIT).read_text())
-        self.node.agent.start()
-
-    def test_5_only_memory_limits_the_kernel_objects_of_a_user(self):
+    def test_3_only_memory_limits_the_kernel_objects_of_a_user(self):
         # A tmpfs hides the machine's sysctls from the agent.
         instances = Path("/proc/sys/fs/inotify/max_user_instances")
         lan.sh(f"mount -t tmpfs none /proc/sys/fs; mkdir {instances.parent}; echo 128 >{instances}")
@@ -168,13 +147,8 @@ class MemoryIsolation(unittest.TestCase):
         self.node.agent.options += ["--kernel-limits", "raise"]
         self.node.agent.start()
         self.start("modest", "exec sleep 1000")
-        (process,) = wait_for("modest runs", lambda: processes("modest", "sleep"))
+        wait_for("modest runs", lambda: processes("modest", "sleep"))
         self.assertEqual(int(instances.read_text()), 2**31 - 1)
-        if lan.LIBC.prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) != 1:
-            self.assertIn("the container runtime's rlimits", self.node.log())
-            return
-        for name in ("pending signals", "msgqueue size", "locked memory"):
-            self.assertRegex((process / "limits").read_text(), f"{name} +unlimited")
 
 
 if __name__ == "__main__":
