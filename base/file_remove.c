@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@ enum {
  * terminate. */
 struct removal {
     int root_fd;        /* the directory being removed */
+    bool is_superuser;  /* the user needs no permissions */
     bool has_moved;     /* a directory was moved, so another round is needed */
     int result;         /* first error, or TT_OK */
     struct tt_err *err; /* borrowed; receives only the first error */
@@ -58,6 +60,22 @@ static int open_no_xdev(int dir_fd, const char *name, uint64_t flags)
     return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof how);
 }
 
+/* Gives the owner full access to the directory `fd`, which has O_PATH, and closes it. A program of
+ * the same user may have withheld that access. Accepts -1. */
+static void unlock_dir(int fd)
+{
+    struct stat info;
+    char path[32];
+    if (fd < 0) {
+        return;
+    }
+    if (fstat(fd, &info) == 0 && (info.st_mode & S_IRWXU) != S_IRWXU) {
+        (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+        (void)chmod(path, S_IRWXU); /* the removal reports a failure */
+    }
+    (void)close(fd); /* nothing was written */
+}
+
 static int fail_mount_point(struct tt_err *err, const char *name)
 {
     return TT_FAIL(err, TT_EBUSY, "%s is a mount point and was not removed: unmount it", name);
@@ -74,6 +92,9 @@ static void remove_entry(struct removal *removal, int dir_fd, const char *name, 
     if (errno != EISDIR && errno != EPERM) {
         removal_failed(removal, errno, "remove", name);
         return;
+    }
+    if (!removal->is_superuser) {
+        unlock_dir(open_no_xdev(dir_fd, name, O_PATH));
     }
     if (depth < DIR_DEPTH_MAX) {
         empty_dir(removal, dir_fd, name, depth);
@@ -116,6 +137,10 @@ static void empty_dir(struct removal *removal, int dir_fd, const char *name, uns
 
 static int remove_dir(const char *path, struct tt_err *err)
 {
+    bool is_superuser = geteuid() == 0;
+    if (!is_superuser) {
+        unlock_dir(open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    }
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open directory %s", path);
@@ -128,7 +153,8 @@ static int remove_dir(const char *path, struct tt_err *err)
     if (parent >= 0) {
         (void)close(parent);
     }
-    struct removal removal = {.root_fd = fd, .has_moved = true, .err = err};
+    struct removal removal = {
+        .root_fd = fd, .is_superuser = is_superuser, .has_moved = true, .err = err};
     for (unsigned i = 0; i < REMOVAL_ROUNDS_MAX && removal.has_moved; i++) {
         removal.has_moved = false;
         empty_dir(&removal, fd, ".", 0);

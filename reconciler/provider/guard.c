@@ -31,7 +31,7 @@
 #include "reconciler/provider/sandbox.h"
 
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 7 };
-enum { SPACE_CHECK_MS = 250, SCARCE_DIVISOR = 4, SHARE_DIVISOR = 16 };
+enum { SPACE_CHECK_MS = 250 };
 
 struct guard {
     char *dir;                /* working directory, removed on exit */
@@ -151,13 +151,17 @@ static void read_signals(struct guard *guard)
     }
 }
 
-/* Returns how many of a file system's `total` blocks or inodes one program may use. */
+/* Returns how many of a file system's `total` blocks or inodes one program may use. The share
+ * shrinks in steps, so that the largest users are killed first. */
 static uint64_t share_of(uint64_t available, uint64_t total)
 {
-    return available < total / SCARCE_DIVISOR ? total / SHARE_DIVISOR : UINT64_MAX;
+    if (available >= total / 2) {
+        return UINT64_MAX;
+    }
+    return available >= total / 4 ? total / 4 : total / 16;
 }
 
-/* Reports whether the working directory takes too much of a nearly full file system, which all
+/* Reports whether the working directory takes too much of a half-full file system, which all
  * programs share. An unreadable directory counts as too large, because it could hide anything. */
 static bool exceeds_share(const struct guard *guard)
 {

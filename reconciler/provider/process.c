@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/sm.h"
 #include "reconciler/provider/guard.h"
@@ -155,7 +156,10 @@ static void complete(struct tt_process_call *call)
                                  .message = tt_err_cause(&err),
                                  .cpu_us = report.cpu_us};
     end.is_out_truncated = call->is_truncated[PIPE_OUT];
-    TT_IGNORE(tt_dir_remove_tree(call->dir, NULL)); /* in case the guard was killed */
+    if (tt_dir_remove_tree(call->dir, NULL) != TT_OK) { /* in case the guard was killed */
+        TT_LOG(TT_LOG_WARN, "provider", "cannot remove a working directory; remove it manually",
+               TT_F_C("path", call->dir));
+    }
     call->runner->call_count--;
     call->done(call->ctx, &end);
     tt_sm_fini(&call->sm);

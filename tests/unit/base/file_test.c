@@ -1,5 +1,6 @@
 /* Tests base/file: whole-file reads, atomic replacement and directories. */
 #include "base/file.h"
+#include "base/mem.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -272,9 +273,30 @@ static void tree_removal_does_not_cross_mounts(void **state)
     drop_dir(dir);
 }
 
+static void owner_removes_a_tree_without_permissions(void **state)
+{
+    char root[] = "/tmp/tutti-locked-XXXXXX";
+    uid_t user = geteuid();
+    (void)state;
+    if (user == 0 && seteuid(65534) != 0) {
+        print_message("this user namespace has no unprivileged user\n");
+        skip();
+    }
+    assert_non_null(mkdtemp(root));
+    TT_AUTO_FREE char *outer = tt_xasprintf("%s/a", root);
+    TT_AUTO_FREE char *inner = tt_xasprintf("%s/a/b", root);
+    bool is_created = mkdir(outer, 0300) == 0 && mkdir(inner, 0) == 0 && chmod(root, 0500) == 0;
+    int r = tt_dir_remove_tree(root, NULL);
+    assert_int_equal(seteuid(user), 0);
+    assert_true(is_created);
+    assert_int_equal(r, TT_OK);
+    assert_int_equal(access(root, F_OK), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(owner_removes_a_tree_without_permissions),
         cmocka_unit_test(atomic_replace_leaves_no_temporary_file),
         cmocka_unit_test(read_rejects_oversized_and_missing_files),
         cmocka_unit_test(a_failed_replacement_keeps_the_old_file),
