@@ -183,11 +183,6 @@ bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns)
     return tt_capacity_has_tenants(pass->version, ns);
 }
 
-bool tt_engine_has_tenants(const struct tt_version *version, struct tt_str ns)
-{
-    return tt_capacity_has_tenants(version, ns);
-}
-
 struct tt_str tt_pass_node_selector(const struct tt_pass *pass, struct tt_str ns)
 {
     return tt_namespace_annotation(pass->version, ns, TT_STR(TT_NODE_SELECTOR_ANNOTATION));

@@ -55,8 +55,6 @@ uint64_t tt_pass_store_share(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the Namespace `ns` exists and is annotated as having tenants. Peeked views stay
  * valid. */
 bool tt_pass_has_tenants(const struct tt_pass *pass, struct tt_str ns);
-/* Reports the same for `version`, outside a pass. */
-bool tt_engine_has_tenants(const struct tt_version *version, struct tt_str ns);
 /* Returns the TT_NODE_SELECTOR_ANNOTATION of the Namespace `ns`, or "". */
 struct tt_str tt_pass_node_selector(const struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the passes that serve all namespaces have exceeded their write rate in `ns`, and

@@ -52,13 +52,12 @@ struct node_info {
     struct tt_list nominees;   /* by nomination; pods that preempted others here */
     uint64_t held_until_ms;    /* monotonic; see reservation_hold */
     int64_t held_priority;
-    uint64_t contested_until_ms; /* monotonic; a tenant recently bypassed the scheduler here */
-    int64_t contested_priority;  /* the lowest of the pods that did */
 };
 /* The attempts to preempt a pod. */
 struct evictions {
-    uint64_t revision; /* of the pod at the last attempt */
-    uint64_t count;    /* of its revisions that had an attempt */
+    uint64_t revision;   /* of the pod at the last attempt */
+    uint64_t count;      /* of its revisions that had an attempt */
+    uint64_t overdue_ms; /* monotonic; when it is force-deleted; 0: not scheduled */
 };
 struct pod_info {
     struct tt_list link;         /* in a queue or assumed list; otherwise unlinked */

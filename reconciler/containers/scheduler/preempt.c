@@ -9,6 +9,7 @@
 enum { NAMESPACES_MAX = 1 << 22 }; /* as many as the cache has pods */
 
 struct cost {
+    bool is_slow;      /* a tenant could otherwise lure the pod into waiting for a trusted one */
     size_t violations; /* victims that violate a budget */
     int64_t highest;   /* highest victim priority */
     tt_i128 sum;       /* of priorities, offset so that each victim adds cost */
@@ -33,6 +34,10 @@ static int by_priority(const void *left, const void *right)
     }
     if ((*a)->priority != (*b)->priority) {
         return (*a)->priority > (*b)->priority ? -1 : 1;
+    }
+    /* A DaemonSet pod cannot move. Owners can be forged, so this holds only within a namespace. */
+    if ((*a)->is_daemon != (*b)->is_daemon && tt_str_eq((*a)->ns, (*b)->ns)) {
+        return (*a)->is_daemon ? -1 : 1;
     }
     return tt_str_cmp((*a)->key, (*b)->key);
 }
@@ -85,13 +90,6 @@ static void adjust(struct trial *trial, const struct pod_info *pod, int sign)
     }
 }
 
-/* Reports whether a terminating pod has no more than an untrusted victim's grace period left. */
-static bool ends_soon(const struct trial *trial, const struct pod_info *pod)
-{
-    return pod->is_preempted ||
-           pod->deletion_ms <= trial->pass->now_ms + VICTIM_GRACE_SECONDS_MAX * UINT64_C(1000);
-}
-
 /* Returns the node's potential victims in an array that the caller frees. Sets trial->used to the
  * node's usage without them and without terminating lower-priority pods, plus the nominated pods of
  * at least equal priority. */
@@ -109,9 +107,10 @@ static size_t list_candidates(struct trial *trial, struct pod_info ***ret_pods)
         }
         adjust(trial, pod, -1);
         if (pod->is_deleting && !is_untrusted(trial, pod)) {
+            trial->choice->has_slow |= !victim_ends_soon(trial->pass, pod);
             continue;
         }
-        if (pod->is_deleting && ends_soon(trial, pod)) {
+        if (pod->is_deleting && victim_ends_soon(trial->pass, pod)) {
             trial->choice->has_untrusted = true;
             continue;
         }
@@ -188,7 +187,7 @@ static bool try_node(const struct tt_pass *pass, struct node_info *node,
 
 static struct cost cost_of(const struct preemption *choice, const struct preempt_guard *guard)
 {
-    struct cost cost = {.highest = INT64_MIN};
+    struct cost cost = {.is_slow = choice->has_untrusted && choice->has_slow, .highest = INT64_MIN};
     guard->begin(guard->ctx);
     for (size_t i = 0; i < choice->victim_count; i++) {
         const struct pod_info *pod = choice->victims[i];
@@ -202,6 +201,9 @@ static struct cost cost_of(const struct preemption *choice, const struct preempt
 
 static bool is_less(const struct cost *a, const struct cost *b)
 {
+    if (a->is_slow != b->is_slow) {
+        return b->is_slow;
+    }
     if (a->violations != b->violations) {
         return a->violations < b->violations;
     }

@@ -22,6 +22,7 @@ struct preemption {
     struct pod_info *victims[PREEMPT_VICTIMS_MAX];
     size_t victim_count;   /* 0: the pod only waits for terminating pods */
     size_t deferred_count; /* further victims, for later batches */
+    bool has_slow;         /* a trusted pod of lower priority has a long grace period left */
     bool has_untrusted;    /* among the victims or the terminating pods */
 };
 struct preempt_guard {

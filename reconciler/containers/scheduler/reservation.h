@@ -1,5 +1,5 @@
-/* Maintains the reservations of nodes (model/kinds/workloads/node_reservation.h). A preemption or a
- * binding to a contested node creates the reservation, and a periodic key lowers or removes it.
+/* Maintains the reservations (model/kinds/workloads/node_reservation.h) of the nodes with untrusted
+ * victims. A preemption creates the reservation, and a periodic key lowers or removes it.
  *
  * Ownership: borrows the pass and the scheduler cache.
  * Thread: the engine's loop.
@@ -11,10 +11,8 @@
 
 #define RESERVATIONS_KEY "*reservations" /* no object has this name */
 
-/* Marks a node as contested if a tenant creates or resizes a pod on it, and enqueues
- * RESERVATIONS_KEY if necessary. Call it after the cache has applied the change of the pod. */
-void reservations_observe(const struct sched_cache *cache, const struct tt_change *change,
-                          struct tt_observer *observer);
+enum { RESERVATIONS_PERIOD_MS = 5000 };
+
 /* Adds a write that reserves the node for `priority`, unless it is reserved for at least that
  * priority or the pass already writes its reservation. */
 int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
@@ -23,10 +21,8 @@ int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_
  * victims. Requeues the key while a reservation or a nomination exists. */
 int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache,
                            struct tt_err *err) TT_MUST_USE;
-/* Prepares the binding of a pod to its nominated node or to a contested one: reserves the node for
- * a few more seconds, because an agent admits the pods that it receives together in any order. Sets
- * *ret_must_wait if the pass must commit a new reservation before the binding. */
-int reservation_hold(struct tt_pass *pass, struct node_info *node, const struct pod_info *pod,
-                     bool *ret_must_wait, struct tt_err *err) TT_MUST_USE;
+/* Keeps the node's reservation for a few seconds after a preemption or a binding, because an
+ * agent admits the pods that it receives together in any order. */
+void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority);
 
 #endif

@@ -101,7 +101,7 @@ struct schedule_pass {
     struct tt_str ns;       /* of the first pod; "": none yet */
     bool is_mixed;          /* the pass has pods of several namespaces */
     bool is_isolated;       /* it has a conflicted pod, so it must not become mixed */
-    bool is_postponed;      /* the current pod awaits the matching of terms or a reservation */
+    bool is_postponed;      /* the matching of the current pod's terms is not complete */
 };
 
 /* A PodDisruptionBudget or, without a selector, the mark that those of `ns` have been read. */
@@ -384,9 +384,11 @@ static void limit_victims(const struct schedule_pass *rec, struct preemption *ch
 static int evict_victims(struct schedule_pass *rec, struct preemption *choice, struct tt_err *err)
 {
     size_t writes = rec->pass->write_count, events = rec->pass->event_count;
-    int r = choice->node->arena != NULL
-                ? reservation_raise(rec->pass, choice->node, rec->self->priority, err)
-                : TT_OK;
+    int r = TT_OK;
+    if (choice->has_untrusted && choice->node->arena != NULL) {
+        reservation_hold(rec->pass, choice->node, rec->self->priority);
+        r = reservation_raise(rec->pass, choice->node, rec->self->priority, err);
+    }
     if (choice->has_untrusted && rec->self->is_conflicted && rec->pass->write_count > writes) {
         choice->victim_count = 0;
     }
@@ -448,11 +450,10 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
         node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
         demand.topology = rec->ranking->topology;
     }
+    if (node != NULL && node == waiting->nominee) {
+        reservation_hold(rec->pass, node, waiting->priority);
+    }
     if (node != NULL) {
-        r = reservation_hold(rec->pass, node, waiting, &rec->is_postponed, err);
-        if (r != TT_OK || rec->is_postponed) {
-            return r;
-        }
         r = claims_select_node(rec->pass, &rec->claims, tt_str_c(node->name), err);
         r = r ? r : bind(rec, &rec->pod, node, err);
     } else if (rec->problem == NULL) {
@@ -628,10 +629,15 @@ static bool observe_pod(struct scheduler *self, const struct tt_change *change, 
     self->cache->shares.now_ms = observer->now_ms;
     tt_cpu_meter_start(&self->meter);
     bool has_work = sched_cache_update_pod(self->cache, observer, change);
-    reservations_observe(self->cache, change, observer);
     uint64_t cpu_ns = tt_cpu_meter_lap(&self->meter);
     if (cpu_ns >= OBSERVED_NS_MIN) {
         sched_shares_charge(&self->cache->shares, ns, cpu_ns, self->meter.stalled_ns);
+    }
+    const struct pod_info *pod = has_work && change->item != NULL
+                                     ? tt_map_get(self->cache->pods_by_key, change->item->key)
+                                     : NULL;
+    if (pod != NULL && pod->nominee != NULL) {
+        tt_observe_add(observer, TT_STR(RESERVATIONS_KEY), RESERVATIONS_PERIOD_MS);
     }
     return has_work;
 }

@@ -83,19 +83,45 @@ int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_
     return r;
 }
 
+bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod)
+{
+    return pod->is_preempted ||
+           pod->deletion_ms <= pass->now_ms + VICTIM_GRACE_SECONDS_MAX * UINT64_C(1000);
+}
+
+static bool is_awaited(const struct tt_pass *pass, const struct pod_info *pod,
+                       const struct pod_info *preemptor)
+{
+    return pod->is_deleting && victim_ends_soon(pass, pod) && pod->priority < preemptor->priority &&
+           victim_is_untrusted(pass, pod, preemptor->ns);
+}
+
+bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemptor)
+{
+    const struct tt_list *all = &preemptor->nominee->pods;
+    for (const struct tt_list *at = all->next; at != all; at = at->next) {
+        if (is_awaited(pass, TT_CONTAINER_OF(at, struct pod_info, on_node), preemptor)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the monotonic time on a ready node counts, so that the agent has had time to stop the pod
+ * even after a clock jump or an outage. */
 int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
                           struct tt_err *err)
 {
     const struct node_info *node = preemptor->nominee;
     int r = TT_OK;
-    if (node->arena == NULL || !node->is_ready) {
-        return TT_OK;
-    }
-    for (const struct tt_list *at = node->pods.next; r == TT_OK && at != &node->pods;
-         at = at->next) {
-        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        if (pod->deletion_ms != 0 && pod->deletion_ms + OVERDUE_MS <= pass->now_ms &&
-            pod->priority < preemptor->priority && victim_is_untrusted(pass, pod, preemptor->ns)) {
+    for (struct tt_list *at = node->pods.next; r == TT_OK && at != &node->pods; at = at->next) {
+        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (node->arena == NULL || !node->is_ready || pod->deletion_ms == 0 ||
+            pod->deletion_ms > pass->now_ms || !is_awaited(pass, pod, preemptor)) {
+            pod->evictions.overdue_ms = 0;
+        } else if (pod->evictions.overdue_ms == 0) {
+            pod->evictions.overdue_ms = pass->monotonic_ms + OVERDUE_MS;
+        } else if (pass->monotonic_ms >= pod->evictions.overdue_ms) {
             r = force_delete(pass, tt_version_get(pass->version, pod->key),
                              "it did not finish after its grace period", err);
         }

@@ -17,6 +17,10 @@ bool victim_is_untrusted(const struct tt_pass *pass, const struct pod_info *vict
  * grace period of an untrusted victim, and force-deletes one that cannot be updated. */
 int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_view *preemptor,
                  struct tt_err *err) TT_MUST_USE;
+/* Reports whether a terminating pod has no more than an untrusted victim's grace period left. */
+bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod);
+/* Reports whether an untrusted pod of lower priority ends soon on the nominated node. */
+bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemptor);
 /* Force-deletes the untrusted pods of lower priority that hold resources on the preemptor's
  * nominated node long after their grace period. Does nothing if that node is not ready. */
 int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,

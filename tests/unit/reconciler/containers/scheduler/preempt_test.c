@@ -136,7 +136,8 @@ static void overdue_victim_is_force_deleted(void **state)
     add_pod(*state, "a", HALF, BOUND);
     world_edit(*state, pod_ref("a"), add_finalizer);
     preempt_from(*state, "prod");
-    advance(*state, 80);
+    ((struct world *)*state)->now_ms += 3600000; /* an outage does not count */
+    advance(*state, 55);
     assert_false(is_bound(*state));
     advance(*state, 10);
     assert_true(is_bound(*state));
@@ -157,15 +158,26 @@ static void node_is_reserved_until_after_the_binding(void **state)
     assert_true(may_bind(*state, "default"));
 }
 
-static void contested_node_is_reserved_without_a_preemption(void **state)
+static void victim_in_the_same_namespace_reserves_nothing(void **state)
 {
-    add_pod(*state, "a", HALF, BOUND);
-    force_delete_pod(*state, "a");
-    preempt_from(*state, "prod");
-    assert_false(may_bind(*state, "default"));
-    assert_true(is_bound(*state));
+    add_pod(*state, "a", HALF, SLOW);
+    preempt_from(*state, "default");
+    assert_true(may_bind(*state, "default"));
     advance(*state, 10);
     assert_true(may_bind(*state, "default"));
+}
+
+static void tenant_cannot_lure_the_preemptor_to_a_slow_node(void **state)
+{
+    add_node(*state, "n1", "");
+    world_create(*state, "v1", "Pod", "prod",
+                 "{\"metadata\":{\"name\":\"slow\"},\"spec\":{" SLOW CONTAINERS(HALF) "}}");
+    world_delete(*state, world_ref("", "pods", "prod", "slow"));
+    add_pod(*state, "bait", "", BOUND);
+    world_delete(*state, pod_ref("bait"));
+    add_pod(*state, "a", HALF, "\"nodeName\":\"n1\",");
+    preempt_from(*state, "prod");
+    assert_int_equal(grace_of(*state, "a"), 30);
 }
 
 static void reservation_ends_with_the_preemptor(void **state)
@@ -290,7 +302,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(namespace_without_tenants_is_unaffected, setup, teardown),
         cmocka_unit_test_setup_teardown(overdue_victim_is_force_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(node_is_reserved_until_after_the_binding, setup, teardown),
-        cmocka_unit_test_setup_teardown(contested_node_is_reserved_without_a_preemption, setup,
+        cmocka_unit_test_setup_teardown(victim_in_the_same_namespace_reserves_nothing, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(tenant_cannot_lure_the_preemptor_to_a_slow_node, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(reservation_ends_with_the_preemptor, setup, teardown),
         cmocka_unit_test_setup_teardown(daemonset_yields_only_the_reserved_node, setup, teardown),
