@@ -1,5 +1,5 @@
-/* The store record t/node-reservations/<node>, which the scheduler keeps while it preempts pods on
- * the node. Admission then keeps tenants' pods of lower priority off the node (ADR 0583).
+/* The store record t/node-reservations/<node>, which the scheduler keeps while tenants' victims
+ * terminate. Admission then keeps tenants' pods of lower priority off the node (ADR 0583).
  *
  * Ownership: borrows its arguments.
  * Thread: any.

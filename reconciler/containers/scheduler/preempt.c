@@ -21,6 +21,7 @@ struct trial {
     const struct demand *demand; /* borrowed */
     struct preemption *choice;   /* borrowed; names the node */
     struct resources used;
+    int64_t own_terminating; /* removed pods of the preemptor's namespace that are no candidates */
     /* Owned; a namespace beyond its pod slots to the number (intptr_t) of its removed pods. */
     struct tt_map *removed;
 };
@@ -107,6 +108,7 @@ static size_t list_candidates(struct trial *trial, struct pod_info ***ret_pods)
         }
         adjust(trial, pod, -1);
         if (pod->is_deleting && !is_untrusted(trial, pod)) {
+            trial->own_terminating += tt_str_eq(pod->ns, demand->self->ns);
             trial->choice->has_slow |= !victim_ends_soon(trial->pass, pod);
             continue;
         }
@@ -157,7 +159,7 @@ static bool try_node(const struct tt_pass *pass, struct node_info *node,
     struct trial trial = {.pass = pass, .demand = demand, .choice = ret_choice};
     *ret_choice = (struct preemption){.node = node};
     size_t count = list_candidates(&trial, &pods);
-    int64_t slots = slots_without(node, demand->self->ns, pods, count);
+    int64_t slots = slots_without(node, demand->self->ns, pods, count) + trial.own_terminating;
     bool helps =
         (count > 0 || ret_choice->has_untrusted) && slots > 0 && fits(node, &trial.used, demand);
     *work += count + 1;

@@ -7,7 +7,7 @@
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
 
-enum { HOLD_MS = 5000 };
+enum { HOLD_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000 };
 
 static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
 {
@@ -68,6 +68,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
 {
     struct tt_scan *scan = NULL;
     const struct tt_item *row;
+    tt_pass_requeue_after(pass, RESYNC_MS); /* the write of a reservation enqueues nothing */
     int r = tt_scan_new(pass->version, TT_STR(ROW_PREFIX), TT_STR("t/" TT_RESERVATION_TABLE "0"), 0,
                         &scan, err);
     while (r == TT_OK && (row = tt_scan_next(scan)) != NULL) {
@@ -81,6 +82,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
             tt_pass_requeue_after(pass, RESERVATIONS_PERIOD_MS);
         }
         if (pod != NULL) {
+            reservation_hold(pass, cache->nodes[i], pod->priority);
             r = reservation_raise(pass, cache->nodes[i], pod->priority, err);
             r = r ? r : victim_remove_overdue(pass, pod, err);
         }

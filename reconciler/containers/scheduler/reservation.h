@@ -18,11 +18,11 @@ enum { RESERVATIONS_PERIOD_MS = 5000 };
 int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
                       struct tt_err *err) TT_MUST_USE;
 /* Reconciles RESERVATIONS_KEY: updates all reservations from the nominations, and removes overdue
- * victims. Requeues the key while a reservation or a nomination exists. */
+ * victims. Always requeues the key. */
 int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache,
                            struct tt_err *err) TT_MUST_USE;
-/* Keeps the node's reservation for a few seconds after a preemption or a binding, because an
- * agent admits the pods that it receives together in any order. */
+/* Keeps the node's reservation for some seconds, so that it outlasts the binding. An agent admits
+ * the pods that it receives together in any order. */
 void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority);
 
 #endif

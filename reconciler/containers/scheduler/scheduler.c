@@ -450,9 +450,6 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
         node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
         demand.topology = rec->ranking->topology;
     }
-    if (node != NULL && node == waiting->nominee) {
-        reservation_hold(rec->pass, node, waiting->priority);
-    }
     if (node != NULL) {
         r = claims_select_node(rec->pass, &rec->claims, tt_str_c(node->name), err);
         r = r ? r : bind(rec, &rec->pod, node, err);

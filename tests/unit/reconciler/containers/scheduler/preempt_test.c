@@ -186,7 +186,7 @@ static void reservation_ends_with_the_preemptor(void **state)
     preempt_from(*state, "prod");
     assert_false(may_bind(*state, "default"));
     world_delete(*state, world_ref("", "pods", "prod", "high"));
-    advance(*state, 6);
+    advance(*state, 15);
     assert_true(may_bind(*state, "default"));
 }
 
@@ -238,6 +238,21 @@ static void victims_free_a_slot_despite_excess_pods(void **state)
     assert_int_equal(grace_of(*state, "p098"), -1);
     assert_int_equal(grace_of(*state, "p099"), 30);
     assert_int_equal(grace_of(*state, "p104"), 30);
+}
+
+static void terminating_victim_frees_a_slot_of_its_namespace(void **state)
+{
+    world_create(
+        *state, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"other\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    world_create(*state, "v1", "Pod", "other",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{" BOUND CONTAINERS("") "}}");
+    world_delete(*state, world_ref("", "pods", "other", "p"));
+    add_pods(*state, 100, "");
+    preempt_from(*state, "default");
+    advance(*state, 3);
+    assert_int_equal(grace_of(*state, "p099"), 30);
+    assert_int_equal(grace_of(*state, "p098"), -1);
 }
 
 static void toggle_label(struct tt_object *pod)
@@ -308,6 +323,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(reservation_ends_with_the_preemptor, setup, teardown),
         cmocka_unit_test_setup_teardown(daemonset_yields_only_the_reserved_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(terminating_victim_frees_a_slot_of_its_namespace, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(batches_do_not_wait_for_each_other, setup, teardown),
         cmocka_unit_test_setup_teardown(victims_free_a_slot_despite_excess_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(victim_that_always_conflicts_is_force_deleted, setup,
