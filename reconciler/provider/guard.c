@@ -179,7 +179,9 @@ static bool exceeds_share(const struct guard *guard)
     }
     bool is_exceeded = false;
     for (const FTSENT *entry; !is_exceeded && (entry = fts_read(tree)) != NULL;) {
-        size += entry->fts_info == FTS_F ? (uint64_t)entry->fts_statp->st_blocks * 512 : 0;
+        bool has_size =
+            entry->fts_info == FTS_F || entry->fts_info == FTS_D || entry->fts_info == FTS_SL;
+        size += has_size ? (uint64_t)entry->fts_statp->st_blocks * 512 : 0;
         count += entry->fts_info != FTS_DP;
         is_exceeded = size > size_max || count > count_max || entry->fts_errno == EACCES;
     }
