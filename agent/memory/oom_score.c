@@ -36,7 +36,8 @@ static void set_process_score(const char *root, long pid, int score)
         return;
     }
     long current = pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
-    if (current >= GUARANTEED && current != 0 && current != score) {
+    /* 0 is a sandbox of an unprivileged runtime, or a process that could evade the penalty. */
+    if (current >= GUARANTEED && (current != 0 || score == OOM_SCORE_MAX) && current != score) {
         (void)dprintf(fd, "%d", score);
     }
     (void)close(fd); /* the write has taken effect */
