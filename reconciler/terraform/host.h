@@ -57,8 +57,8 @@ struct tf_member {
     void (*ready)(struct tf_member *member, const struct tt_err *err);
 };
 /* Reports whether a member may join now. Returns false if it needs a new dedicated process while
- * those with members exceed their memory budget; the caller then tries again later. Ignores
- * desired->settings. */
+ * those with members exceed their memory budget; the caller then tries again later. Admits any
+ * configuration if the namespace already has a process of the Provider. */
 bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired);
 /* Attaches `member` to the Terraform provider process for this Provider and configuration,
  * starting one if necessary. member->ready is called once it is usable or has failed, which is
