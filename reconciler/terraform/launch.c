@@ -186,7 +186,7 @@ bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_
                                struct tt_str ns)
 {
     TT_AUTO(tt_version) version = tt_store_version(source->call->config->store);
-    if (!tt_capacity_has_tenants(version, ns)) {
+    if (ns.len == 0 || !tt_capacity_has_tenants(version, ns)) {
         return false;
     }
     TT_AUTO_FREE char *key =
