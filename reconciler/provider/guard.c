@@ -161,30 +161,50 @@ static uint64_t share_of(uint64_t available, uint64_t total)
     return available >= total / 4 ? total / 4 : total / 16;
 }
 
-/* Reports whether the working directory takes too much of a half-full file system, which all
- * programs share. An unreadable directory counts as too large, because it could hide anything. */
-static bool exceeds_share(const struct guard *guard)
+/* Reports whether `error` may have hidden files. A file that has been removed takes no space. */
+static bool hides_files(int error)
 {
-    struct statvfs fs;
-    if (statvfs(guard->dir, &fs) != 0) {
-        return false;
-    }
-    uint64_t size_max = share_of(fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize);
-    uint64_t count_max = share_of(fs.f_favail, fs.f_files), size = 0, count = 0;
-    char *const roots[] = {guard->dir, NULL};
-    FTS *tree =
-        tt_u64_min(size_max, count_max) < UINT64_MAX ? fts_open(roots, FTS_PHYSICAL, NULL) : NULL;
-    if (tree == NULL) {
-        return false;
-    }
-    bool is_exceeded = false;
-    for (const FTSENT *entry; !is_exceeded && (entry = fts_read(tree)) != NULL;) {
+    return error != 0 && error != ENOENT && error != ENOTDIR;
+}
+
+static bool tree_exceeds(FTS *tree, uint64_t size_max, uint64_t count_max)
+{
+    for (uint64_t size = 0, count = 0; size <= size_max && count <= count_max;) {
+        errno = 0;
+        const FTSENT *entry = fts_read(tree);
+        if (entry == NULL) {
+            return hides_files(errno);
+        }
+        if (hides_files(entry->fts_errno)) {
+            return true;
+        }
         bool has_size =
             entry->fts_info == FTS_F || entry->fts_info == FTS_D || entry->fts_info == FTS_SL;
         size += has_size ? (uint64_t)entry->fts_statp->st_blocks * 512 : 0;
         count += entry->fts_info != FTS_DP;
-        is_exceeded = size > size_max || count > count_max || entry->fts_errno == EACCES;
     }
+    return true;
+}
+
+/* Reports whether the working directory takes too much of a half-full file system, which all
+ * programs share. A directory that cannot be measured counts as too large. */
+static bool exceeds_share(const struct guard *guard)
+{
+    struct statvfs fs;
+    if (statvfs(guard->dir, &fs) != 0) {
+        return hides_files(errno);
+    }
+    uint64_t size_max = share_of(fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize);
+    uint64_t count_max = share_of(fs.f_favail, fs.f_files);
+    if (tt_u64_min(size_max, count_max) == UINT64_MAX) {
+        return false;
+    }
+    char *const roots[] = {guard->dir, NULL};
+    FTS *tree = fts_open(roots, FTS_PHYSICAL, NULL);
+    if (tree == NULL) {
+        return hides_files(errno);
+    }
+    bool is_exceeded = tree_exceeds(tree, size_max, count_max);
     (void)fts_close(tree); /* fails only if it cannot return to the guard's directory */
     return is_exceeded;
 }

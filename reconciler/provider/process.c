@@ -156,9 +156,11 @@ static void complete(struct tt_process_call *call)
                                  .message = tt_err_cause(&err),
                                  .cpu_us = report.cpu_us};
     end.is_out_truncated = call->is_truncated[PIPE_OUT];
-    if (tt_dir_remove_tree(call->dir, NULL) != TT_OK) { /* in case the guard was killed */
+    struct tt_err removal;
+    tt_err_init(&removal);
+    if (tt_dir_remove_tree(call->dir, &removal) != TT_OK) { /* in case the guard was killed */
         TT_LOG(TT_LOG_WARN, "provider", "cannot remove a working directory; remove it manually",
-               TT_F_C("path", call->dir));
+               TT_F_C("path", call->dir), TT_F_ERR(&removal));
     }
     call->runner->call_count--;
     call->done(call->ctx, &end);

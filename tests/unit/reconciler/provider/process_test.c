@@ -286,6 +286,10 @@ static void program_that_fills_the_file_system_is_killed(void **state)
     assert_non_null(strstr(world->message, "too much space"));
     (void)run(world, "mkdir $(seq 220); sleep 600", PLAIN);
     assert_non_null(strstr(world->message, "too much space"));
+    /* More than a quarter of a file system that is just over half full. */
+    (void)run(world, "head -c 600k /dev/zero >large; sleep 600", PLAIN);
+    assert_non_null(strstr(world->message, "too much space"));
+
     /* The space that others take does not count. The program outlasts two checks. */
     assert_int_equal(run(world, "head -c 900k /dev/zero >../other; date >own; sleep 0.6", PLAIN),
                      TT_OK);
