@@ -55,6 +55,21 @@ static void free_indexes(struct tt_controller *controller)
     tt_index_free(controller->primary_keys);
 }
 
+/* Returns the bit of a resource in tt_controller.declared. */
+static uint64_t plural_bit(struct tt_str plural)
+{
+    size_t first = plural.len > 0 ? (unsigned char)plural.ptr[0] : 0;
+    return UINT64_C(1) << (first * 11 + plural.len) % 64;
+}
+
+static uint64_t declared_bits(const char *plural)
+{
+    if (plural == NULL) {
+        return 0;
+    }
+    return plural[0] == TT_ANY_RESOURCE[0] ? UINT64_MAX : plural_bit(tt_str_c(plural));
+}
+
 struct tt_controller *tt_controller_new(const struct tt_controller *declaration)
 {
     struct tt_controller *controller = TT_NEW(struct tt_controller);
@@ -70,6 +85,13 @@ void tt_controller_init(struct tt_controller *controller, const struct tt_contro
     TT_ASSERT(declaration->owns[0].plural == NULL || declaration->resource.kind != NULL);
     TT_ASSERT(declaration->owns[0].plural == NULL || !declaration->resource.is_cluster_scoped);
     *controller = *declaration;
+    controller->declared = declared_bits(controller->resource.plural);
+    for (size_t i = 0; i < TT_OWNS_MAX; i++) {
+        controller->declared |= declared_bits(controller->owns[i].plural);
+    }
+    for (size_t i = 0; i < TT_WATCHES_MAX; i++) {
+        controller->declared |= declared_bits(controller->watches[i].plural);
+    }
     create_indexes(controller);
 }
 
@@ -230,11 +252,15 @@ void tt_controller_observe(struct tt_controller *controller, const struct tt_cha
                            const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     const struct tt_primary_resource *primary = &controller->resource;
-    if (primary->plural != NULL && matches(ref, primary->group, primary->plural)) {
+    bool may_match = (controller->declared & plural_bit(ref->resource)) != 0;
+    if (may_match && primary->plural != NULL && matches(ref, primary->group, primary->plural)) {
         observe_primary(controller, change, ref, observer);
     }
     if (controller->observe != NULL) {
         controller->observe(controller, change, ref, observer);
+    }
+    if (!may_match) {
+        return;
     }
     for (size_t i = 0; i < TT_OWNS_MAX && controller->owns[i].plural != NULL; i++) {
         const struct tt_owned_resource *owned = &controller->owns[i];
