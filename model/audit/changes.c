@@ -95,6 +95,20 @@ static struct tt_str find_entry(struct walk *walk, struct cursor *cursor,
     return TT_STR("");
 }
 
+/* Advances `other` if its next entry has the same bytes and index as the one that `own` has just
+ * read from offset `start`. Most entries are unchanged, and are then scanned only once. */
+static bool skip_same_entry(const struct cursor *own, size_t start, struct cursor *other)
+{
+    struct tt_str bytes = tt_str_skip(tt_str_head(own->text, own->at), start);
+    if (other->index + 1 != own->index ||
+        !tt_str_starts(tt_str_skip(other->text, other->at), bytes)) {
+        return false;
+    }
+    other->at += bytes.len;
+    other->index++;
+    return true;
+}
+
 /* ---- redaction ---- */
 
 /* Reports whether `name` is one of the `words`, each of which is enclosed in spaces. */
@@ -217,7 +231,10 @@ static bool compare_side(struct walk *walk, const struct tt_str values[2], unsig
     struct cursor own = cursor_of(values[side]), other = cursor_of(values[!side]);
     size_t path_size = walk->path_size;
     struct entry entry;
-    while (next_entry(walk, &own, &entry)) {
+    for (size_t start = own.at; next_entry(walk, &own, &entry); start = own.at) {
+        if (skip_same_entry(&own, start, &other)) {
+            continue;
+        }
         struct tt_str pair[2];
         bool is_item = own.text.ptr[0] == '[';
         pair[side] = entry.value;
