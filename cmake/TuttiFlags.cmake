@@ -71,6 +71,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" OR CMAKE_BUILD_TYPE STREQUAL "RelWithDebI
   add_link_options(${prefix_map})
   # Link-time optimisation saves 5 to 10 % of CPU per write. -O3 adds nothing to that.
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+  add_compile_options(-fno-plt) # -z now binds all symbols at startup, so the PLT only adds a jump
   target_compile_definitions(tt_flags INTERFACE _FORTIFY_SOURCE=3)
 endif()
 target_link_options(tt_flags INTERFACE -Wl,-z,relro,-z,now)

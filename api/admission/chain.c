@@ -10,6 +10,7 @@ enum { PLUGIN_COUNT = sizeof plugins / sizeof plugins[0] };
  * that lack the callback and compares the resource with constants, which is two to three times
  * faster. A kind therefore needs no cached list of its plugins. */
 #define UNROLLED _Pragma("GCC unroll 64")
+_Static_assert(PLUGIN_COUNT <= 64, "the loops must be unrolled completely");
 
 int admission_check_memory(const struct tt_admission *admission, size_t failure_count, int r,
                            struct tt_err *err)

@@ -110,7 +110,11 @@ static inline bool admission_plugin_matches(const struct tt_admission_plugin *pl
                                             struct tt_str group, struct tt_str plural)
 {
     const struct tt_admission_resource *resources = plugin->resources;
-    for (size_t i = 0; i < ADMISSION_PLUGIN_RESOURCES_MAX && resources[i].plural.len > 0; i++) {
+#pragma GCC unroll 8
+    for (size_t i = 0; i < ADMISSION_PLUGIN_RESOURCES_MAX; i++) {
+        if (resources[i].plural.len == 0) {
+            break;
+        }
         bool is_any = resources[i].plural.ptr[0] == '*';
         if ((is_any || resources[i].plural.len == plural.len) &&
             tt_str_eq(resources[i].group, group) &&

@@ -91,6 +91,9 @@ static struct version version_of(struct tt_str text)
 /* Orders versions by preference: stable first, then newest first. */
 static int cmp_version(struct tt_str left, struct tt_str right)
 {
+    if (tt_str_eq(left, right)) {
+        return 0; /* most comparisons of a lookup, which need no parsing */
+    }
     const struct version a = version_of(left), b = version_of(right);
     if (a.stage != b.stage) {
         return a.stage > b.stage ? -1 : 1;

@@ -175,7 +175,7 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
         return r;
     }
     /* A body with a uid or a resourceVersion is an update of an object that has been deleted. */
-    if (tt_version_get(op->admission.version, rq->key) == NULL && creates_on_update(rq) &&
+    if (creates_on_update(rq) && tt_version_get(op->admission.version, rq->key) == NULL &&
         tt_object_uid(&object).len == 0 &&
         tt_json_mut_get_str(object.root, "metadata.resourceVersion").len == 0) {
         return update_missing(rq, op, &object, err);
