@@ -59,6 +59,9 @@ class NodeIsolation(DeputyTest):
         self.call("POST", self.pods, pod(nodeName="a-other"), "ann")
         self.call("POST", "/api/v1/namespaces/default/pods", pod(nodeName="c-dedicated"))
 
+    def test_tenant_cannot_name_a_node_before_it_registers(self):
+        self.forbidden("a registered node", "POST", self.pods, pod(nodeName="later"), "ann")
+
     def test_invalid_selector_is_rejected(self):
         for text in ("pool", "pool!=a", "a=b,", "a=b=c", "a=b,a=c", "a=b\n", "a in (b)", " "):
             self.select(text, 422)

@@ -64,6 +64,12 @@ static int check_node(const struct tt_admission *admission, const struct tt_obje
                        "namespace's node selector %.*s",
                        admission_title(pod, admission->arena), TT_STR_ARG(selector));
     }
+    if (node == NULL) { /* it could register as a dedicated node of another namespace */
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is forbidden: node \"%.*s\" does not exist; in a namespace with "
+                       "tenants, spec.nodeName must name a registered node",
+                       admission_title(pod, admission->arena), TT_STR_ARG(name));
+    }
     if (!tt_node_accepts(tt_node_dedicated_to(node), tt_object_namespace(pod))) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: node \"%.*s\" is dedicated to another namespace; remove "
