@@ -6,6 +6,9 @@
  * includes impersonation. The group tutti:admins always has every permission, so it cannot be
  * locked out; its binding only documents that.
  *
+ * admin also has the permissions of Kubernetes' admin that authorize no request here, such as those
+ * of the group "extensions", because a user can create only Roles whose permissions they hold.
+ *
  * Bootstrap reads the roles every second, so this file does not parse them. A manifest must begin
  * with "kind", its metadata must begin with "name", and "rules" must be its last member. */
 #include "api/auth/roles.h"

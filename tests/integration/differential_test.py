@@ -281,6 +281,18 @@ class DifferentialTest(unittest.TestCase):
             wait_for(path, lambda: self.kubernetes.client.call("GET", path).code == 200)
             self.pair.check(f"{path.split('/')[-1]} rules", "GET", path, view=view)
 
+        # The admin of a namespace can grant everything that Kubernetes' admin can.
+        self.add_namespace("delegation")
+        tutti, base = self.pair.clients[0], f"{rbac}/namespaces/delegation"
+        tutti.call("POST", f"{base}/rolebindings", {
+            "metadata": {"name": "ann"}, "roleRef": {"kind": "ClusterRole", "name": "admin"},
+            "subjects": [{"kind": "User", "name": "ann"}]})  # fmt: skip
+        for name in ("view", "edit", "admin"):
+            role = self.kubernetes.call("GET", f"{rbac}/clusterroles/system:aggregate-to-{name}")
+            body = {"metadata": {"name": name}, "rules": role["rules"]}
+            response = tutti.call("POST", f"{base}/roles", body, {"Impersonate-User": "ann"})
+            self.assertEqual(response.code, 201, response.text)
+
     def test_objects_of_public_charts(self):
         install_clients()
         charts = [os.path.dirname(chart) for prefix in WHEELS.values() if "helm" in prefix
