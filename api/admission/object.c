@@ -250,7 +250,8 @@ static int check_finalizers(const struct tt_object *object, const struct tt_obje
 }
 
 /* Requires permission to delete an object in order to change its owners, like Kubernetes' admission
- * plugin OwnerReferencesPermissionEnforcement, whose message this is. */
+ * plugin OwnerReferencesPermissionEnforcement, whose message this is. Operators often cannot delete
+ * the Leases that they adopt, and an update can already release a Lease (ADR 0595). */
 static int authorize_owners(struct tt_admission *admission, const struct tt_object *object,
                             const struct tt_object *old, struct tt_err *err)
 {
@@ -258,7 +259,10 @@ static int authorize_owners(struct tt_admission *admission, const struct tt_obje
         return TT_OK;
     }
     const struct tt_object_ref ref = admission_ref(old);
-    return admission_writer_may(admission, "delete", &ref)
+    bool is_lease =
+        tt_str_eq_c(ref.group, "coordination.k8s.io") && tt_str_eq_c(ref.resource, "leases");
+    return admission_writer_may(admission, "delete", &ref) ||
+                   (is_lease && admission_writer_may(admission, "create", &ref))
                ? admission_authorize_blocking(admission, object, old, err)
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: cannot set an ownerRef on a resource you can't delete",
