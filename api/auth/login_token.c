@@ -14,7 +14,7 @@ void tt_login_token_rows(struct tt_str ns, uint64_t expires_s, struct tt_buf *ke
     uint64_t big_endian = htobe64(expires_s);
     char hex[2 * sizeof big_endian + 1];
     tt_buf_reset(key);
-    tt_buf_c(key, "t/revokedtokens/");
+    tt_buf_c(key, TT_LOGIN_TOKEN_ROWS);
     tt_buf_str(key, ns);
     tt_buf_char(key, ':');
     tt_buf_append(key, hex, tt_hex_encode(&big_endian, sizeof big_endian, hex));

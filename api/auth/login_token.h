@@ -11,6 +11,8 @@
 #include "store/version.h"
 
 #define TT_LOGIN_TOKEN_ID_PREFIX "login-"
+#define TT_LOGIN_TOKEN_TABLE     "revokedtokens"
+#define TT_LOGIN_TOKEN_ROWS      "t/" TT_LOGIN_TOKEN_TABLE "/"
 
 bool tt_token_is_login(const struct tt_account_token *token);
 /* Replaces the contents of `key` with the common prefix of the store keys of the namespace's

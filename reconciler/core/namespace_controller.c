@@ -7,12 +7,16 @@
  * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains. The same applies to
  * a deletion that admission denies, which NamespaceDeletionContentFailure reports.
  *
+ * NetworkPolicies, and the Stacks that may manage them, stay until the last pod is gone, because a
+ * terminating pod still sends and receives traffic (CVE-2024-7598).
+ *
  * A user who keeps updating one object makes every transaction that deletes it fail. Once the
  * deletion is overdue, each pass therefore deletes objects of only one random kind, which
  * eventually removes that user's RoleBinding.
  *
  * Admission rejects creates in a terminating namespace and compares the namespace's row, so no
  * object can be created between the last scan and the removal. */
+#include "api/auth/login_token.h"
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
 #include "reconciler/core/deletion.h"
@@ -37,6 +41,7 @@ struct namespace_pass {
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
     bool is_overdue; /* the deletion began more than OVERDUE_MS ago */
+    bool has_pods;
 };
 
 static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
@@ -147,6 +152,22 @@ static int empty_kind(struct namespace_pass *rec, const struct tt_kind *kind, st
     return r;
 }
 
+static bool has_pods(const struct tt_version *version, struct tt_str ns)
+{
+    TT_AUTO_FREE char *from = tt_xasprintf("o/core/pods/%.*s/", TT_STR_ARG(ns));
+    TT_AUTO_FREE char *to = tt_xasprintf("o/core/pods/%.*s0", TT_STR_ARG(ns));
+    return tt_version_count_range(version, tt_str_c(from), tt_str_c(to)) > 0;
+}
+
+/* Reports whether the objects of `kind` restrict the traffic of pods. */
+static bool isolates_pods(const struct tt_kind *kind)
+{
+    return (tt_str_eq_c(kind->group, "networking.k8s.io") &&
+            tt_str_eq_c(kind->plural, "networkpolicies")) ||
+           (tt_str_eq_c(kind->group, "network.tutti.dev") &&
+            tt_str_eq_c(kind->plural, "networkisolations"));
+}
+
 static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt_err *err)
 {
     int r = TT_OK;
@@ -162,7 +183,8 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, order[i]);
         if (kind->namespaced && !kind->is_other_version &&
-            tt_kind_strategy(kind)->is_encrypted == are_encrypted) {
+            tt_kind_strategy(kind)->is_encrypted == are_encrypted &&
+            !(rec->has_pods && isolates_pods(kind))) {
             r = empty_kind(rec, kind, err);
         }
         /* A pending pass continues, or it would wait for a hung webhook once for each kind. */
@@ -174,11 +196,13 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
 }
 
 /* Deletes the namespace's objects. Secrets stay while any deletion is blocked, because external
- * cleanup may need credentials. */
+ * cleanup may need credentials. Stacks are encrypted too, and are deleted with the Secrets. */
 static int empty(struct namespace_pass *rec, struct tt_err *err)
 {
+    rec->has_pods = has_pods(rec->pass->version, rec->name);
     int r = empty_kinds(rec, false, err);
-    bool is_blocked = rec->holder_count > 0 || rec->rejection != NULL || awaits_admission(rec);
+    bool is_blocked =
+        rec->has_pods || rec->holder_count > 0 || rec->rejection != NULL || awaits_admission(rec);
     return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }
 
@@ -248,12 +272,32 @@ static int write_status(struct namespace_pass *rec, const struct tt_view *ns, st
     return tt_pass_update_status(rec->pass, ns, &object, err);
 }
 
+/* Deletes the revocations of login tokens, which are invalid without their ServiceAccounts. */
+static int remove_revocations(struct namespace_pass *rec, struct tt_err *err)
+{
+    const struct tt_str table = TT_STR(TT_LOGIN_TOKEN_TABLE);
+    TT_AUTO(tt_scan) scan = NULL;
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_KEY_SIZE_MAX);
+    tt_login_token_rows(rec->name, 0, &from);
+    tt_login_token_rows(rec->name, UINT64_MAX, &to);
+    int r = tt_scan_new(rec->pass->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_str id = tt_str_skip(item->key, strlen(TT_LOGIN_TOKEN_ROWS));
+        r = tt_pass_remove_row(rec->pass, table, id, err);
+    }
+    return r;
+}
+
 static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
     /* Admission writes these rows to serialize the writes of a namespace. */
     static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases"};
-    int r = TT_OK;
+    rec->pass->is_essential = true; /* it only frees space */
+    int r = remove_revocations(rec, err);
     for (size_t i = 0; r == TT_OK && i < sizeof tables / sizeof tables[0]; i++) {
         r = tt_pass_remove_row(rec->pass, tt_str_c(tables[i]), rec->name, err);
     }

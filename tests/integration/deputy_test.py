@@ -149,6 +149,43 @@ class Deputies(DeputyTest):
         self.assertEqual(self.finish(self.start("allowed", "flow"))["phase"], "Succeeded")
         self.assertFalse(self.exists(f"{bounds}/off"))
 
+    def test_admin_creates_chart_roles(self):
+        self.grant_admin()
+        rules = [rule("", "pods/exec", "get list watch create delete patch update"),
+                 rule("extensions", "deployments ingresses", "get list patch")]  # fmt: skip
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/roles", named("ci", rules=rules), "ann")
+
+    def test_operator_adopts_a_lease(self):
+        leases = self.path("coordination.k8s.io", "leases")
+        self.call("POST", leases, named("primary"))
+        self.grant("renew", rule("coordination.k8s.io", "leases", "patch"))
+        self.forbidden("ownerRef", "PATCH", f"{leases}/primary", MISSING_OWNER, user="ann")
+        self.grant("create", rule("coordination.k8s.io", "leases", "create"))
+        self.call("PATCH", f"{leases}/primary", MISSING_OWNER, "ann")
+
+    def test_terminating_pods_stay_isolated(self):
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        policies = self.path("networking.k8s.io", "networkpolicies")
+        isolations = self.path("network.tutti.dev", "networkisolations")
+        policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+                  "spec": {"podSelector": {}}}  # fmt: skip
+        self.call("POST", policies, named("direct", **policy))
+        self.grant_admin()
+        self.call("POST", self.stacks, stack("web", {"name": "managed", "object": policy}), "ann")
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        wait_for("the isolation", lambda: self.call("GET", isolations)["items"])
+        spec = {"nodeName": "slow", "containers": [{"name": "c", "image": "none"}]}
+        self.call("POST", f"{namespace}/pods", named("web", spec=spec))
+
+        self.call("DELETE", namespace)
+        self.wait_reason(namespace, "NamespaceContentRemaining")
+        self.assertEqual(len(self.call("GET", policies)["items"]), 2)
+        self.forbidden("cannot list", "GET", policies, user="ann")
+        self.assertTrue(self.call("GET", isolations)["items"])
+        self.assertNotIn("deletionTimestamp", self.call("GET", f"{self.stacks}/web")["metadata"])
+        self.call("DELETE", f"{namespace}/pods/web?gracePeriodSeconds=0")
+        wait_for("the deletion", lambda: not self.exists(namespace))
+
     def test_tasks_use_authorized_values(self):
         self.grant("flows", rule(FLOW, "statemachines functions tasks"),
                    rule("", "configmaps", "get create patch"), rule("", "services", "delete"),

@@ -294,6 +294,26 @@ class Access(VaultTest):
         self.cluster.call("DELETE", f"{self.core}/serviceaccounts/app")
         self.assertEqual(self.call("GET", "secret/data/a", token=short["client_token"])[0], 403)
 
+    def test_revocations_are_deleted_with_the_namespace(self):
+        def usage():
+            with self.cluster.client() as client:
+                text = client.call("GET", "/metrics").text
+            return int(re.search(r"^tutti_store_usage_bytes (\d+)", text, re.M)[1])
+
+        before = usage()
+        with self.cluster.client(user="") as client:
+            for _ in range(150):  # more than one transaction deletes
+                login = client.call("PUT", "/v1/auth/kubernetes/login", {"jwt": self.token})
+                token = login.json["auth"]["client_token"]
+                client.call("PUT", "/v1/auth/token/revoke-self", {}, {"X-Vault-Token": token})
+        self.assertGreater(usage(), before + 150 * 256)
+        self.cluster.call("DELETE", self.core)
+        wait_for("the deletion",
+                 lambda: self.cluster.call("GET", self.core, codes=(200, 404))["kind"] == "Status")
+        self.assertLess(usage(), before + 4096)
+        self.setUp()
+        self.assertEqual(self.call("GET", "auth/token/lookup-self", token=token)[0], 403)
+
     def test_a_revoked_token_is_rejected_by_every_api_after_a_restart(self):
         revoked, kept = (self.login(self.token)[1]["auth"]["client_token"] for _ in range(2))
         self.assertEqual(self.call("PUT", "auth/token/revoke-self")[0], 400)
