@@ -389,6 +389,14 @@ class Credentials(Base):
                 "credentialsources", self.ns, "CheckFailed"))
         self.delete("credentialsources", self.ns)
 
+    def test_errors_omit_the_administrators_name(self):
+        self.source({"username": "canary", "password": "wrong"}, postgres={
+            "host": "127.0.0.1", "port": self.db.port, "database": "shop", "role": "shop",
+            "sslMode": "Require"})  # fmt: skip
+        self.assertIn('failed for user "(sensitive value)"',
+                      self.wait_reason("credentialsources", self.ns, "CheckFailed"))
+        self.delete("credentialsources", self.ns)
+
     def test_database_cannot_fill_memory_or_the_log(self):
         server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Flood))
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -11,6 +11,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "lib/redact/redact.h"
 #include "lib/tls/address.h"
 
 #define LIBRARY    "libpq.so.5" /* from the libpq5 package */
@@ -26,12 +27,24 @@ enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
 
 static const char timed_out[] = "the connection timed out";
 
+/* Hides the administrator's name, which PostgreSQL quotes in errors that reach tenants. */
+static struct tt_str redact_user(const struct pq *pq, struct tt_str text)
+{
+    struct tt_arena *arena = pq->job->call->arena;
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *values = yyjson_mut_arr(doc);
+    return values != NULL && tt_redact_add(doc, values, tt_str_c(pq->user))
+               ? tt_redact_text(arena, values, text)
+               : TT_STR("the response is too large");
+}
+
 static void fail(struct pq *pq, int code, const char *message)
 {
     yyjson_val *source = yyjson_obj_get(pq->job->source, "postgres");
     struct tt_str rest = tt_str_c(message), line = TT_STR("unknown error");
     (void)tt_str_cut(&rest, '\n', &line); /* further lines are hints, or quote the statement */
     if (pq->code == TT_OK) {
+        line = redact_user(pq, line);
         pq->code = TT_FAIL(pq->err, code, "PostgreSQL at %.*s:%d: %.*s",
                            TT_STR_ARG(tt_json_get_str(source, "host")),
                            (int)tt_json_get_i64(source, "port", 0), TT_STR_ARG(line));
@@ -178,11 +191,11 @@ static bool should_try_next(const struct pq *pq, const char *failure)
 
 void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err)
 {
-    const char *user, *password;
+    const char *password;
     const char *host = yyjson_get_str(tt_json_get(job->source, "postgres.host")), *failure = NULL;
     char port[16], ca_path[PATH_SIZE], addresses[ADDRESSES_MAX][TT_REMOTE_SIZE];
     *pq = (struct pq){.job = job, .err = err};
-    if ((pq->code = issuer_secret(job, "username", &user, err)) != TT_OK ||
+    if ((pq->code = issuer_secret(job, "username", &pq->user, err)) != TT_OK ||
         (pq->code = issuer_secret(job, "password", &password, err)) != TT_OK ||
         (pq->code = load(pq, err)) != TT_OK) {
         return;
@@ -206,7 +219,7 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
                                 "options",
                                 NULL};
     for (size_t i = 0; i < count && pq->code == TT_OK; i++) {
-        const char *const values[] = {host,      addresses[i],     port,    database,  user,
+        const char *const values[] = {host,      addresses[i],     port,    database,  pq->user,
                                       password,  pq_ssl_mode(job), ca_path, NO_FILE,   NO_FILE,
                                       "disable", "UTF8",           "tutti", (OPTIONS), NULL};
         failure = connect_once(pq, keys, values);

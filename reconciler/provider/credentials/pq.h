@@ -20,6 +20,7 @@
 /* clang-format on */
 
 struct pq {
+    const char *user; /* from the source's Secret; in the job's arena */
 #define PQ_MEMBER(name) __typeof__(PQ##name) *(name);
     PQ_FUNCTIONS(PQ_MEMBER)
 #undef PQ_MEMBER

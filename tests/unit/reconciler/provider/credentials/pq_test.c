@@ -78,7 +78,8 @@ static int connect_after(struct tt_str first)
                    "{\"postgres\":{\"host\":\"db.test\",\"port\":%d,\"sslMode\":\"Disable\"}}",
                    ntohs(address.sin_port));
     assert_int_equal(tt_json_read(arena, tt_str_c(source), &doc, NULL), TT_OK);
-    struct issuer_job job = {.source = yyjson_doc_get_root(doc)};
+    struct tt_effect_call call = {.arena = arena};
+    struct issuer_job job = {.call = &call, .source = yyjson_doc_get_root(doc)};
     tt_err_init(&err);
     pq_open(&pq, &job, "shop", &err);
     pq_close(&pq);
