@@ -230,9 +230,16 @@ cluster_wait_nodes() {
 }
 
 # Signed requests authenticate as the ServiceAccount aws, which can edit the default namespace.
+# That gives the namespace a tenant, so local name servers and machines must be allowed.
 cluster_aws() {
     local as_admin=(--kubeconfig "$DIR/admin.kubeconfig")
     "$PROGRAMS/tuttictl" apply "${as_admin[@]}" -f - >/dev/null <<'TEXT'
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: default
+  annotations: {tutti.dev/allowed-networks: 'public,private,127.0.0.0/8,::1/128'}
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: aws, namespace: default}

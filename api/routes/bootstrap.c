@@ -18,6 +18,7 @@
 #include "api/routes/features.h"
 #include "api/routes/finalize_upgrade.h"
 #include "api/serve/worker.h"
+#include "base/networks.h"
 #include "base/rng.h"
 #include "model/kinds/core/pod_account.h"
 #include "model/kinds/core/quota_usage.h"
@@ -204,19 +205,20 @@ static int add_front_proxy(struct bootstrap *b, struct tt_err *err)
                             published != NULL ? published->mod_revision : 0, &object, err);
 }
 
-/* Only a new cluster gets a default Pod Security level and default quotas, so that an upgrade
- * rejects no pods. */
+/* Only a new cluster gets a default Pod Security level, default quotas and allowed networks, so
+ * that an upgrade disrupts no workloads. */
 static int add_namespaces(struct bootstrap *b, bool is_new, struct tt_err *err)
 {
     static const char defaults[] =
         ",\"annotations\":{\"" TT_DEFAULT_POD_SECURITY_ANNOTATION "\":\"baseline\","
+        "\"" TT_NETWORKS_ANNOTATION "\":\"public\","
         "\"" TT_DEFAULT_QUOTA_ANNOTATION "\":\"enabled\"}";
     const struct tt_kind *kind =
         tt_kinds_resource(b->kinds, TT_STR(""), TT_STR("v1"), TT_STR("namespaces"));
     TT_ASSERT(kind != NULL);
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < NAMESPACE_COUNT; i++) {
-        char json[256];
+        char json[512];
         bool has_defaults = is_new && strcmp(namespaces[i], TT_SYSTEM_NAMESPACE) == 0;
         int size = snprintf(json, sizeof json,
                             "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","

@@ -16,9 +16,11 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/networks.h"
 #include "base/share.h"
 #include "base/sm.h"
 #include "lib/curl/loader.h"
+#include "lib/curl/lookups.h"
 #include "lib/tls/address.h"
 #include "lib/tls/pem/reader.h"
 
@@ -43,6 +45,7 @@ struct tt_web_client {
     struct tt_list waiting;       /* calls waiting for a reservation */
     struct tt_share_pool *shares; /* owned; bytes reserved for responses; NULL: unlimited */
     struct tt_web_limits limits;
+    struct lookups lookups;
 };
 
 struct watcher {
@@ -58,6 +61,8 @@ struct tt_web_call {
     struct tt_buf body;            /* response body */
     size_t size_max;               /* limit of body */
     char *tenant;                  /* owned */
+    char *networks;                /* owned; may be NULL */
+    struct tt_share *lookup;       /* while curl may be resolving the host name */
     struct tt_share_claim claim;   /* of client->shares; empty until the body begins */
     struct tt_list wait_link;      /* in client->waiting, or unlinked */
     size_t headers_size;           /* response header bytes so far */
@@ -68,7 +73,6 @@ struct tt_web_call {
     uint64_t deadline_ms;          /* on the loop's clock; 0: none */
     uint32_t redirects_left;
     bool is_safe;            /* GET or HEAD: no side effects */
-    bool is_resolved;        /* no lookup of the host name can be running */
     bool is_sent;            /* the request may have reached the server */
     struct tt_msg cancelled; /* posted to the loop on cancel */
     void (*done)(void *ctx, const struct tt_web_result *end);
@@ -104,6 +108,7 @@ static void call_free(struct tt_web_call *call)
     curl->slist_free_all(call->headers);
     tt_buf_fini(&call->body);
     tt_free(call->tenant);
+    tt_free(call->networks);
     tt_free(call);
 }
 
@@ -139,7 +144,8 @@ static void complete(struct tt_web_call *call, struct tt_web_result *end)
     if (end->code != TT_OK && call->is_sent && !call->is_safe) {
         end->code = TT_ETIMEOUT;
     }
-    end->is_resolving = !call->is_resolved && !call->is_sent;
+    lookups_abandon(&call->client->lookups, TT_TAKE(call->lookup),
+                    tt_loop_now_ms(call->client->loop));
     end->call = call;
     tt_sm_move(&call->sm, ENDED);
     call->client->call_count--;
@@ -171,58 +177,7 @@ size_t tt_web_headers(const struct tt_web_result *end, struct tt_web_header *ret
     return count;
 }
 
-/* Maps a curl result to an error code. Never returns TT_ETIMEOUT, which means "possibly executed"
- * and is set by complete(). */
-static int code_of(CURLcode result)
-{
-    switch ((int)result) { /* the cast avoids listing every code */
-    case CURLE_COULDNT_RESOLVE_HOST:
-        return TT_ENOTFOUND;
-    case CURLE_LOGIN_DENIED: /* credentials in the URL */
-    case CURLE_URL_MALFORMAT:
-        return TT_EINVALID;
-    case CURLE_PEER_FAILED_VERIFICATION:
-    case CURLE_SSL_CONNECT_ERROR:
-    case CURLE_SSL_CERTPROBLEM:
-    case CURLE_SSL_CACERT_BADFILE:
-        return TT_ETLS;
-    case CURLE_WEIRD_SERVER_REPLY:
-    case CURLE_UNSUPPORTED_PROTOCOL:
-    case CURLE_HTTP2:
-        return TT_EPROTO;
-    default:
-        return TT_EUNAVAILABLE;
-    }
-}
-
 /* ---- redirects ---- */
-
-static bool is_same_part(const struct curl *curl, CURLU *a, CURLU *b, CURLUPart part)
-{
-    char *of_a = NULL, *of_b = NULL;
-    bool is_same = curl->url_get(a, part, &of_a, CURLU_DEFAULT_PORT) == CURLUE_OK &&
-                   curl->url_get(b, part, &of_b, CURLU_DEFAULT_PORT) == CURLUE_OK &&
-                   tt_str_eq_nocase(tt_str_c(of_a), tt_str_c(of_b));
-    curl->free(of_a);
-    curl->free(of_b);
-    return is_same;
-}
-
-/* Reports whether two URLs have the same scheme, host and port, which is required to forward
- * credentials. */
-static bool is_same_origin(const struct curl *curl, const char *from, const char *to)
-{
-    CURLU *a = curl->url(), *b = curl->url();
-    TT_ASSERT(a != NULL && b != NULL);
-    bool is_same = curl->url_set(a, CURLUPART_URL, from, 0) == CURLUE_OK &&
-                   curl->url_set(b, CURLUPART_URL, to, 0) == CURLUE_OK &&
-                   is_same_part(curl, a, b, CURLUPART_SCHEME) &&
-                   is_same_part(curl, a, b, CURLUPART_HOST) &&
-                   is_same_part(curl, a, b, CURLUPART_PORT);
-    curl->url_cleanup(a);
-    curl->url_cleanup(b);
-    return is_same;
-}
 
 /* Restarts the call at the redirect target if that is allowed, and returns whether it did. */
 static bool follow_redirect(struct tt_web_call *call)
@@ -234,7 +189,7 @@ static bool follow_redirect(struct tt_web_call *call)
     TT_ASSERT(r == CURLE_OK);
     r = curl->easy_getinfo(call->easy, CURLINFO_EFFECTIVE_URL, &from);
     TT_ASSERT(r == CURLE_OK);
-    if (to == NULL || call->redirects_left == 0 || !is_same_origin(curl, from, to) ||
+    if (to == NULL || call->redirects_left == 0 || !curl_is_same_origin(curl, from, to) ||
         (call->deadline_ms != 0 && now >= call->deadline_ms)) {
         return false; /* the redirect is the final response */
     }
@@ -257,12 +212,14 @@ static void finished(struct tt_web_call *call, CURLcode result)
     long status = 0;
     CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
     TT_ASSERT(removed == CURLM_OK);
-    call->is_resolved |= result != CURLE_OPERATION_TIMEDOUT;
+    if (result != CURLE_OPERATION_TIMEDOUT) {
+        tt_share_release(TT_TAKE(call->lookup));
+    }
     bool ok = result == CURLE_OK && call->rejection == NULL;
     if (ok && follow_redirect(call)) {
         return;
     }
-    struct tt_web_result end = {.code = ok ? TT_OK : code_of(result)};
+    struct tt_web_result end = {.code = ok ? TT_OK : curl_error_code(result)};
     if (ok || call->rejection_code == TT_ETOOLARGE) {
         CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
         TT_ASSERT(r == CURLE_OK);
@@ -412,6 +369,7 @@ struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_we
     client->shares =
         limits->responses_size_max > 0 ? tt_share_pool_new(limits->responses_size_max) : NULL;
     client->handle_count = 1;
+    lookups_init(&client->lookups, limits->calls_max);
     tt_list_init(&client->waiting);
     tt_timer_init(&client->timer, loop, on_timer);
     return client;
@@ -439,6 +397,7 @@ void tt_web_client_close(struct tt_web_client *client)
         client->curl.global_cleanup();
     }
     tt_share_pool_free(client->shares);
+    lookups_fini(&client->lookups);
     tt_timer_close(&client->timer, timer_closed);
 }
 
@@ -479,15 +438,37 @@ static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
     return size;
 }
 
+/* Counts the lookup of a host that is not in curl's cache, or returns 1 to abort it. */
+static int on_lookup(void *resolver, void *reserved, void *ctx)
+{
+    struct tt_web_call *call = ctx;
+    struct tt_web_client *client = call->client;
+    (void)resolver;
+    (void)reserved;
+    if (call->lookup != NULL || !lookups_is_needed(&client->curl, call->easy)) {
+        return 0;
+    }
+    call->lookup =
+        lookups_begin(&client->lookups, tt_str_c(call->tenant), tt_loop_now_ms(client->loop));
+    if (call->lookup == NULL) {
+        reject(call, TT_EBUSY, "too many host names are being resolved");
+    }
+    return call->lookup == NULL;
+}
+
 /* Creates the socket for a resolved address. Checking here covers the address that is actually
  * connected to. */
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *address)
 {
     struct tt_web_call *call = ctx;
     (void)purpose;
-    call->is_resolved = true;
+    tt_share_release(TT_TAKE(call->lookup));
     if (tt_address_is_metadata(&address->addr)) {
         reject(call, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
+        return CURL_SOCKET_BAD;
+    }
+    if (!tt_networks_contain(call->networks, &address->addr)) {
+        reject(call, TT_EFORBIDDEN, TT_NETWORKS_REJECTION);
         return CURL_SOCKET_BAD;
     }
     return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
@@ -676,6 +657,11 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_PROXY, ""); /* ignore proxy environment variables */
     SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     SET(call, CURLOPT_OPENSOCKETDATA, call);
+    if (request->networks != NULL) {
+        call->networks = tt_xstrdup(request->networks);
+        SET(call, CURLOPT_FRESH_CONNECT, 1L); /* a cached connection would skip open_socket */
+        SET(call, CURLOPT_FORBID_REUSE, 1L);
+    }
     return is_secure ? set_tls(call, request, err) : TT_OK;
 }
 
@@ -720,6 +706,8 @@ static void set_hooks(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_HEADERDATA, call);
     SET(call, CURLOPT_PREREQFUNCTION, on_ready);
     SET(call, CURLOPT_PREREQDATA, call);
+    SET(call, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
+    SET(call, CURLOPT_RESOLVER_START_DATA, call);
     SET(call, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS_MAX);
     SET(call, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
 }

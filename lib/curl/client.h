@@ -7,6 +7,7 @@
  *   TT_OK        a response arrived, with any status
  *   TT_ETIMEOUT  the request may have been executed, but no complete response arrived;
  *                check before retrying. Never for GET and HEAD, which change nothing
+ *   TT_EBUSY     the tenant has too many host name lookups (lookups.h); nothing was sent
  *   other codes  the request was not executed or was read-only; `message` gives the
  *                reason, without secrets
  * Because objects can specify the destination, these rules apply to every request: TLS is 1.2 or
@@ -47,7 +48,6 @@ struct tt_web_result {
     struct tt_str body;             /* response body; valid if code is TT_OK */
     const char *message;            /* human-readable reason if code is not TT_OK */
     bool is_too_large;              /* the response exceeded a size limit */
-    bool is_resolving;              /* curl's thread may still be resolving the host name */
     const struct tt_web_call *call; /* for tt_web_header */
 };
 /* Returns the value of the first response header called `name`, ignoring case, or "" if it is
@@ -71,7 +71,8 @@ struct tt_web_request {
     struct tt_str scope;                 /* "aws:amz:REGION:SERVICE" */
     struct tt_str ca_pem;                /* the only trusted CAs; empty: the system's */
     struct tt_str cert_pem, key_pem;     /* client certificate; set both or neither */
-    struct tt_str tenant;                /* whose share of responses_size_max it uses */
+    struct tt_str tenant;                /* whose shares of responses and lookups it uses */
+    const char *networks;                /* the allowed ones (base/networks.h); NULL: all */
     uint32_t timeout_ms;                 /* for the whole request; 0: none */
     size_t response_size_max;            /* body limit; 0: TT_WEB_RESPONSE_SIZE_DEFAULT */
     uint32_t redirects_max;              /* GET and HEAD only, same origin; 0: none */

@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/networks.h"
 #include "base/work.h"
 #include "lib/tls/address.h"
 
@@ -36,6 +37,7 @@ struct tt_dial {
     int status; /* of getaddrinfo */
     struct addrinfo *found;
     uv_connect_t connect;
+    char *networks;           /* owned; may be NULL */
     atomic_bool is_cancelled; /* suppresses `done` */
 };
 
@@ -43,6 +45,7 @@ static void end(struct tt_dial *dial, int code, const struct tt_err *err)
 {
     const struct tt_dial_request request = dial->request;
     bool is_awaited = !dial->is_cancelled;
+    tt_free(dial->networks);
     tt_free(dial);
     if (is_awaited) {
         request.done(request.ctx, code, err);
@@ -60,6 +63,9 @@ static int connect_to(struct tt_dial *dial, const struct sockaddr *address, stru
 {
     if (tt_address_is_metadata(address)) {
         return TT_FAIL(err, TT_EFORBIDDEN, "link-local and metadata addresses are not allowed");
+    }
+    if (!tt_networks_contain(dial->networks, address)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, TT_NETWORKS_REJECTION);
     }
     dial->connect.data = dial;
     int r = uv_tcp_connect(&dial->connect, dial->request.socket, address, connected);
@@ -226,10 +232,12 @@ int tt_dial_start(struct tt_loop *loop, const struct tt_dial_request *request,
 {
     struct tt_dial *dial = TT_NEW(struct tt_dial);
     dial->request = *request;
+    dial->networks = request->networks != NULL ? tt_xstrdup(request->networks) : NULL;
     int r = begin(dial, loop, err);
     dial->request.server = dial->request.tenant =
         TT_STR_NONE; /* the caller's strings may be freed */
     if (r != TT_OK) {
+        tt_free(dial->networks);
         tt_free(dial);
         return r;
     }

@@ -29,6 +29,7 @@ struct tt_dial_request {
      * administrator may choose such a name. */
     struct tt_dial_resolver *resolver;
     struct tt_str tenant; /* for `resolver`; copied */
+    const char *networks; /* the allowed destinations (base/networks.h); copied; NULL: all */
     /* Called once, in a later turn, when the socket is connected or with the failure in `code` and
      * `err`. */
     void (*done)(void *ctx, int code, const struct tt_err *err);

@@ -47,6 +47,11 @@ struct curl {
 };
 int curl_open(struct curl *ret_curl, struct tt_err *err) TT_MUST_USE;
 
+/* Maps a curl result to an error code other than TT_ETIMEOUT, which means "possibly executed". */
+int curl_error_code(CURLcode result);
+/* Reports whether two URLs have the same scheme, host and port, which is required to forward
+ * credentials. */
+bool curl_is_same_origin(const struct curl *curl, const char *from, const char *to);
 /* Implements CURLOPT_SSL_CTX_FUNCTION with tt_tls_limit_handshakes, for a libcurl that uses
  * OpenSSL. `ret_problem` is CURLOPT_SSL_CTX_DATA. Returns CURLE_OK. */
 CURLcode curl_limit_handshakes(CURL *easy, void *ssl_context, void *ret_problem);

@@ -172,6 +172,7 @@ static void call_url(struct collection *collection)
         collector->client = tt_web_client_new(collector->loop, &limits);
     }
     request.method = TT_STR("GET");
+    request.tenant = collection->ns;
     request.timeout_ms = TIMEOUT_MS;
     request.response_size_max = RESPONSE_SIZE_MAX;
     request.done = web_done;

@@ -117,6 +117,7 @@ static int send_to_url(struct sender_request *request, const struct sender_endpo
     struct tt_web_header headers[TT_WEB_HEADERS_MAX];
     struct tt_web_request web = endpoint->web;
     web.method = TT_STR("POST");
+    web.tenant = endpoint->ns;
     web.headers = headers;
     web.header_count = split_headers(lines, headers);
     web.body = tt_buf_view(&request->body);

@@ -8,7 +8,9 @@
  * writes. */
 #include "base/elide.h"
 #include "base/json.h"
+#include "base/log.h"
 #include "base/share.h"
+#include "reconciler/engine/effects/allowed_networks.h"
 #include "reconciler/provider/probe.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/web_effector.h"
@@ -18,10 +20,8 @@ enum {
     SHARE_MAX = 512,
     STARTS_PER_S = 1000,
     SERVERS_MAX = 256,
-    REQUESTS_MAX = 4096,   /* divided among namespaces; excess probes skip the round */
-    THREADS_MAX = 1024,    /* of curl's lookups; divided like REQUESTS_MAX */
-    LOOKUP_MS_MAX = 30000, /* by default, glibc tries three name servers twice for 5 s */
-    FLAP_DELAY_MS = 1000,  /* delay for a change in the first round */
+    REQUESTS_MAX = 4096,  /* divided among namespaces; excess probes skip the round */
+    FLAP_DELAY_MS = 1000, /* delay for a change in the first round */
     WHY_SIZE = 200,
 };
 #define HEALTHY   "Healthy"
@@ -31,14 +31,6 @@ struct check_effector {
     struct tt_web_effector web;
     struct tt_share_pool *shares;      /* owned; one unit per pending probe */
     struct tt_dial_resolver *resolver; /* owned */
-    struct tt_share_pool *threads;     /* owned; one unit per HTTP probe of a name, or its orphan */
-    struct tt_list orphans;            /* owned; oldest first */
-};
-/* A lookup thread that has outlived its probe. curl cannot stop it, and does not report its end. */
-struct orphan {
-    struct tt_list link;
-    struct tt_share *thread;
-    uint64_t end_ms; /* assumed; on the loop's clock */
 };
 struct work;
 struct target {
@@ -48,7 +40,6 @@ struct target {
     uint32_t successes, failures; /* consecutive successes and failures */
     struct tt_probe *probe;       /* pending probe, or NULL */
     struct tt_share *share;       /* held by the pending probe */
-    struct tt_share *thread;      /* like `share`; NULL if the probe needs no thread */
     bool is_late;                 /* its round has ended: counts as failed */
     char why[WHY_SIZE];           /* the last failure */
 };
@@ -57,11 +48,13 @@ struct work {
     struct check_effector *effector; /* borrowed */
     struct tt_timer round;           /* starts the next round */
     struct target *targets;          /* in the call's arena */
+    char *networks;                  /* owned; as of this round; may be NULL */
     size_t count;
     size_t pending_count; /* pending probes */
     unsigned rounds;      /* started so far */
     bool has_changes;     /* a server's health has changed */
     bool is_flapping;     /* a known health changed in the first round */
+    bool has_warned;      /* about a forbidden address */
     bool is_ending;       /* no new probes are started */
 };
 
@@ -100,6 +93,7 @@ static void round_closed(struct tt_timer *timer)
     write_result(work, &text);
     const struct tt_effect_end end = {.result = tt_buf_view(&text)};
     tt_effect_done(work->call, &end);
+    tt_free(work->networks);
     tt_free(work);
 }
 
@@ -118,37 +112,30 @@ static void finish(struct work *work)
     }
 }
 
-/* ---- lookup threads ---- */
-
-/* Releases the thread of an ended probe, or keeps counting it if it may still be running. */
-static void release_thread(struct target *target)
-{
-    struct check_effector *effector = target->work->effector;
-    if (target->thread != NULL && tt_probe_has_thread(target->probe)) {
-        struct orphan *orphan = TT_NEW(struct orphan);
-        orphan->thread = target->thread;
-        orphan->end_ms = tt_loop_now_ms(effector->web.base.loop) + LOOKUP_MS_MAX;
-        tt_list_push_back(&effector->orphans, &orphan->link);
-    } else {
-        tt_share_release(target->thread);
-    }
-}
-
-static void expire_orphans(struct check_effector *effector, uint64_t now_ms)
-{
-    while (!tt_list_empty(&effector->orphans) &&
-           TT_CONTAINER_OF(effector->orphans.next, struct orphan, link)->end_ms <= now_ms) {
-        struct orphan *orphan =
-            TT_CONTAINER_OF(tt_list_pop_front(&effector->orphans), struct orphan, link);
-        tt_share_release(orphan->thread);
-        tt_free(orphan);
-    }
-}
-
 /* ---- rounds ---- */
 
-static void record_result(struct target *target, const char *why)
+/* Reports whether a probe's failure must not count. A local limit is not the server's failure, and
+ * a change of the allowed networks must not make a pool replace its healthy servers. */
+static bool is_inconclusive(const struct target *target, int code, const char *why)
 {
+    if (code != TT_EFORBIDDEN || target->health == NULL || strcmp(target->health, HEALTHY) != 0) {
+        return code == TT_EBUSY;
+    }
+    if (!target->work->has_warned) {
+        target->work->has_warned = true;
+        TT_LOG(TT_LOG_WARN, "reconciler", "skipping the health check of a Server",
+               TT_F_STR("namespace", target->work->call->ns),
+               TT_F_STR("name", tt_json_get_str(target->server, "name")),
+               TT_F_STR("err", tt_str_c(why)));
+    }
+    return true;
+}
+
+static void record_result(struct target *target, int code, const char *why)
+{
+    if (is_inconclusive(target, code, why)) {
+        return;
+    }
     struct work *work = target->work;
     const char *health = target->health;
     target->successes = why == NULL ? target->successes + 1 : 0;
@@ -177,7 +164,7 @@ static void report_changes(struct work *work)
     }
 }
 
-static void probed(void *ctx, const char *why);
+static void probed(void *ctx, int code, const char *why);
 
 static void probe(struct target *target)
 {
@@ -189,40 +176,36 @@ static void probe(struct target *target)
                                              .web = work->effector->web.client,
                                              .resolver = work->effector->resolver,
                                              .tenant = work->call->ns,
+                                             .networks = work->networks,
                                              .host = tt_json_get_str(target->server, "address"),
                                              .port = (uint16_t)tt_json_get_i64(where, "port", 1),
                                              .path = tt_json_get_str(where, "path"),
                                              .done = probed,
                                              .ctx = target};
     tt_err_init(&err);
-    expire_orphans(work->effector, tt_loop_now_ms(request.loop));
-    bool needs_thread = tt_probe_needs_thread(&request);
-    int r = tt_share_has_room(work->effector->shares, work->call->ns) &&
-                    (!needs_thread || tt_share_has_room(work->effector->threads, work->call->ns))
-                ? tt_probe_start(&request, &target->probe, &err)
-                : TT_EBUSY;
+    if (!tt_share_has_room(work->effector->shares, work->call->ns)) {
+        return;
+    }
+    int r = tt_probe_start(&request, &target->probe, &err);
     if (r == TT_OK) {
         work->pending_count++;
         target->share = tt_share_take(work->effector->shares, work->call->ns);
-        target->thread =
-            needs_thread ? tt_share_take(work->effector->threads, work->call->ns) : NULL;
-    } else if (r != TT_EBUSY) { /* a local resource limit is not the server's failure */
-        record_result(target, tt_err_cause(&err));
+    } else {
+        record_result(target, r, tt_err_cause(&err));
     }
 }
 
-static void probed(void *ctx, const char *why)
+static void probed(void *ctx, int code, const char *why)
 {
     struct target *target = ctx;
     struct work *work = target->work;
     bool was_late = target->is_late;
-    release_thread(target);
     target->probe = NULL;
     target->is_late = false;
     work->pending_count--;
     tt_share_release(target->share);
     if (!work->is_ending) {
-        record_result(target, was_late ? "the health check timed out" : why);
+        record_result(target, code, was_late ? "the health check timed out" : why);
     }
     if (was_late && !work->has_changes && !work->is_ending) {
         probe(target); /* the next round has already started */
@@ -238,6 +221,8 @@ static void begin_round(struct tt_timer *timer)
 {
     struct work *work = TT_CONTAINER_OF(timer, struct work, round);
     work->rounds++;
+    tt_free(work->networks);
+    work->networks = tt_allowed_networks_copy(work->call);
     for (size_t i = 0; i < work->count; i++) {
         struct target *target = &work->targets[i];
         if (target->probe == NULL && !work->has_changes) {
@@ -300,8 +285,6 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 static void free_effector(struct tt_effector *base)
 {
     struct check_effector *self = TT_CONTAINER_OF(base, struct check_effector, web.base);
-    expire_orphans(self, UINT64_MAX);
-    tt_share_pool_free(self->threads);
     tt_share_pool_free(self->shares);
     tt_dial_resolver_free(self->resolver);
     tt_free(self);
@@ -312,8 +295,6 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
     struct check_effector *self = TT_NEW(struct check_effector);
     (void)env; /* the effector has no settings */
     self->shares = tt_share_pool_new(REQUESTS_MAX);
-    self->threads = tt_share_pool_new(THREADS_MAX);
-    tt_list_init(&self->orphans);
     self->resolver = tt_dial_resolver_new();
     self->web.limits = (struct tt_web_limits){.calls_max = REQUESTS_MAX};
     self->web.base = (struct tt_effector){.class = class,

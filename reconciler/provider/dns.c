@@ -16,6 +16,7 @@
  * changed. Afterwards, the outcome is unknown without a response: TT_ETIMEOUT. */
 #include "base/sm.h"
 #include "lib/curl/dial.h"
+#include "reconciler/engine/effects/allowed_networks.h"
 #include "reconciler/provider/provider.h"
 #include "reconciler/provider/record_set.h"
 
@@ -292,11 +293,13 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
     r = read_request(work);
     if (r == TT_OK) {
         const struct dns_effector *dns = TT_CONTAINER_OF(self, struct dns_effector, base);
+        TT_AUTO_FREE char *networks = tt_allowed_networks_copy(call);
         const struct tt_dial_request dial = {.server = tt_json_get_str(call->request, "server"),
                                              .port = DNS_PORT,
                                              .socket = &work->socket,
                                              .resolver = dns->resolver,
                                              .tenant = call->ns,
+                                             .networks = networks,
                                              .done = dialled,
                                              .ctx = work};
         r = tt_dial_start(self->loop, &dial, &work->dial, &work->err);

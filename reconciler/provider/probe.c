@@ -7,19 +7,17 @@
 #include "base/buf.h"
 #include "base/elide.h"
 #include "base/mem.h"
-#include "lib/tls/address.h"
 
 enum { URL_SIZE_MAX = 4096, WHY_SIZE = 200 };
 enum { RESPONSE_SIZE_MAX = 10 << 10 }; /* as in Kubernetes, the rest is not read */
 
 struct tt_probe {
-    void (*done)(void *ctx, const char *why);
+    void (*done)(void *ctx, int code, const char *why);
     void *ctx;
     struct tt_web_call *call; /* HTTP probe */
     struct tt_dial *dial;     /* TCP probe, while connecting */
     uv_tcp_t socket;          /* TCP probe, until closed */
-    bool is_connected;        /* the TCP probe succeeded */
-    bool has_thread;          /* the lookup of the HTTP probe may outlive it */
+    int code;                 /* the result of the TCP probe */
     char why[WHY_SIZE];       /* the failure message */
 };
 
@@ -28,7 +26,7 @@ struct tt_probe {
 static void socket_closed(uv_handle_t *handle)
 {
     struct tt_probe *probe = handle->data;
-    probe->done(probe->ctx, probe->is_connected ? NULL : probe->why);
+    probe->done(probe->ctx, probe->code, probe->code == TT_OK ? NULL : probe->why);
     tt_free(probe);
 }
 
@@ -36,7 +34,7 @@ static void connected(void *ctx, int code, const struct tt_err *err)
 {
     struct tt_probe *probe = ctx;
     probe->dial = NULL;
-    probe->is_connected = code == TT_OK;
+    probe->code = code;
     if (code != TT_OK) {
         (void)tt_elide(tt_str_c(tt_err_cause(err)), probe->why, sizeof probe->why);
     }
@@ -56,6 +54,7 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
                                          .socket = &probe->socket,
                                          .resolver = request->resolver,
                                          .tenant = request->tenant,
+                                         .networks = request->networks,
                                          .done = connected,
                                          .ctx = probe};
     int r = uv_tcp_init(tt_loop_uv(request->loop), &probe->socket);
@@ -73,12 +72,11 @@ static int connect_to(struct tt_probe *probe, const struct tt_probe_request *req
 static void responded(void *ctx, const struct tt_web_result *end)
 {
     struct tt_probe *probe = ctx;
-    probe->has_thread = end->is_resolving;
     bool has_status = end->code == TT_OK || (end->is_too_large && end->status != 0);
     bool is_good = has_status && end->status >= 200 && end->status < 400;
     (void)snprintf(probe->why, sizeof probe->why, "the server responded with status %u",
                    end->status);
-    probe->done(probe->ctx, is_good ? NULL : has_status ? probe->why : end->message);
+    probe->done(probe->ctx, end->code, is_good ? NULL : has_status ? probe->why : end->message);
     tt_free(probe);
 }
 
@@ -93,6 +91,8 @@ static int send_get(struct tt_probe *probe, const struct tt_probe_request *reque
     const struct tt_web_request get = {.method = TT_STR("GET"),
                                        .url = tt_buf_view(&url),
                                        .response_size_max = RESPONSE_SIZE_MAX,
+                                       .tenant = request->tenant,
+                                       .networks = request->networks,
                                        .allows_plain = true,
                                        .done = responded,
                                        .ctx = probe};
@@ -117,24 +117,13 @@ int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret
     return r;
 }
 
-bool tt_probe_needs_thread(const struct tt_probe_request *request)
-{
-    TT_AUTO_FREE char *host = tt_str_xdup(request->host);
-    struct sockaddr_storage address;
-    return request->path.len > 0 && !tt_address_parse(host, request->port, &address);
-}
-
-bool tt_probe_has_thread(const struct tt_probe *probe)
-{
-    return probe->has_thread;
-}
-
 void tt_probe_cancel(struct tt_probe *probe)
 {
     if (probe->call != NULL) {
         tt_web_cancel(probe->call);
     } else if (probe->dial != NULL) { /* otherwise it is already completing */
         tt_dial_cancel(probe->dial);
+        probe->code = TT_ECANCELED;
         probe->dial = NULL;
         uv_close((uv_handle_t *)&probe->socket, socket_closed);
     }

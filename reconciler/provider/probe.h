@@ -15,12 +15,14 @@ struct tt_probe_request {
     struct tt_loop *loop;              /* borrowed */
     struct tt_web_client *web;         /* borrowed; for HTTP probes */
     struct tt_dial_resolver *resolver; /* borrowed; for TCP probes */
-    struct tt_str tenant;              /* for `resolver` */
+    struct tt_str tenant;              /* is charged for the lookup of `host` */
+    const char *networks;              /* the allowed ones (base/networks.h); NULL: all */
     struct tt_str host;                /* an IP address or host name */
     uint16_t port;
     struct tt_str path; /* HTTP path and query; "": a TCP probe */
-    /* Called once, asynchronously; why is NULL on success. */
-    void (*done)(void *ctx, const char *why);
+    /* Called once, asynchronously; why is NULL on success. `code` is TT_EBUSY or TT_EFORBIDDEN
+     * if a limit or the address prevented the probe. */
+    void (*done)(void *ctx, int code, const char *why);
     void *ctx; /* must stay valid until done */
 };
 /* Starts a health probe and returns without waiting. It sets no timeout; use tt_probe_cancel. The
@@ -31,9 +33,5 @@ int tt_probe_start(const struct tt_probe_request *request, struct tt_probe **ret
 /* Cancels a health probe whose `done` callback has not been called yet. `done` is still called,
  * later, and reports a failure unless the probe had already succeeded. */
 void tt_probe_cancel(struct tt_probe *probe);
-/* Reports whether curl would resolve the probe's host on a new thread. */
-bool tt_probe_needs_thread(const struct tt_probe_request *request);
-/* Reports whether that thread may outlive the probe. Call it only in `done`. */
-bool tt_probe_has_thread(const struct tt_probe *probe);
 
 #endif

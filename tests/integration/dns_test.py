@@ -106,6 +106,26 @@ class RecordSets(RecordTest):
             self.change(name, deletionPolicy="Retain")
             self.call("DELETE", f"{PATH}/{name}")
 
+    def test_a_tenant_reaches_only_allowed_networks(self):
+        path = PATH.replace("/default/", "/team/")
+        self.call("POST", "/api/v1/namespaces", {"metadata": {
+            "name": "team", "annotations": {"tutti.dev/tenants": "true"}}}, code=201)  # fmt: skip
+
+        def outcome(name, host):
+            self.call("POST", path, {"metadata": {"name": name}, "spec": {
+                "zone": ZONE, "name": "ns", "type": "A", "values": ["10.0.0.1"],
+                "server": f"{host}:{self.bind.port}"}}, code=201)  # fmt: skip
+            return wait_for("the outcome", lambda: re.search(
+                "allowed-networks|returned REFUSED", str(self.call("GET", f"{path}/{name}"))))[0]
+
+        for i, host in enumerate(("127.0.0.1", "localhost", "0.0.0.0", "192.0.2.1")):
+            self.assertEqual(outcome(f"denied-{i}", host), "allowed-networks")
+        for networks, code in ("everything", 422), ("public,127.0.0.1/32", 200):
+            self.call("PATCH", "/api/v1/namespaces/team",
+                      {"metadata": {"annotations": {"tutti.dev/allowed-networks": networks}}},
+                      {"Content-Type": "application/merge-patch+json"}, code)  # fmt: skip
+        self.assertEqual(outcome("allowed", "127.0.0.1"), "returned REFUSED")  # it is unsigned
+
     def test_txt_records_are_replaced_and_removed_in_any_encoding(self):
         existing = {"cut": '"aa" "bb"', "bytes": r'"\255\000"', "same": '"ne" "w"'}
         self.bind.update("\n".join(f"update add {name}.{ZONE} 300 TXT {text}"

@@ -355,6 +355,27 @@ class HealthChecks(ServerTest):
         Page.status = 200
         self.check_recovery_and_deletion()
 
+    def test_a_tenant_probes_only_allowed_networks(self):
+        def patch(path, **fields):
+            self.cluster.call("PATCH", path, fields,
+                              {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+
+        def set_tenants(value):
+            patch("/api/v1/namespaces/default",
+                  metadata={"annotations": {"tutti.dev/tenants": value}})  # fmt: skip
+
+        page = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page))
+        threading.Thread(target=page.serve_forever, daemon=True).start()
+        self.addCleanup(page.shutdown)
+        first = self.serves(self.pool(port=page.server_port, path="/fine"))
+        set_tenants("true")
+        self.addCleanup(set_tenants, "false")
+        patch(f"{POOLS}/asked", spec={"replicas": 2})
+        wait_for("the rejection", lambda: "allowed-networks" in str(self.members()))
+        self.assertEqual(self.members()[first], ("Serving", ""))
+        patch(f"{POOLS}/asked", spec={"replicas": 1})
+        self.check_recovery_and_deletion()
+
     def test_without_a_path_the_check_only_connects(self):
         (port,) = free_ports(1)
         with socket.create_server(("127.0.0.1", port)) as listener:

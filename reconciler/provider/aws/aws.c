@@ -381,6 +381,7 @@ static void send_request(struct aws_work *work)
                                            .secret = account->key,
                                            .scope = tt_str_c(scope),
                                            .ca_pem = account->ca_pem,
+                                           .tenant = work->call->ns,
                                            .timeout_ms = REQUEST_MS_MAX,
                                            .response_size_max = RESPONSE_SIZE_MAX,
                                            .done = done,

@@ -3,6 +3,7 @@
  * validates and keeps those that describe its tenants and the cluster's defaults. */
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
+#include "base/networks.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/selector.h"
@@ -77,6 +78,7 @@ static int check_cluster_defaults(struct tt_object *ns, const struct tt_object *
                        TT_DEFAULT_POD_SECURITY_ANNOTATION);
     }
     int r = keep_annotation(ns, old, TT_DEFAULT_POD_SECURITY_ANNOTATION, err);
+    r = r ? r : keep_annotation(ns, old, TT_NETWORKS_ANNOTATION, err);
     return r != TT_OK ? r : keep_annotation(ns, old, TT_DEFAULT_QUOTA_ANNOTATION, err);
 }
 
@@ -108,6 +110,19 @@ static int check_node_selector(const struct tt_object *ns, const struct tt_objec
                    TT_STR_ARG(tt_object_name(ns)), TT_NODE_SELECTOR_ANNOTATION);
 }
 
+static int check_networks(const struct tt_object *ns, struct tt_err *err)
+{
+    yyjson_mut_val *value = annotation_of(ns, TT_NETWORKS_ANNOTATION);
+    if (value == NULL || tt_networks_valid(tt_json_mut_str_of(value))) {
+        return TT_OK;
+    }
+    return TT_FAIL(
+        err, TT_EINVALID,
+        "Namespace \"%.*s\" is invalid: the annotation %s must be one line of at most %d "
+        "bytes that lists public, private or CIDR ranges, such as public,10.1.0.0/16",
+        TT_STR_ARG(tt_object_name(ns)), TT_NETWORKS_ANNOTATION, TT_NETWORKS_SIZE_MAX);
+}
+
 static int check_annotations(struct tt_admission *admission, struct tt_object *ns,
                              const struct tt_object *old, struct tt_err *err)
 {
@@ -117,6 +132,9 @@ static int check_annotations(struct tt_admission *admission, struct tt_object *n
     }
     if (r == TT_OK) {
         r = check_node_selector(ns, old, err);
+    }
+    if (r == TT_OK) {
+        r = check_networks(ns, err);
     }
     if (r == TT_OK) {
         r = tt_str_eq_c(tt_object_name(ns), TT_SYSTEM_NAMESPACE)

@@ -1,9 +1,10 @@
-/* Tests that the lookup threads of cancelled HTTP health checks are limited. */
+/* Tests that the lookup threads of cancelled HTTP requests and health checks are limited. */
 #include <netdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "base/json.h"
+#include "lib/curl/client.h"
 #include "lib/json/json.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/provider/provider.h"
@@ -70,7 +71,8 @@ static void cancelled_lookups_limit_only_their_namespace(void **state)
 {
     struct fixture f;
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 8 << 20);
-    const struct tt_effects_config config = {0};
+    TT_AUTO(tt_store) store = tt_store_new();
+    const struct tt_effects_config config = {.store = store};
     struct tt_effect_call call = {.ns = TT_STR("a"),
                                   .request = request_of(arena, NULL),
                                   .arena = arena,
@@ -78,6 +80,7 @@ static void cancelled_lookups_limit_only_their_namespace(void **state)
                                   .done = done};
     struct tt_effector *effector = tt_check_effector_new("check", NULL);
     (void)state;
+    started_count = ended_count = 0;
     fixture_up(&f);
     effector->loop = f.loop;
     effector->open(effector);
@@ -107,9 +110,55 @@ static void cancelled_lookups_limit_only_their_namespace(void **state)
     effector->free(effector);
 }
 
+static void responded(void *ctx, const struct tt_web_result *end)
+{
+    *(int *)ctx = end->code;
+    is_done = true;
+}
+
+/* Sends a request, cancels it during its lookup if `cancels` is set, and returns its result. */
+static int get(struct fixture *f, struct tt_web_client *client, const char *tenant, const char *url,
+               bool cancels)
+{
+    int code = TT_OK, count = started_count + 1;
+    struct tt_web_call *call;
+    const struct tt_web_request request = {.method = TT_STR("GET"),
+                                           .url = tt_str_c(url),
+                                           .tenant = tt_str_c(tenant),
+                                           .done = responded,
+                                           .ctx = &code};
+    is_done = false;
+    assert_int_equal(pthread_rwlock_wrlock(&gate), 0);
+    assert_int_equal(tt_web_start(client, &request, &call, NULL), TT_OK);
+    if (cancels) {
+        assert_true(fixture_turn_until(f, have_started, &count));
+        tt_web_cancel(call);
+    }
+    assert_int_equal(pthread_rwlock_unlock(&gate), 0);
+    assert_true(fixture_turn_until(f, have_ended, NULL));
+    return code;
+}
+
+static void every_client_limits_cancelled_lookups(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_up(&f);
+    struct tt_web_client *client =
+        tt_web_client_new(f.loop, &(struct tt_web_limits){.calls_max = 1});
+    assert_int_equal(get(&f, client, "a", "https://a.test", false), TT_ENOTFOUND);
+    assert_int_equal(get(&f, client, "a", "https://b.test", true), TT_ECANCELED);
+    assert_int_equal(get(&f, client, "a", "https://c.test", false), TT_EBUSY);
+    assert_int_equal(get(&f, client, "a", "https://169.254.0.1", false), TT_EFORBIDDEN);
+    assert_int_equal(get(&f, client, "b", "https://c.test", false), TT_ENOTFOUND);
+    tt_web_client_close(client);
+    fixture_down(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_client_limits_cancelled_lookups),
         cmocka_unit_test(cancelled_lookups_limit_only_their_namespace)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

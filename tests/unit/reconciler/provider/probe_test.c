@@ -15,9 +15,10 @@ struct world {
     char why[TEXT_SIZE]; /* "" after a success */
 };
 
-static void done(void *ctx, const char *why)
+static void done(void *ctx, int code, const char *why)
 {
     struct world *world = ctx;
+    (void)code;
     world->is_done = true;
     (void)snprintf(world->why, sizeof world->why, "%s", why != NULL ? why : "");
 }
