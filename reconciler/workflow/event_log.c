@@ -5,8 +5,11 @@
  * format plus the log group name. The controller writes nothing to the store, and executions never
  * wait for it. Delivery is best effort, as in Step Functions: events may be lost during a failover.
  *
+ * A namespace with tenants has its own file, so that it cannot rotate other lines away (ADR 0586).
+ *
  * Changes that exceed the buffer or their namespace's share, fail to be written or may have been
- * missed are counted. The next line reports the total since this server started. */
+ * missed are counted. The common file reports the total since this server started. */
+#include "api/admission/capacity.h"
 #include "base/intmath.h"
 #include "base/line_file.h"
 #include "base/map.h"
@@ -20,7 +23,9 @@
 
 enum {
     FILE_SIZE_MAX = 64 << 20, /* bytes; one rotated file is kept too */
-    LINES_SIZE_MAX = 8 << 20, /* bytes per change; a row has at most 256 KiB */
+    TENANT_FILE_SIZE_MAX = 32 << 20,
+    TENANTS_SIZE_MAX = 256 << 20, /* of all their files */
+    LINES_SIZE_MAX = 8 << 20,     /* bytes per change; a row has at most 256 KiB */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
     /* For SHARED_MS after a namespace has logged, every other one can log SHARE_SIZE bytes per
@@ -33,10 +38,11 @@ enum {
 };
 
 struct event_log {
-    struct tt_controller base; /* first member */
-    char *path;                /* owned */
-    struct tt_line_file *file; /* owned; NULL: nothing logged yet */
-    struct tt_arena *scratch;  /* owned; reset after each change */
+    struct tt_controller base;    /* first member */
+    char *dir;                    /* owned */
+    struct tt_line_file *file;    /* owned; NULL: nothing logged yet */
+    struct tt_line_file *tenants; /* like `file`; a directory */
+    struct tt_arena *scratch;     /* owned; reset after each change */
     struct tt_map
         *sizes;      /* owned; namespace to the size_t bytes that it has logged in the period */
     uint64_t period; /* monotonic time divided by PERIOD_MS */
@@ -225,6 +231,16 @@ static size_t *logged_size(struct event_log *log, struct tt_str ns, uint64_t now
     return size;
 }
 
+static void report_losses(struct event_log *log)
+{
+    uint64_t lost = log->lost + tt_line_file_failed(log->file) + tt_line_file_failed(log->tenants);
+    if (lost > log->reported) {
+        TT_AUTO_FREE char *line =
+            tt_xasprintf("{\"type\":\"LinesLost\",\"changes\":%llu}\n", (unsigned long long)lost);
+        log->reported = tt_line_file_add(log->file, tt_str_c(line)) ? lost : log->reported;
+    }
+}
+
 static void log_change(struct event_log *log, struct tt_observer *observer,
                        const struct tt_view *view, int64_t after)
 {
@@ -242,18 +258,18 @@ static void log_change(struct event_log *log, struct tt_observer *observer,
         .last = tt_view_i64(view, "status.eventCount", 0),
     };
     if (log->file == NULL) {
-        log->file = tt_line_file_new(log->path, FILE_SIZE_MAX);
+        TT_AUTO_FREE char *path = tt_xasprintf("%s/executions.log", log->dir);
+        TT_AUTO_FREE char *tenants = tt_xasprintf("%s/execution-logs", log->dir);
+        log->file = tt_line_file_new(path, FILE_SIZE_MAX);
+        log->tenants = tt_line_file_new_directory(tenants, TENANT_FILE_SIZE_MAX, TENANTS_SIZE_MAX);
     }
-    uint64_t lost = log->lost + tt_line_file_failed(log->file);
+    report_losses(log);
     tt_buf_init(&batch.lines, LINES_SIZE_MAX);
-    if (lost > log->reported) {
-        tt_buf_printf(&batch.lines, "{\"type\":\"LinesLost\",\"changes\":%llu}\n",
-                      (unsigned long long)lost);
-    }
     bool ok = write_rows(&batch);
     if (ok && batch.lines.len > 0) {
-        ok = tt_line_file_add(log->file, tt_buf_view(&batch.lines));
-        log->reported = ok ? lost : log->reported;
+        ok = tt_capacity_has_tenants(observer->version, view->ref.ns)
+                 ? tt_line_file_add_to(log->tenants, view->ref.ns, tt_buf_view(&batch.lines))
+                 : tt_line_file_add(log->file, tt_buf_view(&batch.lines));
     }
     if (size != NULL) {
         *size += batch.lines.len;
@@ -317,9 +333,10 @@ static void log_free(struct tt_controller *base)
 {
     struct event_log *log = log_of(base);
     tt_line_file_free(log->file);
+    tt_line_file_free(log->tenants);
     tt_arena_free(log->scratch);
     tt_map_free(log->sizes);
-    tt_free(log->path);
+    tt_free(log->dir);
     tt_free(log);
 }
 
@@ -334,7 +351,7 @@ static const struct tt_controller declaration = {
 struct tt_controller *tt_event_log_controller_new(const char *dir)
 {
     struct event_log *log = TT_NEW(struct event_log);
-    log->path = tt_xasprintf("%s/executions.log", dir);
+    log->dir = tt_xstrdup(dir);
     log->scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     tt_controller_init(&log->base, &declaration);
     return &log->base;

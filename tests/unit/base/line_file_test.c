@@ -7,10 +7,12 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <utime.h>
 
 #include <cmocka.h>
 
 #include "base/file.h"
+#include "base/mem.h"
 
 enum { LINES = 1000, ROTATE_SIZE = 4000, LINE_SIZE = 9 };
 
@@ -108,9 +110,29 @@ static void failed_writes_are_counted(void **state)
     assert_int_equal(number_at(&text, 0), 3);
 }
 
+static void directory_loses_only_its_oldest_files(void **state)
+{
+    TT_AUTO_FREE char *stale = tt_xasprintf("%s/stale.log", dir);
+    struct tt_line_file *file = tt_line_file_new_directory(dir, 100, 16000); /* fits three files */
+    (void)state; /* the global dir is used */
+    assert_true(tt_line_file_add_to(file, TT_STR("stale"), TT_STR("a\n")));
+    assert_true(tt_line_file_add_to(file, TT_STR("quiet"), TT_STR("a\n")));
+    tt_line_file_free(file);
+    assert_int_equal(utime(stale, &(struct utimbuf){0}), 0);
+    file = tt_line_file_new_directory(dir, 100, 16000);
+    for (int i = 0; i < LINES; i++) {
+        assert_true(tt_line_file_add_to(file, TT_STR("busy"), TT_STR("one of many long lines\n")));
+    }
+    tt_line_file_free(file);
+    TT_AUTO_BUF struct tt_buf text = read_all("quiet.log");
+    assert_int_equal(text.len, 2);
+    assert_false(tt_path_exists(stale));
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(directory_loses_only_its_oldest_files, setup, teardown),
         cmocka_unit_test_setup_teardown(close_flushes_all_lines_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(full_file_is_rotated, setup, teardown),
         cmocka_unit_test_setup_teardown(failed_writes_are_counted, setup, teardown),

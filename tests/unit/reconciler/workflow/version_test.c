@@ -270,9 +270,29 @@ static int teardown_if_needed(void **state)
     return *state != NULL ? teardown(state) : 0;
 }
 
+static void a_tenant_has_its_own_log(void **state)
+{
+    char dir[] = "/tmp/tutti-events-XXXXXX";
+    struct world *world = *state;
+    assert_non_null(mkdtemp(dir));
+    TT_AUTO_FREE char *own = tt_xasprintf("%s/execution-logs/shop.log", dir);
+    world_add(world, tt_event_log_controller_new(dir));
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"shop\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    create_logged(world, "All");
+    world_run(world);
+    world_free(world);
+    *state = NULL;
+    assert_int_equal(count_lines(dir, "shop"), 0);
+    assert_true(tt_path_exists(own));
+    assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
+        cmocka_unit_test_setup_teardown(a_tenant_has_its_own_log, setup, teardown_if_needed),
         cmocka_unit_test_setup_teardown(an_execution_keeps_a_version_that_is_deleted, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_role_enqueues_only_the_machines_of_its_namespace, setup,
