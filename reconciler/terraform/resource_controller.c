@@ -14,6 +14,7 @@
  * Failure: the provider's error appears in the Ready condition and in an Event. Retries back off
  * from RETRY_MS. If the Provider is deleted, deletion uses the configuration in the last request.
  */
+#include "api/admission/plugins/infra/retention.h"
 #include "lib/json/build.h"
 #include "model/stack/provider/plan.h"
 #include "reconciler/engine/condition.h"
@@ -35,7 +36,7 @@ enum {
     RESOURCES_MAX = 1 << 20,
     FORCES_SIZE_MAX = 1024, /* for attribute names in a condition */
 };
-#define FINALIZER "terraform.tutti.dev/resource"
+#define FINALIZER TT_TERRAFORM_FINALIZER
 #define ALL_KEYS  "*" /* the index's only key */
 
 struct resource_controller {
@@ -298,8 +299,28 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
     return r == TT_OK ? tt_pass_update_status(res->pass, &res->view, &res->object, err) : r;
 }
 
+/* Keeps the object of a retained resource, so that the resource still counts toward its quota. */
+static int report_retained(struct resource_pass *res, struct tt_err *err)
+{
+    const struct tt_condition ready = {
+        .type = "Ready",
+        .status = "False",
+        .reason = "Retained",
+        .message = TT_STR("the retained resource counts toward the namespace's quota until an "
+                          "administrator removes the finalizer " FINALIZER)};
+    tt_pass_requeue_after(res->pass, RETRY_MS); /* the quota may be deleted */
+    return tt_pass_set_condition(res->pass, &res->view, &res->object, &ready)
+               ? tt_pass_update_status(res->pass, &res->view, &res->object, err)
+               : TT_TOO_LARGE(err, "the resource status");
+}
+
 static int release(struct resource_pass *res, struct tt_err *err)
 {
+    bool may_exist = res->state.exists || res->state.existed || res->state.is_unconfirmed;
+    if (res->state.is_retained && may_exist && !is_data(res) &&
+        tt_retention_is_counted(res->pass->version, &res->view.ref)) {
+        return report_retained(res, err);
+    }
     int r = tt_pass_remove_finalizer(res->pass, &res->view, &res->object, FINALIZER, err);
     return r == TT_OK ? tt_effect_remove(res->pass, &res->view, TF_RUN, err) : r;
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests which Providers share a provider process, and the limit on these processes.
+"""Tests which Providers share a provider process, the limit on these processes, and quotas.
 
 Usage: terraform_process_test.py [unittest arguments]
 """
@@ -41,6 +41,48 @@ class ProcessLimitTest(ProvidersTest):
                 "GET", path).get("status", {}).get("observedGeneration") == n)  # fmt: skip
         conditions = self.cluster.call("GET", path)["status"]["conditions"]
         self.assertIn("Running", [condition["reason"] for condition in conditions])
+
+
+class QuotaTest(ProvidersTest):
+    @classmethod
+    def prepare(cls):
+        cls.provide("fixture", ["fixture_file"], "team", namespaces=["team"],
+                    configuration={"folder": cls.files}, secrets=[TOKEN])  # fmt: skip
+        cls.wait_kinds("fixturefiles")
+
+    def test_a_tenant_cannot_release_quota_by_abandoning_a_resource(self):
+        call, rbac = self.cluster.call, "rbac.authorization.k8s.io"
+        files = f"{GROUP.removesuffix('default')}team/fixturefiles"
+        quotas = "/api/v1/namespaces/team/resourcequotas"
+        merge, dev = {"Content-Type": "application/merge-patch+json"}, {"Impersonate-User": "dev"}
+        call("POST", "/api/v1/namespaces", {"metadata": {"name": "team"}}, codes=(201,))
+        call("POST", f"/apis/{rbac}/v1/namespaces/team/rolebindings", {
+            "metadata": {"name": "dev"}, "subjects": [{"kind": "User", "name": "dev"}],
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "admin"}}, codes=(201,))
+        call("POST", quotas, {"metadata": {"name": "files"}, "spec": {
+            "hard": {"count/fixturefiles.terraform.tutti.dev": "1"}}}, codes=(201,))  # fmt: skip
+        wait_for("the usage", lambda: "used" in call("GET", f"{quotas}/files")["status"])
+
+        def create(name, code):
+            call("POST", files, {
+                "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+                "metadata": {"name": name},
+                "spec": {"provider": "team", "deletionPolicy": "Retain",
+                         "arguments": {"name": name, "content": "one"}}}, dev, (code,))  # fmt: skip
+
+        create("counted", 201)
+        path, release = f"{files}/counted", {"metadata": {"finalizers": None}}
+        wait_for("it is ready", lambda: "Synced" in str(call("GET", path)))
+        self.assertIn("finalizers", call("PATCH", path, release, merge | dev)["metadata"])
+        call("DELETE", path, None, dev)
+        wait_for("it is retained", lambda: "Retained" in str(call("GET", path)))
+        call("PATCH", path, release, merge | dev, (403,))
+        call("PATCH", path, {"spec": {"deletionPolicy": None}}, merge, (403,))
+        call("PATCH", path, {"spec": {"type": "data.fixture_file"}}, merge | dev, (422,))
+        create("excess", 403)
+        call("PATCH", path, release, merge)
+        call("GET", path, codes=(404,))
+        self.assertEqual(self.read("counted"), "one")
 
 
 class TenantProcessTest(ProvidersTest):

@@ -6,6 +6,7 @@
  * and what the executable does. Scaling a ServerPool is the exception. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/retention.h"
 #include "model/object/deletion.h"
 #include "model/stack/provider/plan.h"
 
@@ -167,7 +168,9 @@ static int keep_server_finalizer(struct tt_admission *admission, struct tt_objec
 static int infrastructure_update(struct tt_admission *admission, struct tt_object *object,
                                  const struct tt_object *old, struct tt_err *err)
 {
-    int r = keep_server_finalizer(admission, object, old, err);
+    int r = tt_str_eq_c(object->kind->group, TERRAFORM_GROUP)
+                ? admission_check_retention(admission, object, old, err)
+                : keep_server_finalizer(admission, object, old, err);
     if (r != TT_OK) {
         return r;
     }
