@@ -142,6 +142,9 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
         r = admission_authorize_blocking(admission, object, NULL, err);
     }
     if (r == TT_OK) {
+        r = admission_authorize_orphaned(admission, object, err);
+    }
+    if (r == TT_OK) {
         r = tt_admit_own_event_create(admission, object, err);
     }
     if (r == TT_OK) {
@@ -356,6 +359,9 @@ int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
     int r = admission_chain_update(admission, object, old, err);
     if (r == TT_OK) {
         r = authorize_owners(admission, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = admission_authorize_orphaned(admission, object, err);
     }
     if (r == TT_OK) {
         r = check_stack_annotation(admission, object, old, err);

@@ -32,11 +32,12 @@
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum { WRITES_MAX = 100, REQUEUE_AFTER_MS = 1000, REFERENCES_MAX = 32, UIDS_MAX = 1 << 26 };
 enum { BLOCKED_RETRY_MS = 10000, UNINDEXED_RESYNC_MS = 60000, OWN_PASS_DELAY_MS = 10000 };
 enum { AUTHORIZED_SIZE_MAX = 16 << 20 };    /* per pass; further Stacks wait for a later one */
-enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see skips_foreign */
+enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see skips_invalid */
 /* An index entry takes ten times the memory of its reference. An object with more owners than this
  * is therefore indexed as a possible dependent of all objects in its namespace and of all
  * cluster-scoped ones. */
@@ -63,7 +64,7 @@ struct gc_pass {
     struct tt_round round;      /* reviews `object`, or its dependents if it is an owner */
     uint64_t authorized_size;   /* bytes of the inventories that were read to authorize Stacks */
     bool orphan;                /* otherwise foreground deletion */
-    bool skips_foreign;         /* ignores the dependents in other namespaces */
+    bool skips_invalid;         /* see the function of that name */
     int result;                 /* first error while visiting dependents */
     struct tt_err *err;         /* borrowed; describes `result` */
 };
@@ -320,21 +321,21 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
 static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
 {
     struct tt_object_ref ref;
-    return rec->skips_foreign && tt_key_parse(key, &ref) && !tt_str_eq(ref.ns, rec->object.ref.ns);
+    return rec->skips_invalid && rec->object.ref.ns.len > 0 && tt_key_parse(key, &ref) &&
+           !tt_str_eq(ref.ns, rec->object.ref.ns);
 }
 
-/* Reports whether a reference to the uid of rec->object blocks its foreground deletion. For a
- * cluster-scoped owner, the kind and name that admission has authorized must match too. */
-static bool is_blocking(const struct gc_pass *rec, yyjson_val *reference)
+/* Reports whether a reference to the uid of rec->object is valid. For a cluster-scoped owner, the
+ * kind and name that admission has authorized must match too. */
+static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
 {
     const struct tt_object_ref *owner = &rec->object.ref;
     const struct tt_kind *kind =
         tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
                       tt_json_get_str(reference, "kind"));
-    return yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion")) &&
-           (owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
-                                  tt_str_eq(kind->plural, owner->resource) &&
-                                  tt_str_eq(tt_json_get_str(reference, "name"), owner->name)));
+    return owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
+                                 tt_str_eq(kind->plural, owner->resource) &&
+                                 tt_str_eq(tt_json_get_str(reference, "name"), owner->name));
 }
 
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
@@ -353,7 +354,13 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
         if (!tt_str_eq(tt_json_str_of(yyjson_obj_get(reference, "uid")), rec->uid)) {
             continue;
         }
-        bool blocks = is_blocking(rec, reference);
+        bool names_owner = is_valid(rec, reference);
+        if (!names_owner && rec->skips_invalid &&
+            tt_pass_has_tenants(rec->pass, dependent->ref.ns)) {
+            continue;
+        }
+        bool blocks =
+            names_owner && yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
         rec->left += rec->orphan || blocks ? 1 : 0;
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
@@ -408,23 +415,23 @@ static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
     return r;
 }
 
-/* Reports whether the deletion of a namespaced owner ignores the objects outside its namespace,
- * whose references are invalid. An orphan deletion removes these references, because the objects
- * would otherwise be collected, but not for long, because their writers can keep adding more. */
-static bool skips_foreign(const struct gc_pass *rec)
+/* Reports whether a deletion ignores invalid references: those from outside the owner's namespace,
+ * and those of tenants that misname a cluster-scoped owner. An orphan deletion removes them,
+ * because the objects would otherwise be collected, but not for long, because their writers can
+ * keep adding more. */
+static bool skips_invalid(const struct gc_pass *rec)
 {
     uint64_t deleted_ms = 0;
-    return rec->object.ref.ns.len > 0 &&
-           (!rec->orphan ||
-            !tt_time_parse(tt_view_str(&rec->object, "metadata.deletionTimestamp"), &deleted_ms) ||
-            rec->pass->now_ms >= deleted_ms + FOREIGN_ORPHAN_MS);
+    return !rec->orphan ||
+           !tt_time_parse(tt_view_str(&rec->object, "metadata.deletionTimestamp"), &deleted_ms) ||
+           rec->pass->now_ms >= deleted_ms + FOREIGN_ORPHAN_MS;
 }
 
 static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt_err *err)
 {
     rec->orphan = strcmp(finalizer, TT_FINALIZER_ORPHAN) == 0;
     rec->uid = tt_view_uid(&rec->object);
-    rec->skips_foreign = skips_foreign(rec);
+    rec->skips_invalid = skips_invalid(rec);
     rec->round = tt_round_begin(rec->self->rounds, rec->pass, tt_str_hash(rec->uid));
     int r = visit_dependents(rec, err);
     if (r != TT_OK) {

@@ -24,5 +24,10 @@ static inline bool admission_has_new_owners(const struct tt_object *object,
  * namespaces. `old` is NULL for a create. */
 int admission_authorize_blocking(struct tt_admission *admission, const struct tt_object *object,
                                  const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EFORBIDDEN if an object in a namespace with tenants has a cluster-scoped owner that
+ * is orphaning its dependents, with the same exceptions. Such writes could continue to add
+ * dependents, or conflict with the garbage collector's. */
+int admission_authorize_orphaned(struct tt_admission *admission, const struct tt_object *object,
+                                 struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -4,22 +4,31 @@
  * finalizers. Many operators lack that permission, so other evidence of authority suffices. */
 #include "api/admission/plugins/owners.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "base/map.h"
+#include "lib/json/find.h"
+#include "model/object/deletion.h"
 
 TT_DEFINE_AUTO(tt_map)
+
+/* Returns the kind of the owner if it is cluster-scoped, else NULL. */
+static const struct tt_kind *cluster_kind(const struct tt_admission *admission,
+                                          yyjson_mut_val *reference)
+{
+    const struct tt_kind *kind =
+        tt_kinds_kind(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
+                      tt_json_mut_get_text(reference, "kind"));
+    return kind != NULL && !kind->namespaced ? kind : NULL;
+}
 
 /* Returns the kind of the owner if it is cluster-scoped and the reference blocks it, else NULL. */
 static const struct tt_kind *blocked_kind(const struct tt_admission *admission,
                                           yyjson_mut_val *reference)
 {
-    if (!yyjson_mut_is_true(yyjson_mut_obj_get(reference, "blockOwnerDeletion"))) {
-        return NULL;
-    }
-    const struct tt_kind *kind =
-        tt_kinds_kind(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
-                      tt_json_mut_get_text(reference, "kind"));
-    return kind != NULL && !kind->namespaced ? kind : NULL;
+    return yyjson_mut_is_true(yyjson_mut_obj_get(reference, "blockOwnerDeletion"))
+               ? cluster_kind(admission, reference)
+               : NULL;
 }
 
 static bool may_modify(struct tt_admission *admission, const struct tt_kind *kind,
@@ -83,6 +92,66 @@ int admission_authorize_blocking(struct tt_admission *admission, const struct tt
                            "%.*s/finalizers of the owner \"%.*s\"; omit that field",
                            admission_title(object, admission->arena), TT_STR_ARG(kind->plural),
                            TT_STR_ARG(name));
+        }
+    }
+    return TT_OK;
+}
+
+/* Reports whether the owner that `reference` names is in orphan deletion with that uid. `uids`
+ * caches the uid of each such owner, and "" for the other owners, by store key. */
+static bool is_orphaning(const struct tt_admission *admission, const struct tt_kind *kind,
+                         yyjson_mut_val *reference, struct tt_map *uids)
+{
+    const struct tt_object_ref ref = {kind->group, kind->plural, TT_STR(""),
+                                      tt_json_mut_get_text(reference, "name")};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(admission->version, tt_buf_view(&key))
+                                     : NULL;
+    if (item == NULL) {
+        return false;
+    }
+    char *uid = tt_map_get(uids, item->key);
+    if (uid == NULL) {
+        struct tt_str json = item->value.bytes;
+        struct tt_str finalizers =
+            tt_capacity_is_deleting(json, item->value.splice)
+                ? tt_json_find_value(tt_json_find_value(json, TT_STR("metadata")),
+                                     TT_STR("finalizers"))
+                : TT_STR("");
+        uid = tt_str_xdup(tt_str_find_str(finalizers, TT_STR("\"" TT_FINALIZER_ORPHAN "\"")) >= 0
+                              ? tt_json_find_str(json, TT_STR("metadata"), TT_STR("uid"))
+                              : TT_STR(""));
+        TT_IGNORE(tt_map_set(uids, item->key, uid, NULL)); /* has room */
+    }
+    return uid[0] != '\0' && tt_str_eq_c(tt_json_mut_get_text(reference, "uid"), uid);
+}
+
+int admission_authorize_orphaned(struct tt_admission *admission, const struct tt_object *object,
+                                 struct tt_err *err)
+{
+    if (!object->kind->namespaced || (admission->subject == NULL && admission->deputy == NULL)) {
+        return TT_OK;
+    }
+    yyjson_mut_val *list = tt_json_mut_get(object->root, "metadata.ownerReferences");
+    if (list == NULL || !tt_capacity_has_tenants(admission->version, tt_object_namespace(object))) {
+        return TT_OK;
+    }
+    const struct tt_object_ref everywhere = {object->kind->group, object->kind->plural, TT_STR(""),
+                                             TT_STR("")};
+    TT_AUTO(tt_map) uids = tt_map_new(yyjson_mut_arr_size(list) + 1, tt_free);
+    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *one; (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        const struct tt_kind *kind = cluster_kind(admission, one);
+        struct tt_str name = tt_json_mut_get_text(one, "name");
+        if (kind != NULL && is_orphaning(admission, kind, one, uids) &&
+            !may_modify(admission, kind, name) &&
+            !admission_writer_may(admission, "create", &everywhere)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "%s is forbidden: the owner \"%.*s\" is being deleted and orphans its "
+                           "dependents; omit the owner reference",
+                           admission_title(object, admission->arena), TT_STR_ARG(name));
         }
     }
     return TT_OK;

@@ -3,7 +3,8 @@
 
 #include "reconciler/core/core.h"
 
-#define OWNER "o/core/configmaps/shop/owner"
+#define OWNER     "o/core/configmaps/shop/owner"
+#define OWNER_REF world_ref("", "configmaps", "shop", "owner")
 
 static bool exists(struct world *world, const char *key)
 {
@@ -11,10 +12,9 @@ static bool exists(struct world *world, const char *key)
     return tt_version_get(version, tt_str_c(key)) != NULL;
 }
 
-/* Creates the ConfigMap other/d<number>, which refers to the owner. */
-static void create_dependent(struct world *world, int number)
+/* Creates the ConfigMap other/d<number>, which refers to the uid of `ref` as a ConfigMap. */
+static void create_dependent(struct world *world, struct tt_object_ref ref, int number)
 {
-    const struct tt_object_ref ref = world_ref("", "configmaps", "shop", "owner");
     TT_AUTO(tt_pass) pass = world_pass(world);
     struct tt_view owner;
     assert_int_equal(tt_pass_get(pass, &ref, &owner, NULL), TT_OK);
@@ -27,16 +27,16 @@ static void create_dependent(struct world *world, int number)
 }
 
 /* Creates the owner and requests its deletion. */
-static void delete_owner(struct world *world, enum tt_propagation propagation)
+static void delete_owner(struct world *world, const char *kind, struct tt_object_ref ref,
+                         enum tt_propagation propagation)
 {
-    const struct tt_object_ref ref = world_ref("", "configmaps", "shop", "owner");
     const struct tt_deletion_options options = {
         .now_ms = world->now_ms, .grace_seconds = -1, .propagation = propagation};
     struct tt_view view;
     struct tt_object object;
     enum tt_deletion deletion;
     world_add(world, tt_gc_controller_new(TT_GC_OWNERS_MAX));
-    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"owner\"}}");
+    world_create(world, "v1", kind, ref.ns.ptr, "{\"metadata\":{\"name\":\"owner\"}}");
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
     assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
@@ -50,9 +50,9 @@ static void delete_owner(struct world *world, enum tt_propagation propagation)
 static int time_deletion(struct world *world, enum tt_propagation propagation)
 {
     int minutes = 0;
-    delete_owner(world, propagation);
+    delete_owner(world, "ConfigMap", OWNER_REF, propagation);
     for (; minutes < 60 && exists(world, OWNER); minutes++) {
-        create_dependent(world, minutes);
+        create_dependent(world, OWNER_REF, minutes);
         world_run(world);
         world->now_ms += 60000;
     }
@@ -64,8 +64,8 @@ static void late_orphan_deletion_keeps_a_dependent_in_another_namespace(void **s
 {
     struct world *world = world_new();
     (void)state;
-    delete_owner(world, TT_PROPAGATE_ORPHAN);
-    create_dependent(world, 0);
+    delete_owner(world, "ConfigMap", OWNER_REF, TT_PROPAGATE_ORPHAN);
+    create_dependent(world, OWNER_REF, 0);
     world->now_ms += 120000;
     for (int i = 0; i < 3; i++) {
         world_run(world);
@@ -93,9 +93,30 @@ static void another_namespace_does_not_delay_a_foreground_deletion(void **state)
     world_free(world);
 }
 
+static void misnamed_references_delay_a_cluster_scoped_owner_briefly(void **state)
+{
+    const struct tt_object_ref ref = world_ref("", "nodes", "", "owner");
+    struct world *world = world_new();
+    int minutes = 0;
+    (void)state;
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"other\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    delete_owner(world, "Node", ref, TT_PROPAGATE_ORPHAN);
+    for (; minutes < 60 && exists(world, "o/core/nodes//owner"); minutes++) {
+        create_dependent(world, ref, minutes);
+        world_run(world);
+        world->now_ms += 60000;
+    }
+    assert_in_range(minutes, 1, 6);
+    assert_true(exists(world, "o/core/configmaps/other/d0"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(misnamed_references_delay_a_cluster_scoped_owner_briefly),
         cmocka_unit_test(late_orphan_deletion_keeps_a_dependent_in_another_namespace),
         cmocka_unit_test(another_namespace_delays_an_orphan_deletion_briefly),
         cmocka_unit_test(another_namespace_does_not_delay_a_foreground_deletion)};
