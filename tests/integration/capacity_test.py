@@ -361,6 +361,47 @@ class Capacity(unittest.TestCase):
         wait_for("the quota's deletion", lambda: quota_status() == "Failure")
         pod(team, "more", "1")
 
+    def test_default_quota_limits_pods_that_precede_their_devices(self):
+        self.start_with_tenants()
+        shop, call = f"{NAMESPACES}/shop", self.cluster.call
+        container = {"name": "c", "image": "i", "resources": {"limits": {"a.dev/gpu": "1"}}}
+        for i in range(4):
+            self.create(f"{shop}/pods", f"p{i}", spec={"containers": [container]})
+
+        def count(text):
+            return sum(text in str(pod) for pod in call("GET", f"{shop}/pods")["items"])
+
+        self.create("/api/v1/nodes", "n1")
+        call("PATCH", "/api/v1/nodes/n1/status", {"status": {
+            "allocatable": {"cpu": "8", "memory": "8Gi", "a.dev/gpu": "4"},
+            "conditions": [{"type": "Ready", "status": "True"}]}}, MERGE)  # fmt: skip
+        wait_for("the limit", lambda: "a.dev/gpu" in str(call("GET", f"{shop}/resourcequotas")))
+        wait_for("the attempts", lambda: count("'n1'") + count("default quota") == 4)
+        self.assertEqual(count("'n1'"), 3)
+        self.create(f"{shop}/resourcequotas", "gpus", spec={"hard": {"requests.a.dev/gpu": "4"}})
+        wait_for("the last pod", lambda: count("'n1'") == 4)
+
+    def test_tenant_cannot_write_dependents_during_an_orphan_deletion(self):
+        self.cluster = self.enterContext(Cluster(1, options=["--controllers", "*,-gc"]))
+        rbac, maps = "rbac.authorization.k8s.io", f"{NAMESPACES}/shop/configmaps"
+        self.create(NAMESPACES, "shop", metadata={"annotations": {"tutti.dev/tenants": "true"}})
+        self.create(f"/apis/{rbac}/v1/namespaces/shop/rolebindings", "dev",
+                    roleRef={"apiGroup": rbac, "kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"apiGroup": rbac, "kind": "User", "name": "dev"}])  # fmt: skip
+        uid = self.create("/api/v1/nodes", "n1")["metadata"]["uid"]
+        owners = [{"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": uid}]
+
+        def write(code, method, path, name, references):
+            body = {"metadata": {"name": name, "ownerReferences": references}, "data": {method: ""}}
+            self.cluster.call(method, path, body, {"Impersonate-User": "dev"}, (code,))
+
+        write(201, "POST", maps, "a", owners)
+        self.cluster.call("DELETE", "/api/v1/nodes/n1", {"propagationPolicy": "Orphan"})
+        write(403, "POST", maps, "b", owners)
+        write(403, "PUT", f"{maps}/a", "a", owners)
+        write(200, "PUT", f"{maps}/a", "a", [])
+        self.create(maps, "b", metadata={"ownerReferences": owners})
+
     def test_smallest_member_limits_the_cluster(self):
         self.cluster = Cluster(count=2, options=["--namespace-store-limit", "1Gi"])
         self.cluster.servers["s2"].options = ["--store-limit", "2Mi"]

@@ -537,7 +537,7 @@ bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer 
     return has_work(cache);
 }
 
-bool sched_cache_update_claim(struct sched_cache *cache)
+bool sched_cache_retry_all(struct sched_cache *cache)
 {
     retry_all(cache);
     return has_work(cache);

@@ -124,9 +124,9 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
  * select, to the scheduler cache. Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
                                   const struct tt_change *change, struct tt_str name);
-/* Queues the unschedulable pods again after a PersistentVolumeClaim or StorageClass changed.
+/* Queues the unschedulable pods again after a claim, a StorageClass or a quota changed.
  * Returns whether any pod is queued for scheduling. */
-bool sched_cache_update_claim(struct sched_cache *cache);
+bool sched_cache_retry_all(struct sched_cache *cache);
 
 /* Returns how many more pods of `ns` the node's per-namespace limit allows
  * (tt_pod_slots_per_namespace), which may be negative. While the node has fewer pods in total than

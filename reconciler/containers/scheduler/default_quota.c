@@ -60,6 +60,7 @@ struct default_quotas {
     struct tt_map *pool_namespaces; /* owned; those that have had an autoscaled ServerPool */
     uint64_t due_ms;                /* monotonic; when the batched changes are reconciled */
     bool is_outdated;               /* the measurement must be repeated at due_ms */
+    bool has_blocked;               /* see default_quotas_take_blocked */
     /* The last measurement: */
     struct tt_map *usage; /* owned; namespace → struct namespace_usage; NULL: none yet */
     struct amounts capacity, requested;       /* of the shared nodes */
@@ -374,6 +375,12 @@ static tt_i128 round_up(const struct quota_pass *rec, size_t i, tt_i128 amount)
     return (amount + rec->resources[i].step - 1) / rec->resources[i].step * rec->resources[i].step;
 }
 
+/* Returns a namespace's share of the `available` devices or pages of the size `step`. */
+static tt_i128 device_share(tt_i128 available, int64_t step)
+{
+    return larger(available * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1) / step, 1) * step;
+}
+
 static void decide(struct quota_pass *rec, struct default_quotas *quotas, size_t i)
 {
     const struct namespace_usage *usage = usage_of(quotas, rec->pass->ns);
@@ -383,7 +390,7 @@ static void decide(struct quota_pass *rec, struct default_quotas *quotas, size_t
     tt_i128 share = available * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1);
     bool is_standard = i < STANDARD_RESOURCES;
     if (!is_standard) {
-        share = larger(share / rec->resources[i].step, 1) * rec->resources[i].step;
+        share = device_share(available, rec->resources[i].step);
     }
     if (rec->is_limited[i] || (capacity == 0 && is_standard) ||
         capacity >= INT64_MAX) { /* or unknown */
@@ -465,10 +472,11 @@ static int visit_quota(void *ctx, const struct tt_view *view, struct tt_err *err
     return TT_OK;
 }
 
-/* Sets *ret_is_enabled to whether the pass's namespace needs a default quota. */
-static int check_enabled(struct tt_pass *pass, bool *ret_is_enabled, struct tt_err *err)
+/* Sets *ret_is_enabled to whether the namespace `ns` needs a default quota. */
+static int check_enabled(struct tt_pass *pass, struct tt_str ns, bool *ret_is_enabled,
+                         struct tt_err *err)
 {
-    const struct tt_object_ref own_ref = {.resource = TT_STR("namespaces"), .name = pass->ns};
+    const struct tt_object_ref own_ref = {.resource = TT_STR("namespaces"), .name = ns};
     const struct tt_object_ref system_ref = {.resource = TT_STR("namespaces"),
                                              .name = TT_STR(TT_SYSTEM_NAMESPACE)};
     struct tt_view own, system;
@@ -518,7 +526,7 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
     size_t limit_count = 0;
     int r = tt_pass_get(pass, &ref, &rec.quota, err);
     if (r == TT_OK) {
-        r = check_enabled(pass, &is_enabled, err);
+        r = check_enabled(pass, pass->ns, &is_enabled, err);
     }
     if (r == TT_OK && is_enabled) {
         r = compute_limits(&rec, quotas, scaler, err);
@@ -539,4 +547,84 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
         return rec.quota.item != NULL ? tt_pass_delete(pass, &rec.quota, -1, err) : TT_OK;
     }
     return has_changed ? write_quota(&rec, err) : TT_OK;
+}
+
+/* ---- scheduling ---- */
+
+/* Reports whether `pod` and the bound pods of its namespace fit the limit on rec->resources[0].
+ * Computes the limit from the current nodes if the quota lacks it. */
+static bool fits_limit(const struct quota_pass *rec, const struct sched_cache *cache,
+                       const struct pod_info *pod)
+{
+    const struct tt_str name = tt_str_c(rec->resources->name);
+    tt_i128 own = resources_amount(&pod->requests, name), available = 0, dedicated = 0;
+    for (size_t i = 0; i < cache->node_count; i++) {
+        const struct node_info *node = cache->nodes[i];
+        bool is_shared = node->dedicated.len == 0;
+        tt_i128 capacity = resources_amount(&node->allocatable, name);
+        available += is_shared ? capacity : 0;
+        dedicated += tt_str_eq(node->dedicated, pod->ns) ? capacity : 0;
+        for (const struct tt_list *at = node->pods.next; capacity > 0 && at != &node->pods;
+             at = at->next) {
+            const struct pod_info *other = TT_CONTAINER_OF(at, struct pod_info, on_node);
+            if (tt_str_eq(other->ns, pod->ns)) {
+                own += resources_amount(&other->requests, name);
+            } else if (is_shared && other->priority >= 0) {
+                available -= resources_amount(&other->requests, name);
+            }
+        }
+    }
+    tt_i128 hard = stored_hard(rec, 0);
+    return own <=
+           (hard != NO_LIMIT ? hard : device_share(available, rec->resources->step) + dedicated);
+}
+
+/* Sets *ret_is_needed to whether the pods of `ns` may exceed its limit on rec->resources[0]. */
+static int needs_check(struct quota_pass *rec, struct tt_str ns, bool *ret_is_needed,
+                       struct tt_err *err)
+{
+    struct tt_object_ref ref = {.resource = TT_STR("resourcequotas"), .ns = ns};
+    int r = check_enabled(rec->pass, ns, ret_is_needed, err);
+    if (r != TT_OK || !*ret_is_needed) {
+        return r;
+    }
+    r = tt_pass_each(rec->pass, &ref, visit_quota, rec, err);
+    ref.name = TT_STR(TT_DEFAULT_QUOTA_NAME);
+    r = r ? r : tt_pass_get(rec->pass, &ref, &rec->quota, err);
+    yyjson_val *amounts = tt_json_get(rec->quota.root, "status.used");
+    tt_i128 used =
+        parse_amount(rec, 0, tt_json_str_of(yyjson_obj_get(amounts, rec->resources->hard)));
+    *ret_is_needed = !rec->is_limited[0] && (used == NO_LIMIT || used > stored_hard(rec, 0));
+    return r;
+}
+
+int default_quotas_check(struct default_quotas *quotas, const struct autoscaler *scaler,
+                         const struct pod_info *pod, const struct node_info *node, bool *ret_fits,
+                         struct tt_err *err)
+{
+    struct tt_map *requests = node->dedicated.len == 0 ? pod->requests.extras : NULL;
+    struct resource resource;
+    struct tt_str name;
+    void *value;
+    bool fits = true;
+    for (size_t at = 0; fits && requests != NULL && tt_map_next(requests, &at, &name, &value);) {
+        struct quota_pass rec = {.resources = &resource, .resource_count = 1, .pass = scaler->pass};
+        bool is_needed =
+            resources_amount(&pod->requests, name) > 0 && describe(node, name, &resource);
+        int r = is_needed ? needs_check(&rec, pod->ns, &is_needed, err) : TT_OK;
+        if (r != TT_OK) {
+            return r;
+        }
+        fits = !is_needed || fits_limit(&rec, scaler->cache, pod);
+    }
+    quotas->has_blocked |= !fits;
+    *ret_fits = fits;
+    return TT_OK;
+}
+
+bool default_quotas_take_blocked(struct default_quotas *quotas)
+{
+    bool has_blocked = quotas->has_blocked;
+    quotas->has_blocked = false;
+    return has_blocked;
 }

@@ -24,5 +24,13 @@ bool default_quotas_is_key(struct tt_str key);
 /* Creates, updates or deletes the default quota of the pass's namespace. */
 int default_quotas_reconcile(struct default_quotas *quotas, const struct autoscaler *scaler,
                              struct tt_err *err) TT_MUST_USE;
+/* Sets *ret_fits to whether a pending pod and the bound pods of its namespace fit the limits on
+ * devices and huge pages, which admission cannot apply before a node has the resource. `node` is
+ * the node that the pod would run on. Does not use the prices of `scaler`. */
+int default_quotas_check(struct default_quotas *quotas, const struct autoscaler *scaler,
+                         const struct pod_info *pod, const struct node_info *node, bool *ret_fits,
+                         struct tt_err *err) TT_MUST_USE;
+/* Reports whether a pod has failed default_quotas_check since the previous call. */
+bool default_quotas_take_blocked(struct default_quotas *quotas);
 
 #endif

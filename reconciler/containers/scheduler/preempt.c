@@ -244,3 +244,50 @@ void preempt_choose(const struct sched_cache *cache, const struct demand *demand
         }
     }
 }
+
+/* Removes the terminating pods of lower priority from the trial: trusted or untrusted ones. */
+static void remove_terminating(struct trial *trial, bool is_trusted)
+{
+    const struct tt_list *all = &trial->choice->node->pods;
+    for (const struct tt_list *at = all->next; at != all; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (is_trusted ? pod->is_deleting && is_preemptible(trial, pod) && !is_untrusted(trial, pod)
+                       : victim_is_terminating(trial->pass, pod, trial->demand->self)) {
+            adjust(trial, pod, -1);
+        }
+    }
+}
+
+int preempt_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
+                           struct tt_err *err)
+{
+    struct node_info *node = preemptor->nominee;
+    struct resources requests = {0};
+    const struct demand demand = {.requests = &requests, .self = preemptor};
+    struct preemption choice = {.node = node};
+    struct trial trial = {.pass = pass, .demand = &demand, .choice = &choice};
+    int r = TT_OK;
+    for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
+        resources_add(&requests, &pod->requests);
+    }
+    resources_add_relevant(&trial.used, &node->requested, 1, &requests);
+    remove_terminating(&trial, false);
+    if (!fits(node, &trial.used, &demand)) { /* only then, because a trusted pod can take long */
+        remove_terminating(&trial, true);
+    }
+    for (struct tt_list *at = node->pods.next; r == TT_OK && at != &node->pods; at = at->next) {
+        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (victim_update_overdue(pass, pod, preemptor)) {
+            adjust(&trial, pod, 1);
+            if (!fits(node, &trial.used, &demand)) {
+                adjust(&trial, pod, -1);
+                r = victim_remove_overdue(pass, pod, err);
+            }
+        }
+    }
+    resources_fini(&requests);
+    resources_fini(&trial.used);
+    tt_map_free(trial.removed);
+    return r;
+}

@@ -41,5 +41,9 @@ struct preempt_guard {
  * *work. */
 void preempt_choose(const struct sched_cache *cache, const struct demand *demand,
                     const struct preempt_guard *guard, struct preemption *ret_choice, size_t *work);
+/* Force-deletes the overdue untrusted pods (victim.h) whose resources the nominees of
+ * the nominated node of `preemptor` need. Call it periodically. */
+int preempt_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
+                           struct tt_err *err) TT_MUST_USE;
 
 #endif

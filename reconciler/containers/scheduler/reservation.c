@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "model/kinds/workloads/node_reservation.h"
+#include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/victim.h"
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
@@ -84,7 +85,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
         if (pod != NULL) {
             reservation_hold(pass, cache->nodes[i], pod->priority);
             r = reservation_raise(pass, cache->nodes[i], pod->priority, err);
-            r = r ? r : victim_remove_overdue(pass, pod, err);
+            r = r ? r : preempt_remove_overdue(pass, pod, err);
         }
     }
     return r;

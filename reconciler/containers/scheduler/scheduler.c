@@ -85,6 +85,7 @@ struct scheduler {
 struct schedule_pass {
     struct sched_cache *cache;     /* borrowed */
     struct rankings *rankings;     /* borrowed */
+    struct default_quotas *quotas; /* borrowed */
     struct tt_pass *pass;          /* borrowed */
     size_t run;                    /* below SCHED_RUNS */
     struct tt_view pod;            /* the current pod; item NULL: unreadable */
@@ -250,6 +251,21 @@ static int bind(const struct schedule_pass *rec, const struct tt_view *pod,
                   "Successfully assigned %.*s/%.*s to %.*s", TT_STR_ARG(pod->ref.ns),
                   TT_STR_ARG(pod->ref.name), TT_STR_ARG(tt_str_c(node->name)));
     return TT_OK;
+}
+
+/* Sets *node to NULL, and records the problem, if the default quota keeps the pod off that node. */
+static int check_quota(struct schedule_pass *rec, struct node_info **node, struct tt_err *err)
+{
+    const struct autoscaler scaler = {.pass = rec->pass, .cache = rec->cache};
+    bool fits = true;
+    int r = *node != NULL ? default_quotas_check(rec->quotas, &scaler, rec->self, *node, &fits, err)
+                          : TT_OK;
+    if (!fits) {
+        rec->problem = "the namespace would exceed its default quota of devices or huge pages";
+        sched_cache_nominate(rec->self, NULL);
+        *node = NULL;
+    }
+    return r;
 }
 
 /* ---- preemption ---- */
@@ -425,6 +441,10 @@ static int preempt(struct schedule_pass *rec, const struct demand *demand, struc
         preempt_choose(rec->cache, demand, &guard, &choice, &rec->work);
     }
     sched_cache_nominate(rec->self, NULL);
+    int r = check_quota(rec, &choice.node, err);
+    if (r != TT_OK) {
+        return r;
+    }
     limit_victims(rec, &choice);
     return choice.node != NULL ? evict_victims(rec, &choice, err)
                                : mark_unschedulable(rec, &rec->pod, err);
@@ -449,6 +469,10 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
     if (rec->problem == NULL) {
         node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
         demand.topology = rec->ranking->topology;
+    }
+    r = check_quota(rec, &node, err);
+    if (r != TT_OK) {
+        return r;
     }
     if (node != NULL) {
         r = claims_select_node(rec->pass, &rec->claims, tt_str_c(node->name), err);
@@ -571,8 +595,11 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     if (key.len > 1) {
         return reconcile_other(self, pass, key, err);
     }
-    struct schedule_pass rec = {
-        .cache = self->cache, .rankings = self->rankings, .pass = pass, .run = run_of(key)};
+    struct schedule_pass rec = {.cache = self->cache,
+                                .rankings = self->rankings,
+                                .quotas = self->quotas,
+                                .pass = pass,
+                                .run = run_of(key)};
     struct pod_info *pod;
     struct tt_err cause;
     size_t attempted = 0;
@@ -648,7 +675,7 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     autoscaler_observe(&self->has_pools, change, ref, observer);
     default_quotas_observe(self->quotas, self->cache, change, ref, observer);
     if (is_class || tt_str_eq_c(ref->resource, "persistentvolumeclaims")) {
-        has_work = sched_cache_update_claim(self->cache);
+        has_work = sched_cache_retry_all(self->cache);
     } else if (ref->group.len > 0) {
         if (tt_str_eq(ref->resource, TT_STR("pricebooks"))) {
             self->has_prices = true;
@@ -661,6 +688,10 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
         has_work = sched_cache_update_node(self->cache, observer, change, ref->name);
     } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
         has_work = sched_cache_update_namespace(self->cache, observer, change, ref->name);
+    } else if (tt_str_eq(ref->resource, TT_STR("resourcequotas"))) {
+        has_work =
+            (change->item == NULL || tt_predicate_generation_changed(change, ref, observer)) &&
+            default_quotas_take_blocked(self->quotas) && sched_cache_retry_all(self->cache);
     }
     if (has_work) {
         char key = key_of(sched_cache_idle_run(self->cache));

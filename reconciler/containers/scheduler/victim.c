@@ -18,12 +18,23 @@ bool victim_is_untrusted(const struct tt_pass *pass, const struct pod_info *vict
     return !tt_str_eq(victim->ns, preemptor_ns) && tt_pass_has_tenants(pass, victim->ns);
 }
 
-static int force_delete(struct tt_pass *pass, const struct tt_item *item, const char *cause,
-                        struct tt_err *err)
+/* Counts an attempt to write the pod, and reports whether too many attempts have conflicted. */
+static bool count_attempt(struct pod_info *pod, const struct tt_item *item)
+{
+    pod->evictions.count += pod->evictions.revision != item->mod_revision;
+    pod->evictions.revision = item->mod_revision;
+    return pod->evictions.count > CONFLICTS_MAX;
+}
+
+static int force_delete(struct tt_pass *pass, const struct tt_item *item, bool is_contested,
+                        const char *cause, struct tt_err *err)
 {
     struct tt_view view;
     int r = tt_pass_peek(pass, item, &view, err);
-    r = r ? r : tt_pass_remove_unconditionally(pass, &view, err);
+    if (r == TT_OK) {
+        r = is_contested ? tt_pass_remove_unconditionally(pass, &view, err)
+                         : tt_pass_remove(pass, &view, err);
+    }
     if (r == TT_OK) {
         tt_pass_event(pass, &view, TT_EVENT_WARNING, "Preempted",
                       "Force-deleted for a pod of higher priority, because %s", cause);
@@ -65,16 +76,14 @@ int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_
     bool is_untrusted = victim_is_untrusted(pass, victim, preemptor->ref.ns);
     struct tt_view view;
     TT_ASSERT(item != NULL);
-    victim->evictions.count += victim->evictions.revision != item->mod_revision;
-    victim->evictions.revision = item->mod_revision;
-    if (is_untrusted && victim->evictions.count > CONFLICTS_MAX) {
-        return force_delete(pass, item, "updates kept conflicting with its deletion", err);
+    if (count_attempt(victim, item) && is_untrusted) {
+        return force_delete(pass, item, true, "updates kept conflicting with its deletion", err);
     }
     int r = tt_pass_view(pass, item, &view, err);
     r = r ? r : delete_gracefully(pass, &view, is_untrusted, err);
     if (r == TT_ETOOLARGE && is_untrusted && tt_pass_check_memory(pass, TT_OK, err) == TT_OK) {
         tt_err_init(err);
-        return force_delete(pass, item, "it is too large to update", err);
+        return force_delete(pass, item, false, "it is too large to update", err);
     }
     if (r == TT_OK) {
         tt_pass_event(pass, &view, TT_EVENT_NORMAL, "Preempted", "Preempted by pod %.*s on node %s",
@@ -89,8 +98,8 @@ bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod)
            pod->deletion_ms <= pass->now_ms + VICTIM_GRACE_SECONDS_MAX * UINT64_C(1000);
 }
 
-static bool is_awaited(const struct tt_pass *pass, const struct pod_info *pod,
-                       const struct pod_info *preemptor)
+bool victim_is_terminating(const struct tt_pass *pass, const struct pod_info *pod,
+                           const struct pod_info *preemptor)
 {
     return pod->is_deleting && victim_ends_soon(pass, pod) && pod->priority < preemptor->priority &&
            victim_is_untrusted(pass, pod, preemptor->ns);
@@ -100,7 +109,7 @@ bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemp
 {
     const struct tt_list *all = &preemptor->nominee->pods;
     for (const struct tt_list *at = all->next; at != all; at = at->next) {
-        if (is_awaited(pass, TT_CONTAINER_OF(at, struct pod_info, on_node), preemptor)) {
+        if (victim_is_terminating(pass, TT_CONTAINER_OF(at, struct pod_info, on_node), preemptor)) {
             return true;
         }
     }
@@ -109,22 +118,25 @@ bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemp
 
 /* Only the monotonic time on a ready node counts, so that the agent has had time to stop the pod
  * even after a clock jump or an outage. */
-int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
-                          struct tt_err *err)
+bool victim_update_overdue(const struct tt_pass *pass, struct pod_info *pod,
+                           const struct pod_info *preemptor)
 {
-    const struct node_info *node = preemptor->nominee;
-    int r = TT_OK;
-    for (struct tt_list *at = node->pods.next; r == TT_OK && at != &node->pods; at = at->next) {
-        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        if (node->arena == NULL || !node->is_ready || pod->deletion_ms == 0 ||
-            pod->deletion_ms > pass->now_ms || !is_awaited(pass, pod, preemptor)) {
-            pod->evictions.overdue_ms = 0;
-        } else if (pod->evictions.overdue_ms == 0) {
-            pod->evictions.overdue_ms = pass->monotonic_ms + OVERDUE_MS;
-        } else if (pass->monotonic_ms >= pod->evictions.overdue_ms) {
-            r = force_delete(pass, tt_version_get(pass->version, pod->key),
-                             "it did not finish after its grace period", err);
-        }
+    if (pod->node->arena == NULL || !pod->node->is_ready || pod->deletion_ms == 0 ||
+        pod->deletion_ms > pass->now_ms || !victim_is_terminating(pass, pod, preemptor)) {
+        pod->evictions.overdue_ms = 0;
+        return false;
     }
-    return r;
+    if (pod->evictions.overdue_ms == 0) {
+        pod->evictions.overdue_ms = pass->monotonic_ms + OVERDUE_MS;
+    }
+    return pass->monotonic_ms >= pod->evictions.overdue_ms;
+}
+
+/* All nodes share the pass, so only the first attempt has a precondition. */
+int victim_remove_overdue(struct tt_pass *pass, struct pod_info *pod, struct tt_err *err)
+{
+    bool is_contested = pod->evictions.count > CONFLICTS_MAX;
+    pod->evictions.count = CONFLICTS_MAX + 1;
+    return force_delete(pass, tt_version_get(pass->version, pod->key), is_contested,
+                        "it did not finish after its grace period", err);
 }

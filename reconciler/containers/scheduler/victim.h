@@ -21,9 +21,14 @@ int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_
 bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod);
 /* Reports whether an untrusted pod of lower priority ends soon on the nominated node. */
 bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemptor);
-/* Force-deletes the untrusted pods of lower priority that hold resources on the preemptor's
- * nominated node long after their grace period. Does nothing if that node is not ready. */
-int victim_remove_overdue(struct tt_pass *pass, const struct pod_info *preemptor,
+/* Reports whether `pod` is an untrusted pod of lower priority whose grace period ends soon. */
+bool victim_is_terminating(const struct tt_pass *pass, const struct pod_info *pod,
+                           const struct pod_info *preemptor);
+/* Updates the deadline of such a pod after its grace period, and reports whether it has passed. */
+bool victim_update_overdue(const struct tt_pass *pass, struct pod_info *pod,
+                           const struct pod_info *preemptor);
+/* Force-deletes an overdue pod. */
+int victim_remove_overdue(struct tt_pass *pass, struct pod_info *pod,
                           struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -309,9 +309,22 @@ static void victim_of_the_largest_size_does_not_block_the_preemptor(void **state
     assert_true(is_bound(*state));
 }
 
+static void overdue_pod_that_is_not_in_the_way_is_kept(void **state)
+{
+    add_pod(*state, "a", HALF, BOUND);
+    add_pod(*state, "small", "", BOUND);
+    world_delete(*state, pod_ref("small"));
+    preempt_from(*state, "prod");
+    advance(*state, 110);
+    assert_true(is_bound(*state));
+    assert_string_equal(node_of(*state, "small"), "n0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(overdue_pod_that_is_not_in_the_way_is_kept, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(grace_period_is_capped, setup, teardown),
         cmocka_unit_test_setup_teardown(grace_period_is_kept_within_a_namespace, setup, teardown),
         cmocka_unit_test_setup_teardown(namespace_without_tenants_is_unaffected, setup, teardown),

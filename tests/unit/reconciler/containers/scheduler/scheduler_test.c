@@ -675,7 +675,7 @@ static void retried_pods_do_not_starve_lower_priorities(void **state)
     for (int attempts = 0; (pod = sched_cache_pop(cache)) != &pods[0]; attempts++) {
         assert_true(attempts < 2 * COUNT);
         sched_cache_park(cache, pod);
-        assert_true(sched_cache_update_claim(cache));
+        assert_true(sched_cache_retry_all(cache));
     }
     size_t retried = 0; /* the deferred retry is not lost */
     while (sched_cache_pop(cache) != NULL) {
