@@ -267,7 +267,7 @@ def main():
         printed = cluster.ctl("access-key", "create", "player")
         key = [line.partition("=")[2] for line in printed.splitlines()]
         client = Client(port, cluster.context("admin"))
-        log = f"{cluster.servers['s1'].data_dir}/executions.log"
+        log = f"{cluster.servers['s1'].data_dir}/execution-logs/default.log"
         player = Player(States(client, *key), log)
         for number, line in enumerate(scripts()):
             script = json.loads(line)

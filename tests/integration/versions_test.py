@@ -223,7 +223,7 @@ class VersionsTest(unittest.TestCase):
     def logged(self, arn):
         """Returns the events of a failed execution from whichever leader logged them, or None."""
         for server in self.cluster.servers.values():
-            path = f"{server.data_dir}/executions.log"
+            path = f"{server.data_dir}/execution-logs/default.log"
             if os.path.exists(path):
                 with open(path, encoding="utf-8") as handle:
                     lines = [json.loads(line) for line in handle if line.endswith("\n")]
