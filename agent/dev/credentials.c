@@ -20,6 +20,12 @@ enum { VALIDITY_S = 365 * 24 * 3600, KEY_FILE_MAX = 4096 };
 
 static const char AWS_ACCOUNT[] =
     "apiVersion: v1\n"
+    "kind: Namespace\n"
+    "metadata:\n"
+    "  name: default\n"
+    "  annotations: {tutti.dev/allowed-networks: 'public,private,127.0.0.0/8,::1/128'}\n"
+    "---\n"
+    "apiVersion: v1\n"
     "kind: ServiceAccount\n"
     "metadata: {name: aws, namespace: default}\n"
     "---\n"
