@@ -113,7 +113,6 @@ class Audit(unittest.TestCase):
 
     def test_node_reads_are_recorded(self):
         self.cluster.issue("agent", "n1")
-        self.call("POST", "/api/v1/nodes", named("n1"))
         container = {"name": "c", "image": "c:1", "envFrom": [{"secretRef": {"name": "db"}}]}
         wait_for("the pod", lambda: self.send("POST", f"{self.core}/pods", named(
             "p", spec={"nodeName": "n1", "containers": [container]})).code in (201, 409))

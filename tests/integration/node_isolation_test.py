@@ -61,6 +61,12 @@ class NodeIsolation(DeputyTest):
 
     def test_tenant_cannot_name_a_node_before_it_registers(self):
         self.forbidden("a registered node", "POST", self.pods, pod(nodeName="later"), "ann")
+        self.call("POST", self.pods, pod(nodeName="later"))
+        template = {**pod(nodeName="later"), "metadata": {"labels": {"a": "b"}}}
+        sets = self.path("apps", "replicasets")
+        self.call("POST", sets, named("r", spec={
+            "selector": {"matchLabels": {"a": "b"}}, "template": template}), "ann")  # fmt: skip
+        wait_for("the rejection", lambda: "a registered node" in self.send("GET", sets).text)
 
     def test_invalid_selector_is_rejected(self):
         for text in ("pool", "pool!=a", "a=b,", "a=b=c", "a=b,a=c", "a=b\n", "a in (b)", " "):

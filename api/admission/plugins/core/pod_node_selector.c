@@ -41,7 +41,7 @@ static int merge_selector(const struct tt_admission *admission, struct tt_object
 
 /* Checks the node `name` against the namespace's `selector`, which may be empty. Adds no compare,
  * because a later change of the node's labels does not affect its pods either. */
-static int check_node(const struct tt_admission *admission, const struct tt_object *pod,
+static int check_node(struct tt_admission *admission, const struct tt_object *pod,
                       struct tt_str name, struct tt_str selector, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = name};
@@ -64,7 +64,8 @@ static int check_node(const struct tt_admission *admission, const struct tt_obje
                        "namespace's node selector %.*s",
                        admission_title(pod, admission->arena), TT_STR_ARG(selector));
     }
-    if (node == NULL) { /* it could register as a dedicated node of another namespace */
+    /* The node could register as a dedicated node of another namespace. */
+    if (node == NULL && !tt_capacity_is_administrator(admission)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: node \"%.*s\" does not exist; in a namespace with "
                        "tenants, spec.nodeName must name a registered node",
