@@ -1,4 +1,4 @@
-/* Paces the passes that wait for the content of a deleted namespace or CustomResourceDefinition.
+/* Orders and paces the deletion of the content of a namespace or CustomResourceDefinition.
  *
  * Ownership: the pass is borrowed.
  * Thread: the engine's.
@@ -13,6 +13,26 @@
 static inline uint64_t deletion_poll_ms(const struct tt_pass *pass)
 {
     return 1000 * (1 + pass->scanned_size / (8 << 20));
+}
+
+/* Reports whether the objects of a resource restrict other objects of their namespace, and must
+ * outlive them when the namespace is deleted. */
+static inline bool deletion_is_restriction(struct tt_str group, struct tt_str resource)
+{
+    static const char *const restrictions[][2] = {
+        {"", "limitranges"},
+        {"", "resourcequotas"},
+        {"cost.tutti.dev", "budgets"},
+        {"cost.tutti.dev", "scalingbounds"},
+        {"network.tutti.dev", "networkisolations"},
+        {"networking.k8s.io", "networkpolicies"},
+    };
+    for (size_t i = 0; i < sizeof restrictions / sizeof restrictions[0]; i++) {
+        if (tt_str_eq_c(group, restrictions[i][0]) && tt_str_eq_c(resource, restrictions[i][1])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 #endif

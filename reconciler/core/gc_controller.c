@@ -25,6 +25,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
+#include "reconciler/core/deletion.h"
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/condition.h"
@@ -152,6 +153,17 @@ static enum owner classify_existing(const struct tt_view *owner, yyjson_val *ref
                : OWNER_EXISTS;
 }
 
+/* Reports whether the dependent is a restriction in a terminating namespace. The namespace
+ * controller deletes it after the objects that it restricts. */
+static bool outlives_owner(struct tt_pass *pass, const struct tt_view *dependent)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = dependent->ref.ns};
+    struct tt_view ns;
+    return deletion_is_restriction(dependent->ref.group, dependent->ref.resource) &&
+           tt_pass_get(pass, &ref, &ns, NULL) == TT_OK && ns.item != NULL &&
+           tt_view_is_deleting(&ns);
+}
+
 static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                           yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
@@ -179,7 +191,7 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
     } else if (uids_has(rec->self->uids, uid)) {
         report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
-    } else {
+    } else if (!outlives_owner(rec->pass, dependent)) {
         *ret_owner = OWNER_DELETED;
     }
     return tt_pass_rely(rec->pass, &owner, err);

@@ -7,8 +7,8 @@
  * NamespaceContentRemaining and NamespaceFinalizersRemaining list what remains. The same applies to
  * a deletion that admission denies, which NamespaceDeletionContentFailure reports.
  *
- * NetworkPolicies, and the Stacks that may manage them, stay until the last pod is gone, because a
- * terminating pod still sends and receives traffic (CVE-2024-7598).
+ * Restrictions such as NetworkPolicies and ResourceQuotas are deleted with the Secrets, after the
+ * last pod. A terminating pod still has traffic (CVE-2024-7598) and can be resized.
  *
  * A user who keeps updating one object makes every transaction that deletes it fail. Once the
  * deletion is overdue, each pass therefore deletes objects of only one random kind, which
@@ -41,7 +41,6 @@ struct namespace_pass {
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
     bool is_overdue; /* the deletion began more than OVERDUE_MS ago */
-    bool has_pods;
 };
 
 static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
@@ -159,16 +158,15 @@ static bool has_pods(const struct tt_version *version, struct tt_str ns)
     return tt_version_count_range(version, tt_str_c(from), tt_str_c(to)) > 0;
 }
 
-/* Reports whether the objects of `kind` restrict the traffic of pods. */
-static bool isolates_pods(const struct tt_kind *kind)
+/* Reports whether `kind` is deleted in the last phase. The encrypted kinds include Secrets, which
+ * external cleanup may need, and Stacks, which may manage restrictions. */
+static bool is_deleted_last(const struct tt_kind *kind)
 {
-    return (tt_str_eq_c(kind->group, "networking.k8s.io") &&
-            tt_str_eq_c(kind->plural, "networkpolicies")) ||
-           (tt_str_eq_c(kind->group, "network.tutti.dev") &&
-            tt_str_eq_c(kind->plural, "networkisolations"));
+    return tt_kind_strategy(kind)->is_encrypted ||
+           deletion_is_restriction(kind->group, kind->plural);
 }
 
-static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt_err *err)
+static int empty_kinds(struct namespace_pass *rec, bool is_last_phase, struct tt_err *err)
 {
     int r = TT_OK;
     size_t count = tt_kinds_count(rec->pass->kinds);
@@ -182,9 +180,7 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
     }
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, order[i]);
-        if (kind->namespaced && !kind->is_other_version &&
-            tt_kind_strategy(kind)->is_encrypted == are_encrypted &&
-            !(rec->has_pods && isolates_pods(kind))) {
+        if (kind->namespaced && !kind->is_other_version && is_deleted_last(kind) == is_last_phase) {
             r = empty_kind(rec, kind, err);
         }
         /* A pending pass continues, or it would wait for a hung webhook once for each kind. */
@@ -195,14 +191,12 @@ static int empty_kinds(struct namespace_pass *rec, bool are_encrypted, struct tt
     return r;
 }
 
-/* Deletes the namespace's objects. Secrets stay while any deletion is blocked, because external
- * cleanup may need credentials. Stacks are encrypted too, and are deleted with the Secrets. */
+/* Deletes the namespace's objects. The last phase waits for pods and for blocked deletions. */
 static int empty(struct namespace_pass *rec, struct tt_err *err)
 {
-    rec->has_pods = has_pods(rec->pass->version, rec->name);
     int r = empty_kinds(rec, false, err);
-    bool is_blocked =
-        rec->has_pods || rec->holder_count > 0 || rec->rejection != NULL || awaits_admission(rec);
+    bool is_blocked = has_pods(rec->pass->version, rec->name) || rec->holder_count > 0 ||
+                      rec->rejection != NULL || awaits_admission(rec);
     return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }
 
