@@ -3,13 +3,17 @@
 
 #include "base/clock_filter.h"
 #include "lib/json/build.h"
+#include "lib/json/find.h"
 #include "model/object/selector.h"
+#include "reconciler/containers/nodes/nodes.h"
 
 /* About three thousand years. Longer tolerations count as forever, because they would overflow in
  * nanoseconds. */
 #define TOLERATION_SECONDS_MAX INT64_C(100000000000)
 
 enum { REPLACE_DELAY_MS = 5000 }; /* minimum age of a finished pod before it is replaced */
+enum { SUFFIX_SIZE = 5 };         /* of a generated name */
+enum { TAINTS_CHUNK = 4 << 10 };
 
 bool pod_is_active(const struct tt_view *pod)
 {
@@ -214,6 +218,59 @@ static int check_selected(struct tt_pass *pass, const struct tt_view *owner, yyj
                    "the mutating webhooks and policies for pods");
 }
 
+/* Rejects a pod that names a node whose NoExecute taint would evict it at once, because its owner
+ * would replace it in a hot loop. */
+static int check_taints(const struct tt_pass *pass, yyjson_val *pod, struct tt_err *err)
+{
+    struct tt_str name = tt_json_get_str(pod, "spec.nodeName");
+    if (name.len == 0) {
+        return TT_OK;
+    }
+    TT_AUTO_FREE char *key = tt_xasprintf("o/core/nodes//%.*s", TT_STR_ARG(name));
+    const struct tt_item *node = tt_version_get(pass->version, tt_str_c(key));
+    if (node == NULL || tt_str_find_str(node->value.bytes, TT_STR("NoExecute")) < 0) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(TAINTS_CHUNK, TT_PASS_ARENA_MAX);
+    const struct tt_view view = {.root = pod};
+    yyjson_doc *spec = NULL;
+    TT_IGNORE(tt_json_read(scratch, tt_json_find_value(node->value.bytes, TT_STR("spec")), &spec,
+                           NULL)); /* may be absent */
+    yyjson_arr_iter taints =
+        yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(spec), "taints"));
+    size_t count = 0;
+    for (yyjson_val *taint;
+         count < NODES_TAINTS_MAX && (taint = yyjson_arr_iter_next(&taints)) != NULL;) {
+        uint64_t tolerated_ms;
+        bool evicts = tt_str_eq_c(tt_json_get_str(taint, "effect"), "NoExecute");
+        count += evicts;
+        if (evicts && !pod_tolerates(&view, taint, &tolerated_ms)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "node %.*s has a NoExecute taint that the pod does not tolerate",
+                           TT_STR_ARG(name));
+        }
+    }
+    return TT_OK;
+}
+
+static int check_admitted(struct tt_pass *pass, const struct tt_view *owner, yyjson_val *pod,
+                          struct tt_err *err)
+{
+    int r = check_selected(pass, owner, pod, err);
+    return r != TT_OK ? r : check_taints(pass, pod, err);
+}
+
+/* Masks the random part of a generated pod name in `message`, so that repeated failures have the
+ * same text and are counted in one Event. */
+static void mask_name(char *message, struct tt_str name)
+{
+    ptrdiff_t at;
+    while (name.len > SUFFIX_SIZE && (at = tt_str_find_str(tt_str_c(message), name)) >= 0) {
+        message += (size_t)at + name.len;
+        memset(message - SUFFIX_SIZE, '*', SUFFIX_SIZE);
+    }
+}
+
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err)
 {
@@ -222,15 +279,23 @@ int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc
     if (pod == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }
-    int r = tt_reviewed_create(pass, owner, kind, pod, check_selected, err);
+    bool is_generated = tt_json_mut_get(yyjson_mut_doc_get_root(pod), "metadata.name") == NULL;
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_reviewed_create(pass, owner, kind, pod, check_admitted, &why);
     if (r == TT_OK) {
         tt_pass_event(pass, owner, TT_EVENT_NORMAL, "SuccessfulCreate", "Created pod: %.*s",
                       TT_STR_ARG(tt_pass_written_name(pass)));
-    } else if (r != TT_EBUSY) {
-        tt_pass_event(pass, owner, TT_EVENT_WARNING, "FailedCreate", "Error creating: %s",
-                      tt_err_cause(err));
+        return TT_OK;
     }
-    return r;
+    TT_AUTO_FREE char *cause = tt_str_xdup(tt_str_c(tt_err_cause(&why)));
+    if (is_generated) {
+        mask_name(cause, tt_json_mut_get_str(yyjson_mut_doc_get_root(pod), "metadata.name"));
+    }
+    if (r != TT_EBUSY) {
+        tt_pass_event(pass, owner, TT_EVENT_WARNING, "FailedCreate", "Error creating: %s", cause);
+    }
+    return TT_FAIL(err, r, "%s", cause);
 }
 
 int pod_delete(struct tt_pass *pass, const struct tt_view *owner, const struct tt_item *pod,

@@ -58,8 +58,8 @@ int workload_selector(struct tt_arena *arena, const struct tt_view *workload,
                       struct tt_err *err) TT_MUST_USE;
 /* Adds the creation of a pod to the pass and records an Event about its owner: SuccessfulCreate, or
  * FailedCreate for an error other than TT_EBUSY. A NULL pod means that the arena was full and
- * yields TT_ETOOLARGE without an Event. Returns TT_EFORBIDDEN if admission rejects the pod, or if
- * the owner's selector does not match the admitted pod. */
+ * yields TT_ETOOLARGE without an Event. Returns TT_EFORBIDDEN if admission rejects the pod, if
+ * the owner's selector does not match the admitted pod, or if a taint would evict it at once. */
 int pod_create(struct tt_pass *pass, const struct tt_view *owner, yyjson_mut_doc *pod,
                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of a pod, with its default grace period, to the pass and records a

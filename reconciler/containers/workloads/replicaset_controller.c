@@ -13,7 +13,7 @@
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
 
-enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000, SUFFIX_SIZE = 5 };
+enum { CREATE_MAX = 100, DELETE_MAX = 100, PODS_MAX = 1 << 20, RETRY_MS = 5000 };
 enum {
     FAILURE_WINDOW_MS = 3600 * 1000, /* failed pods that are older cause no backoff */
     FAILURES_MIN = 3,                /* per missing pod, to start the backoff */
@@ -123,16 +123,11 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 }
 
 /* Saves an admission error for the ReplicaFailure condition and clears it, so that the pass
- * succeeds. Masks the random part of the pod's name, so that the same cause gives the same text. */
-static void save_rejection(struct replicaset_pass *rec, struct tt_str pod, struct tt_err *err)
+ * succeeds. */
+static void save_rejection(struct replicaset_pass *rec, struct tt_err *err)
 {
     const char *cause = tt_err_cause(err);
     char *copy = tt_arena_strndup(rec->pass->arena, cause, strlen(cause));
-    ptrdiff_t at;
-    while (copy != NULL && pod.len > SUFFIX_SIZE &&
-           (at = tt_str_find_str(tt_str_c(copy), pod)) >= 0 && tt_str_find(pod, '*') < 0) {
-        memset(copy + (size_t)at + pod.len - SUFFIX_SIZE, '*', SUFFIX_SIZE);
-    }
     rec->rejection = tt_str_c(copy != NULL ? copy : "not admitted");
     rec->pass->requeue_after_ms = RETRY_MS;
     tt_err_init(err);
@@ -150,8 +145,7 @@ static int create_pod(struct replicaset_pass *rec, struct tt_err *err)
     }
     int r = pod_create(rec->pass, &rec->set, pod, err);
     if (r == TT_EFORBIDDEN && !rec->pass->ns_is_terminating) {
-        save_rejection(rec, tt_json_mut_get_str(yyjson_mut_doc_get_root(pod), "metadata.name"),
-                       err);
+        save_rejection(rec, err);
     }
     return r;
 }
