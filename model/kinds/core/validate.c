@@ -15,6 +15,7 @@
 #include "model/schema/validation.h"
 
 enum { CONFIG_SIZE_MAX = 1 << 20, CLIENT_IP_TIMEOUT_S = 10800 };
+enum { SCRATCH_CHUNK = 4 << 10, SCRATCH_MAX = 64 << 20 };
 
 static bool is_str(yyjson_mut_val *obj, const char *name, const char *value)
 {
@@ -95,14 +96,15 @@ static bool default_secret(struct rule_default *ctx, yyjson_mut_val *val)
 
 static const struct {
     const char *type, *key; /* a Secret type and a key that it requires */
+    bool is_json;           /* the value must be a JSON object */
 } secret_keys[] = {
-    {"kubernetes.io/tls", "tls.crt"},
-    {"kubernetes.io/tls", "tls.key"},
-    {"kubernetes.io/dockerconfigjson", ".dockerconfigjson"},
-    {"kubernetes.io/dockercfg", ".dockercfg"},
-    {"kubernetes.io/ssh-auth", "ssh-privatekey"},
-    {"tutti.dev/access-key", "serviceAccount"},
-    {"tutti.dev/access-key", "secretAccessKey"},
+    {"kubernetes.io/tls", "tls.crt", false},
+    {"kubernetes.io/tls", "tls.key", false},
+    {"kubernetes.io/dockerconfigjson", ".dockerconfigjson", true},
+    {"kubernetes.io/dockercfg", ".dockercfg", true},
+    {"kubernetes.io/ssh-auth", "ssh-privatekey", false},
+    {"tutti.dev/access-key", "serviceAccount", false},
+    {"tutti.dev/access-key", "secretAccessKey", false},
 };
 
 /* Returns the total size of a map's base64 values after decoding. */
@@ -119,17 +121,37 @@ static size_t decoded_size(yyjson_mut_val *map)
     return total;
 }
 
+/* Reports whether `base64` encodes a JSON object or null, which is what Kubernetes accepts. */
+static bool encodes_json_object(struct tt_str base64)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(scratch);
+    char *text = tt_arena_alloc(scratch, base64.len + 1);
+    ptrdiff_t size = text != NULL ? tt_base64_decode(base64, text, base64.len) : -1;
+    yyjson_doc *doc = NULL;
+    return size > 0 && tt_json_read(scratch, tt_str(text, (size_t)size), &doc, NULL) == TT_OK &&
+           (yyjson_is_obj(yyjson_doc_get_root(doc)) || yyjson_is_null(yyjson_doc_get_root(doc)));
+}
+
 static void validate_secret(struct rule_check *ctx, yyjson_mut_val *val,
                             const struct tt_field_path *path)
 {
     yyjson_mut_val *data = yyjson_mut_obj_get(val, "data");
     for (size_t i = 0; i < sizeof secret_keys / sizeof secret_keys[0]; i++) {
-        if (is_str(val, "type", secret_keys[i].type) &&
-            yyjson_mut_obj_get(data, secret_keys[i].key) == NULL) {
-            struct tt_field_path at = {.parent = path, .name = TT_STR("data")};
-            struct tt_field_path key = {
-                .parent = &at, .name = tt_str_c(secret_keys[i].key), .is_key = true};
+        if (!is_str(val, "type", secret_keys[i].type)) {
+            continue;
+        }
+        const char *name = secret_keys[i].key;
+        struct tt_field_path at = {.parent = path, .name = TT_STR("data")};
+        struct tt_field_path key = {.parent = &at, .name = tt_str_c(name), .is_key = true};
+        yyjson_mut_val *value = yyjson_mut_obj_get(data, name);
+        yyjson_mut_val *stored = yyjson_mut_obj_get(yyjson_mut_obj_get(ctx->old, "data"), name);
+        if (value == NULL) {
             rule_cause(ctx, TT_ISSUE_REQUIRED, &key, "", "Required value");
+        } else if (secret_keys[i].is_json && !tt_json_equal(value, stored) &&
+                   !encodes_json_object(tt_json_mut_str_of(value))) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &key, "",
+                       "Invalid value: \"<secret contents redacted>\": must be a JSON object");
         }
     }
     yyjson_mut_val *annotations = tt_json_mut_get(val, "metadata.annotations");

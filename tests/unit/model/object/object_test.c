@@ -590,19 +590,21 @@ static void an_invalid_stored_spec_does_not_block_deletion(void **state)
     }
 }
 
-/* ServerPool names could contain dots in earlier versions. */
-static void name_validation_is_ratcheted(void **state)
+static void names_and_pull_secrets_are_ratcheted(void **state)
 {
-    static const char json[] =
-        "{\"metadata\":{\"name\":\"web.eu\"},\"spec\":{\"server\":{\"provider\":\"p\"}}}";
+    static const char *const json[] = {
+        "{\"metadata\":{\"name\":\"web.eu\"},\"spec\":{\"server\":{\"provider\":\"p\"}}}",
+        ("{\"metadata\":{\"name\":\"a\"},\"type\":\"kubernetes.io/dockercfg\","
+         "\"data\":{\".dockercfg\":\"ew==\"}}")};
+    static const char *const kinds[][2] = {{"infra.tutti.dev/v1", "ServerPool"}, {"v1", "Secret"}};
     struct fixture *f = *state;
-    struct tt_object first = created(f, kind_of(f, "infra.tutti.dev/v1", "ServerPool"), json);
-    assert_int_equal(tt_object_validate(&first, &f->issues, &f->err), TT_EINVALID);
-    struct tt_object old = stored(f, &first);
-    struct tt_object next = updated(f, &old, json, TT_PART_MAIN);
-    tt_issues_init(&f->issues, f->arena);
-    assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, &f->err),
-                     TT_OK);
+    for (size_t i = 0; i < 2; i++) {
+        struct tt_object first = created(f, kind_of(f, kinds[i][0], kinds[i][1]), json[i]);
+        assert_int_equal(tt_object_validate(&first, &f->issues, &f->err), TT_EINVALID);
+        struct tt_object old = stored(f, &first), next = updated(f, &old, json[i], TT_PART_MAIN);
+        tt_issues_init(&f->issues, f->arena);
+        assert_int_equal(tt_object_validate_update(&next, &old, TT_PART_MAIN, &f->issues, NULL), 0);
+    }
 }
 
 /* Earlier versions did not validate the definition's Version field. */
@@ -785,7 +787,7 @@ int main(void)
         T(daemon_set_validation_is_ratcheted),
         T(job_validation_is_ratcheted),
         T(an_invalid_stored_spec_does_not_block_deletion),
-        T(name_validation_is_ratcheted),
+        T(names_and_pull_secrets_are_ratcheted),
         T(placement_validation_is_ratcheted),
         T(state_machine_validation_is_ratcheted),
         T(failover_with_local_replicas_needs_count),
