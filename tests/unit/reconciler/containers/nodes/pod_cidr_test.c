@@ -79,12 +79,41 @@ static void a_node_waits_until_a_range_is_free(void **state)
     world_free(world);
 }
 
+static void recreate(struct world *world, const char *name, uint64_t delay_ms)
+{
+    world_delete(world, world_ref("", "nodes", "", name));
+    world_settle(world);
+    world->now_ms += delay_ms;
+    add_node(world, name, "");
+    world_settle(world);
+}
+
+static void recreated_node_keeps_its_range(void **state)
+{
+    struct world *world = world_with("10.244.0.0/22");
+    (void)state;
+    add_node(world, "manual", "192.168.0.0/26");
+    add_node(world, "old", "10.244.0.0/24");
+    recreate(world, "manual", 1000);
+    assert_range(world, "manual", "192.168.0.0/26");
+    add_node(world, "duplicate", "192.168.0.0/24");
+    world_delete(world, world_ref("", "nodes", "", "old"));
+    recreate(world, "duplicate", 1000);
+    assert_range(world, "duplicate", "10.244.1.0/24");
+    add_node(world, "old", "");
+    recreate(world, "manual", 60000);
+    assert_range(world, "old", "10.244.0.0/24");
+    assert_range(world, "manual", "10.244.2.0/24");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nodes_get_unused_ranges),
         cmocka_unit_test(freed_range_is_not_reused_immediately),
         cmocka_unit_test(a_node_waits_until_a_range_is_free),
+        cmocka_unit_test(recreated_node_keeps_its_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
