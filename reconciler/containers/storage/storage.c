@@ -1,7 +1,9 @@
 /* Reads validated objects, so nothing can fail. An unknown access mode is ignored. */
 #include "reconciler/containers/storage/storage.h"
 
+#include "lib/json/build.h"
 #include "lib/json/find.h"
+#include "reconciler/containers/storage/claim_cache.h"
 
 static unsigned modes_of(yyjson_val *list)
 {
@@ -37,4 +39,20 @@ bool storage_fits(const struct storage *request, const struct storage *capacity)
            request->is_block == capacity->is_block && (request->modes & ~capacity->modes) == 0 &&
            (request->node.len == 0 || capacity->node.len == 0 ||
             tt_str_eq(request->node, capacity->node));
+}
+
+yyjson_mut_val *storage_claim_ref(yyjson_mut_doc *doc, const struct claim *claim)
+{
+    return TT_JSON_BUILD(doc, "{kind: %, namespace: %, name: %, uid: %, apiVersion: %}",
+                         TT_IN("PersistentVolumeClaim"), TT_IN(claim->ns), TT_IN(claim->name),
+                         TT_IN(claim->uid), TT_IN("v1"));
+}
+
+yyjson_mut_val *storage_node_affinity(yyjson_mut_doc *doc, struct tt_str node)
+{
+    yyjson_mut_val *expression =
+        TT_JSON_BUILD(doc, "{key: %, operator: %, values: [%]}", TT_IN("kubernetes.io/hostname"),
+                      TT_IN("In"), TT_IN(node));
+    return TT_JSON_BUILD(doc, "{required: {nodeSelectorTerms: [{matchExpressions: [%]}]}}",
+                         TT_IN(expression));
 }

@@ -21,5 +21,10 @@ struct storage {         /* a claim's request or a volume's capacity */
 struct storage storage_read(const struct tt_view *view, const char *size);
 /* Reports whether a volume with `capacity` satisfies `request`. */
 bool storage_fits(const struct storage *request, const struct storage *capacity);
+struct claim;
+/* Builds a volume's claimRef. Returns NULL if the document is full. */
+yyjson_mut_val *storage_claim_ref(yyjson_mut_doc *doc, const struct claim *claim);
+/* Builds the nodeAffinity of a volume on `node`. Returns NULL if the document is full. */
+yyjson_mut_val *storage_node_affinity(yyjson_mut_doc *doc, struct tt_str node);
 
 #endif

@@ -2,6 +2,7 @@
  *
  *   unbound claim    bind the smallest available volume that fits; if there is none and the
  *                    class is tutti's, provision a directory on the selected node (claims.c)
+ *   bound claim      restore its volume's claimRef, or mark it Lost if that names another claim
  *   deleted claim    remove its finalizer when no pod uses it
  *   released volume  with reclaim policy Delete, mark it for deletion, and remove its finalizer
  *                    when its node reports that the directory is removed; while the cluster is
@@ -59,6 +60,7 @@ struct volume {
     bool has_finalizer;  /* it has the protection finalizer */
     bool is_deleting;
     bool is_removed; /* its node has removed the directory */
+    bool needs_ref;  /* `claim` is bound to it, but the stored claimRef is absent or stale */
     bool is_written; /* in this pass; further steps wait for the next */
 };
 struct usage { /* the volumes that name a claim in one namespace */
@@ -171,6 +173,21 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
     return r != TT_OK ? r : tt_map_set(rec->volumes_by_name, volume->name, volume, err);
 }
 
+/* Keeps each volume for its bound claim if the volume was replaced with a manifest that lacks the
+ * current claimRef. Another claim could otherwise bind the volume, or its data would be deleted. */
+static void keep_bindings(struct volume_pass *rec)
+{
+    for (const struct claim *claim = rec->claims; claim != NULL; claim = claim->next) {
+        struct volume *volume =
+            claim->is_bound ? tt_map_get(rec->volumes_by_name, claim->volume) : NULL;
+        if (volume != NULL && (volume->claim.len == 0 || tt_str_eq(volume->claim, claim->key))) {
+            volume->needs_ref = volume->claim.len == 0 || !tt_str_eq(volume->claim_uid, claim->uid);
+            volume->claim = claim->key;
+            volume->claim_uid = claim->uid;
+        }
+    }
+}
+
 /* ---- binding ---- */
 
 /* Writes an edited copy unless it equals what is stored. */
@@ -181,13 +198,6 @@ static int put(struct tt_pass *pass, const struct tt_view *view, const struct tt
     int r = tt_pass_edit(pass, view, &old, err);
     return r != TT_OK || tt_object_equal(object, &old) ? r
                                                        : tt_pass_replace(pass, view, object, err);
-}
-
-static yyjson_mut_val *reference_to(yyjson_mut_doc *doc, const struct claim *claim)
-{
-    return TT_JSON_BUILD(doc, "{kind: %, namespace: %, name: %, uid: %, apiVersion: %}",
-                         TT_IN("PersistentVolumeClaim"), TT_IN(claim->ns), TT_IN(claim->name),
-                         TT_IN(claim->uid), TT_IN("v1"));
 }
 
 /* Binds the claim to the volume with this name and spec, copying its capacity and access modes. */
@@ -223,7 +233,8 @@ static int bind(struct volume_pass *rec, const struct claim *claim, struct volum
         return r;
     }
     volume->is_written = true;
-    if (!tt_json_set(object.doc, object.root, "spec.claimRef", reference_to(object.doc, claim)) ||
+    if (!tt_json_set(object.doc, object.root, "spec.claimRef",
+                     storage_claim_ref(object.doc, claim)) ||
         !tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Bound"))) {
         return TT_TOO_LARGE(err, "the volume list");
     }
@@ -307,15 +318,6 @@ static int find(struct volume_pass *rec, const struct claim *claim, struct volum
 
 /* ---- provisioning ---- */
 
-static yyjson_mut_val *affinity_to(yyjson_mut_doc *doc, struct tt_str node)
-{
-    yyjson_mut_val *expression =
-        TT_JSON_BUILD(doc, "{key: %, operator: %, values: [%]}", TT_IN("kubernetes.io/hostname"),
-                      TT_IN("In"), TT_IN(node));
-    return TT_JSON_BUILD(doc, "{required: {nodeSelectorTerms: [{matchExpressions: [%]}]}}",
-                         TT_IN(expression));
-}
-
 static int provision(struct volume_pass *rec, const struct claim *claim,
                      const struct tt_view *class, struct tt_err *err)
 {
@@ -336,9 +338,9 @@ static int provision(struct volume_pass *rec, const struct claim *claim,
         "{capacity: {storage: %}, accessModes: %, claimRef: %, persistentVolumeReclaimPolicy: %, "
         "storageClassName: %, local: {path: %}, nodeAffinity: %}",
         TT_IN(tt_view_str(&view, "spec.resources.requests.storage")),
-        TT_IN(tt_json_get(view.root, "spec.accessModes")), TT_IN(reference_to(doc, claim)),
+        TT_IN(tt_json_get(view.root, "spec.accessModes")), TT_IN(storage_claim_ref(doc, claim)),
         TT_IN(tt_view_str(class, "reclaimPolicy")), TT_IN(claim->request.class), TT_IN(path),
-        TT_IN(affinity_to(doc, claim->request.node)));
+        TT_IN(storage_node_affinity(doc, claim->request.node)));
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: %}", TT_IN(name), TT_IN(spec));
     yyjson_alc alc;
@@ -486,7 +488,8 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
     if (claim->volume.len > 0) {
         volume = tt_map_get(rec->volumes_by_name, claim->volume);
         if (claim->is_bound) {
-            return volume == NULL ? mark_lost(rec, claim, err) : TT_OK;
+            bool is_lost = volume == NULL || !tt_str_eq(volume->claim, claim->key);
+            return is_lost ? mark_lost(rec, claim, err) : TT_OK;
         }
         bool is_fine = volume != NULL && is_free_for(volume, claim) &&
                        storage_fits(&claim->request, &volume->capacity);
@@ -569,20 +572,16 @@ static int write_phase(struct volume_pass *rec, const struct volume *volume, str
     if (r != TT_OK) {
         return r;
     }
-    bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase);
+    const struct claim *claim = tt_map_get(rec->claims_by_key, volume->claim);
+    bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase) &&
+              (!volume->needs_ref || tt_json_set(object.doc, object.root, "spec.claimRef",
+                                                 storage_claim_ref(object.doc, claim)));
     if (ok && tt_str_eq_c(phase, "Failed")) {
         ok = tt_json_set_str(object.doc, object.root, "status.message",
                              TT_STR("The volume was not provisioned by tutti, so its data is not "
                                     "deleted: delete the data and the PersistentVolume"));
     }
     return ok ? put(rec->pass, &view, &object, err) : TT_TOO_LARGE(err, "the volume list");
-}
-
-static int delete_volume(struct volume_pass *rec, const struct volume *volume, struct tt_err *err)
-{
-    struct tt_view view;
-    int r = tt_pass_view(rec->pass, volume->item, &view, err);
-    return r == TT_OK ? tt_pass_delete(rec->pass, &view, -1, err) : r;
 }
 
 static struct tt_str phase_of(const struct volume *volume, bool is_bound, bool is_released)
@@ -604,7 +603,9 @@ static int reclaim_volume(struct volume_pass *rec, const struct volume *volume, 
                           struct tt_err *err)
 {
     if (has_data && !volume->is_deleting) {
-        return delete_volume(rec, volume, err);
+        struct tt_view view;
+        int r = tt_pass_view(rec->pass, volume->item, &view, err);
+        return r == TT_OK ? tt_pass_delete(rec->pass, &view, -1, err) : r;
     }
     return volume->is_deleting && volume->has_finalizer && (!has_data || volume->is_removed)
                ? drop_finalizer(rec->pass, volume->item, TT_VOLUME_FINALIZER, err)
@@ -669,7 +670,8 @@ static int reconcile_each_volume(struct volume_pass *rec, struct tt_err *err)
     int r = TT_OK;
     for (struct volume *volume = rec->volumes; r == TT_OK && volume != NULL;
          volume = volume->next) {
-        r = reconcile_volume(rec, volume, err);
+        r = volume->needs_ref ? write_phase(rec, volume, TT_STR("Bound"), err)
+                              : reconcile_volume(rec, volume, err);
     }
     return r;
 }
@@ -703,6 +705,7 @@ static int reconcile_all(struct volume_pass *rec, struct tt_map *cache, struct t
     const struct tt_object_ref volumes = {.resource = TT_STR("persistentvolumes")};
     int r = claim_cache_each(cache, rec->pass, collect_claim, rec, err);
     r = r == TT_OK ? tt_pass_each(rec->pass, &volumes, collect_volume, rec, err) : r;
+    keep_bindings(rec);
     return r == TT_OK ? take_turns(rec, err) : r;
 }
 
