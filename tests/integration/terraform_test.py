@@ -87,6 +87,14 @@ class Providers(ProvidersTest):
         self.assertIsNone(self.read("full"))
         self.cluster.call("DELETE", namespace)
 
+    def test_a_kind_with_objects_cannot_be_deleted(self):
+        path = self.make("FixtureFile", "kept", {"name": "kept", "content": "data"})
+        self.wait_ready(path)
+        self.cluster.call("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"
+                          "fixturefiles.terraform.tutti.dev", codes=(409,))  # fmt: skip
+        self.assertEqual(self.read("kept"), "data")
+        self.remove(path)
+
     def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 
@@ -120,6 +128,7 @@ class Providers(ProvidersTest):
         self.assertEqual(self.cluster.call("GET", kind)["metadata"]["annotations"],
                          before["metadata"]["annotations"])  # fmt: skip
         self.cluster.call("DELETE", path)
+        self.cluster.call("DELETE", kind)
 
     def test_a_resource_is_created_repaired_changed_replaced_and_deleted(self):
         path = self.make("FixtureFile", "life", {
