@@ -475,6 +475,7 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }
+    tt_ignore_release_replicas(world, change->resource, last, manifest);
     return tt_applied_merge(kind->has_strategic ? kind->type : NULL, desired->doc, desired->root,
                             last, manifest, err);
 }

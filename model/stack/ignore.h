@@ -27,6 +27,7 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
 
 struct tt_stack_change;
+struct tt_stack_world;
 struct tt_stack_id;
 /* Reports whether change->stored, which may be NULL, runs as an author (status.author) that does
  * not come from `stack`, because another client changed its spec last. */
@@ -38,5 +39,10 @@ bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt
  * false if the document is full. */
 bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
                             yyjson_mut_val *manifest) TT_MUST_USE;
+/* Removes the replica count from `last`, the previous manifest, if an autoscaler takes it over. The
+ * merge would otherwise reset the count to its default of 1. */
+void tt_ignore_release_replicas(const struct tt_stack_world *world,
+                                const struct tt_stack_resource *resource, yyjson_mut_val *last,
+                                yyjson_mut_val *manifest);
 
 #endif
