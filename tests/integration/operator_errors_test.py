@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Tests that common operator errors cause no outage, hot loop or data loss.
+
+Usage: operator_errors_test.py [--seed N] [unittest arguments]
+"""
+import itertools
+
+from cluster import run_tests, wait_for
+from deputy import CRDS, DeputyTest, config_map, named, stack
+
+CONTAINERS = [{"name": "c", "image": "none"}]
+
+
+def workload(**pod):
+    labels = {"app": "web"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": CONTAINERS, **pod}}
+    return {"selector": {"matchLabels": labels}, "template": template}
+
+
+def resource(name, api_version, kind, **members):
+    return {"name": name, "object": {"apiVersion": api_version, "kind": kind, **members}}
+
+
+class OperatorErrors(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.core = f"/api/v1/namespaces/{self.ns}"
+        self.counter = itertools.count()
+
+    def items(self, path):
+        return self.call("GET", path)["items"]
+
+    def create_workloads(self, resources, **pod):
+        """Creates a Job and one object of each resource, and returns their paths."""
+        specs = {self.path("apps", each): workload(**pod) for each in resources}
+        template = workload(restartPolicy="Never", **pod)["template"]
+        specs[self.path("batch", "jobs")] = {"template": template}
+        for path, spec in specs.items():
+            self.call("POST", path, named("web", spec=spec))
+        return [f"{path}/web" for path in specs]
+
+    def requeue(self, paths):
+        for path in paths:
+            self.call("PATCH", path, {"metadata": {"labels": {"n": str(next(self.counter))}}})
+
+    def failures(self):
+        return self.items(f"{self.core}/events?fieldSelector=reason=FailedCreate")
+
+    def test_rejected_pods_share_an_event(self):
+        self.call("POST", "/api/v1/nodes", named("plain"))
+        paths = self.create_workloads(["daemonsets", "replicasets"], hostPID=True)
+        for count in (1, 2, 3):
+            self.requeue(paths)
+            wait_for("the failures", lambda: sum(e["count"] for e in self.failures()) >= 3 * count)
+        self.assertLessEqual(len(self.failures()), 3)
+
+    def test_tainted_node_gets_no_pods(self):
+        taints = [{"key": "repair", "effect": "NoExecute"}]
+        self.call("POST", "/api/v1/nodes", named("tainted", spec={"taints": taints}))
+        paths = self.create_workloads(["replicasets", "statefulsets"], nodeName="tainted")
+        wait_for("the failures", lambda: len(self.failures()) == 3)
+        self.assertEqual(self.items(f"{self.core}/pods"), [])
+        self.call("PATCH", paths[0], {"spec": workload(tolerations=taints)})
+        wait_for("the tolerating pod", lambda: self.items(f"{self.core}/pods"))
+        self.call("PATCH", "/api/v1/nodes/tainted", {"spec": {"taints": None}})
+        self.requeue(paths)
+        wait_for("all pods", lambda: len(self.items(f"{self.core}/pods")) == 3)
+
+    def test_replaced_volume_stays_bound(self):
+        volumes, claims = "/api/v1/persistentvolumes", f"{self.core}/persistentvolumeclaims"
+        common = {"accessModes": ["ReadWriteOnce"], "storageClassName": "manual"}
+        spec = {"capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"}, **common}
+        claim = {"resources": {"requests": {"storage": "1Gi"}}, **common}
+        self.call("POST", volumes, named("data", spec=spec))
+        uid = self.call("POST", claims, named("owner", spec=claim))["metadata"]["uid"]
+        wait_for("the binding", lambda: self.status(f"{claims}/owner")["phase"] == "Bound")
+        self.call("POST", claims, named("other", spec=claim))
+        ref = {"namespace": self.ns, "name": "owner"}
+        for stale in (None, ref, {**ref, "uid": "exported"}):
+            self.call("PUT", f"{volumes}/data", named("data", spec={**spec, "claimRef": stale}))
+            wait_for("the reference", lambda: uid in str(self.call("GET", f"{volumes}/data")))
+            self.assertEqual(self.status(f"{claims}/other")["phase"], "Pending")
+        moved = {"claimRef": {"name": "other", "uid": None}}
+        self.call("PATCH", f"{volumes}/data", {"spec": moved})
+        wait_for("the move",
+                 lambda: [c["status"]["phase"] for c in self.items(claims)] == ["Bound", "Lost"])
+
+    def test_replaced_definition_deletes_its_objects(self):
+        path, widgets = f"{CRDS}/widgets.example.com", self.path("example.com", "widgets")
+        definition = named("widgets.example.com", spec={
+            "group": "example.com", "scope": "Namespaced",
+            "names": {"plural": "widgets", "kind": "Widget"},
+            "versions": [{"name": "v1", "served": True, "storage": True,
+                          "schema": {"openAPIV3Schema": {"type": "object"}}}]})  # fmt: skip
+        self.call("POST", CRDS, definition)
+        self.wait_reason(path, "Established")
+        self.call("POST", widgets, named("old", apiVersion="example.com/v1", kind="Widget"))
+        self.call("PATCH", path, {"metadata": {"finalizers": None}})
+        self.call("DELETE", path)
+        wait_for("the deletion", lambda: not self.exists(path))
+        self.call("POST", CRDS, definition)
+        self.wait_reason(path, "Established")
+        self.assertEqual(self.items(widgets), [])
+
+    def test_autoscaler_takes_over_the_replicas(self):
+        def deployments(**spec):
+            return [resource(name, "apps/v1", "Deployment", spec={**workload(), **spec})
+                    for name in "abc"]  # fmt: skip
+
+        def autoscaler(name, target):
+            ref = {"apiVersion": "apps/v1", "kind": "Deployment", "name": target}
+            return resource(name, "autoscaling/v2", "HorizontalPodAutoscaler",
+                            spec={"maxReplicas": 9, "scaleTargetRef": ref})  # fmt: skip
+
+        def replicas(ready_s):
+            specs = [each["spec"] for each in self.items(self.path("apps", "deployments"))]
+            return [spec["replicas"] for spec in specs if spec["minReadySeconds"] == ready_s]
+
+        self.call("POST", self.stacks, stack("web", *deployments(replicas=3, minReadySeconds=1)))
+        wait_for("the creation", lambda: len(replicas(1)) == 3)
+        self.call("PATCH", f"{self.stacks}/web", stack(
+            "web", *deployments(minReadySeconds=2), autoscaler("x", "a"),
+            autoscaler("y", "${b.metadata.name}")))  # fmt: skip
+        wait_for("the update", lambda: len(replicas(2)) == 3)
+        self.assertEqual(replicas(2), [3, 3, 1])
+
+    def test_restrictions_outlive_pods(self):
+        uid = self.call("POST", self.maps, named("owner"))["metadata"]["uid"]
+        owners = [{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]
+        metadata = {"name": "owned", "ownerReferences": owners}
+        pod = named("web", spec={"nodeName": "slow", "containers": CONTAINERS})
+        self.call("POST", f"{self.core}/pods", pod)
+        specs = {self.path("networking.k8s.io", "networkpolicies"): {"podSelector": {}},
+                 f"{self.core}/limitranges": {"limits": [{"type": "Pod", "max": {"cpu": "1"}}]},
+                 f"{self.core}/resourcequotas": {"hard": {"requests.cpu": "1"}}}  # fmt: skip
+        for path, spec in specs.items():
+            self.call("POST", path, {"metadata": metadata, "spec": spec})
+        self.call("POST", f"{self.core}/secrets", {"metadata": metadata})
+        self.call("DELETE", self.core)
+        wait_for("garbage collection", lambda: not self.items(f"{self.core}/secrets"))
+        self.wait_reason(self.core, "NamespaceContentRemaining")
+        self.assertEqual([path for path in specs if not self.items(path)], [])
+        self.call("DELETE", f"{self.core}/pods/web?gracePeriodSeconds=0")
+        wait_for("the deletion", lambda: not self.exists(self.core))
+
+    def test_malformed_pull_secret_is_rejected(self):
+        def secret(key, text):
+            return {"type": f"kubernetes.io/{key}", "stringData": {f".{key}": text}}
+
+        secrets = f"{self.core}/secrets"
+        for key in ("dockerconfigjson", "dockercfg"):
+            for text in ("", "[]", '{"hunter2'):
+                response = self.send("POST", secrets, named(key, **secret(key, text)))
+                self.assertEqual(response.code, 422, response.text)
+                self.assertNotIn("hunter2", response.text)
+            self.call("POST", secrets, named(key, **secret(key, "{}")))
+            self.assertEqual(self.send("PATCH", f"{secrets}/{key}", secret(key, "{")).code, 422)
+        text = '{"a": ${values.data.a}}'
+        computed = stack("web", config_map("values"),
+                         resource("login", "v1", "Secret", **secret("dockercfg", text)))
+        self.assertNotIn("JSON object", self.plan(computed).text)
+        self.call("POST", self.stacks, computed)
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
