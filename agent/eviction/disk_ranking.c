@@ -47,15 +47,18 @@ static void add_to_account(struct ranking *ranking, const struct pod_usage *usag
     account->reclaimable += reclaimable_of(usage, ranking->query);
 }
 
-static void mark_entitled(const struct ranking *ranking, bool honors_requests)
+/* Sets `is_entitled` and `is_exempt`. Requests exempt no pod on an overcommitted disk. */
+static void mark_pods(const struct ranking *ranking, bool is_overcommitted)
 {
     for (size_t i = 0; i < ranking->all->count; i++) {
         struct pod_usage *usage = &ranking->all->items[i];
         const struct account *account =
             tt_map_get(ranking->accounts, tt_str_c(usage->pod->namespace));
-        usage->is_entitled =
-            account == NULL || !is_evictable(usage->pod) ||
-            (honors_requests ? account->excess : account->reclaimable) <= ranking->entitlement;
+        bool is_ranked = account != NULL && is_evictable(usage->pod);
+        usage->is_entitled = !is_ranked || account->excess <= ranking->entitlement;
+        usage->is_exempt = is_ranked && is_overcommitted
+                               ? account->reclaimable <= ranking->entitlement
+                               : usage->is_entitled;
     }
 }
 
@@ -66,10 +69,10 @@ static const struct pod_usage *choose_overcommitted(const struct ranking *rankin
     const struct usages *all = ranking->all;
     const struct pod_usage *largest = NULL;
     tt_i128 total = 0, largest_amount = 0;
-    mark_entitled(ranking, false);
+    mark_pods(ranking, true);
     for (size_t i = 0; i < all->count; i++) {
         tt_i128 amount =
-            all->items[i].is_entitled ? 0 : reclaimable_of(&all->items[i], ranking->query);
+            all->items[i].is_exempt ? 0 : reclaimable_of(&all->items[i], ranking->query);
         total += amount;
         if (amount > largest_amount) {
             largest = &all->items[i];
@@ -78,7 +81,6 @@ static const struct pod_usage *choose_overcommitted(const struct ranking *rankin
     }
     const struct pod_usage *chosen = usage_choose(all->items, all->count, ranking->query);
     chosen = chosen != NULL ? chosen : largest; /* the pods have only images */
-    mark_entitled(ranking, true);
     return total >= shortfall ? chosen : NULL;
 }
 
@@ -98,7 +100,7 @@ const struct pod_usage *eviction_choose_for_disk(struct eviction *eviction,
     ranking.entitlement = (int64_t)tt_u64_min((uint64_t)threshold / THRESHOLD_DIVISOR,
                                               (uint64_t)fs.capacity / CAPACITY_DIVISOR /
                                                   tt_u64_max(1, tt_map_count(ranking.accounts)));
-    mark_entitled(&ranking, true);
+    mark_pods(&ranking, false);
     const struct pod_usage *chosen = usage_choose(all->items, all->count, query);
     if (chosen == NULL) {
         chosen = choose_overcommitted(&ranking, without(threshold, fs.available));

@@ -523,7 +523,7 @@ const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t coun
     for (size_t i = 0; i < count; i++) {
         const struct pod *pod = usages[i].pod;
         int64_t used = usage_of(&usages[i], query);
-        if (used == 0 || usages[i].is_entitled || pod->is_finished || usage_is_critical(pod)) {
+        if (used == 0 || usages[i].is_exempt || pod->is_finished || usage_is_critical(pod)) {
             continue;
         }
         const struct rank rank = {(tt_i128)used - usage_request(pod, query.signal),

@@ -34,7 +34,8 @@ struct pod_usage {
     struct disk_usage layers;    /* writable layers and runtime directories */
     struct disk_usage images;    /* see usage_charge_images */
     struct disk_usage uncharged; /* the images' blobs, and their layers within the allowance */
-    bool is_entitled;            /* its namespace is within its disk entitlement */
+    bool is_entitled;            /* its namespace is within its requests plus its entitlement */
+    bool is_exempt;              /* usage_choose skips the pod */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */
@@ -112,7 +113,7 @@ int64_t usage_request(const struct pod *pod, enum eviction_signal signal);
 /* Returns the pod to evict, or NULL. As in Kubernetes, pods that exceed their requests come first,
  * then those with the lowest priority. Among those that exceed their requests, the namespace with
  * the largest sum of excesses goes first, and in it the pod with the largest excess. Skips
- * finished, critical and entitled pods, and those for which usage_of returns 0. */
+ * finished, critical and exempt pods, and those for which usage_of returns 0. */
 const struct pod_usage *usage_choose(const struct pod_usage *usages, size_t count,
                                      struct usage_query query);
 /* Returns the largest sum of what the running pods of one namespace use beyond their requests, or
