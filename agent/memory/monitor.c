@@ -7,6 +7,7 @@
 #include "agent/runtime/pids_limit.h"
 #include "agent/runtime/pod_cgroup.h"
 #include "base/intmath.h"
+#include "base/log.h"
 #include "base/map.h"
 
 enum {
@@ -15,6 +16,7 @@ enum {
     GROWTH_PER_MS = 16 << 20, /* bytes; the assumed rate of allocation */
     PENALTY_MS = 30000,       /* a raised score outlasts the pauses between bursts */
     RESCORE_MS = 1000,        /* new containers and exec sessions start with the initial score */
+    WARNING_MS = 60000,       /* between warnings about failed writes */
     SOFT_LIMIT_MIN = 64 << 20,
     ENTRIES_MAX = 1 << 20,
 };
@@ -29,6 +31,7 @@ struct pod_state {
     struct namespace_state *ns; /* borrowed */
     uint64_t requests;
     bool is_critical;
+    bool has_failed; /* some processes may lack applied_score */
     int initial_score, applied_score;
     uint64_t penalty_end_ms, rescore_ms; /* monotonic */
 };
@@ -44,6 +47,7 @@ struct memory_monitor {
     struct tt_map *namespaces, *pods; /* owned; by name and by UID */
     uint64_t available;               /* bytes */
     uint64_t now_ms;                  /* monotonic; when the sample began */
+    uint64_t warning_due_ms;          /* monotonic */
 };
 
 static void *next_value(const struct tt_map *map, size_t *cursor)
@@ -74,8 +78,22 @@ static void find_borrowers(struct memory_monitor *monitor)
     }
 }
 
+static void apply_score(struct memory_monitor *monitor, struct pod_state *pod, int score)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    pod->has_failed = oom_score_apply(&monitor->host, pod->cgroup, score, &err) != TT_OK;
+    pod->applied_score = score;
+    pod->rescore_ms = monitor->now_ms + RESCORE_MS;
+    if (pod->has_failed && monitor->now_ms >= monitor->warning_due_ms) {
+        monitor->warning_due_ms = monitor->now_ms + WARNING_MS;
+        TT_LOG(TT_LOG_WARN, "agent", "failed to update a pod's OOM score; will retry",
+               TT_F_ERR(&err));
+    }
+}
+
 /* Updates the pod's score. Even a Guaranteed pod can exceed its requests, after a resize. */
-static void update_score(const struct memory_monitor *monitor, struct pod_state *pod)
+static void update_score(struct memory_monitor *monitor, struct pod_state *pod)
 {
     if (pod->ns->is_borrowing && !pod->is_critical &&
         counters_unreclaimable(&monitor->host, pod->cgroup) > pod->requests) {
@@ -83,10 +101,9 @@ static void update_score(const struct memory_monitor *monitor, struct pod_state 
     }
     bool is_penalized = monitor->now_ms < pod->penalty_end_ms;
     int score = is_penalized ? OOM_SCORE_MAX : pod->initial_score;
-    if (score != pod->applied_score || (is_penalized && monitor->now_ms >= pod->rescore_ms)) {
-        oom_score_apply(&monitor->host, pod->cgroup, score);
-        pod->applied_score = score;
-        pod->rescore_ms = monitor->now_ms + RESCORE_MS;
+    if (score != pod->applied_score ||
+        ((is_penalized || pod->has_failed) && monitor->now_ms >= pod->rescore_ms)) {
+        apply_score(monitor, pod, score);
     }
 }
 

@@ -137,7 +137,23 @@ class MemoryIsolation(unittest.TestCase):
         self.start("greedy", f"head -c {mib(70)}m /dev/zero >/v/f; {hold(1)}")
         self.wait_allocated("greedy")
         wait_for("greedy runs, and ranks first", lambda: scores("greedy") == [1000])
+        # The agent restores the score once a second, so three rounds outlast an eviction interval.
+        (process,) = processes("greedy", "dd")
+        for _ in range(3):
+            (process / "oom_score_adj").write_text("999")
+            wait_for("the agent restores the score", lambda: scores("greedy") == [1000])
         self.assertEqual(self.status("greedy")["phase"], "Running")
+
+    def test_2b_failed_write_of_a_score_is_logged_and_retried(self):
+        (process,) = processes("small", "dd")
+        score = process / "oom_score_adj"
+        self.node.agent.kill()
+        score.write_text("999")
+        lan.sh(f"mount --bind -o ro {score} {score}")
+        self.node.agent.start()
+        wait_for("the agent warns", lambda: "failed to update a pod's OOM score" in self.node.log())
+        lan.sh(f"umount -l {score}")
+        wait_for("the agent retries", lambda: scores("small") == [500])
 
     def test_3_only_memory_limits_the_kernel_objects_of_a_user(self):
         # A tmpfs hides the machine's sysctls from the agent.
