@@ -37,7 +37,8 @@ static void fill_rest(struct agent_options *o, struct tt_option *table)
          "Longest time for which a pressure condition or a namespace's backoff outlasts its cause "
          "(default: 5m)"},
         {"system-reserved", 0, TT_OPTION_STRING, &o->system_reserved, "RESOURCE=AMOUNT,…",
-         "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: none)"},
+         "Amounts of cpu, memory and ephemeral-storage that pods cannot request (default: about "
+         "1Gi of memory, at most 25%)"},
         {"image-gc-high-threshold", 0, TT_OPTION_U64, &o->eviction.image_high_percent, "PERCENT",
          "Disk usage above which unused images are removed (default: 85)"},
         {"image-gc-low-threshold", 0, TT_OPTION_U64, &o->eviction.image_low_percent, "PERCENT",

@@ -52,12 +52,23 @@ static const enum tt_pressure pressure_of[EVICTION_SIGNALS] = {
 static const char *const resource_of[EVICTION_SIGNALS] = {
     "memory", "pids", "ephemeral-storage", "inodes", "ephemeral-storage", "inodes"};
 
+/* Returns the memory that pods cannot request. The default covers the daemons, a runtime shim for
+ * each pod, and the kernel's tables. Unlike a specified amount, it causes no eviction (ADR 0590). */
+static int64_t reserved_memory(const struct reserved *reserved, struct sync_limits capacity)
+{
+    enum { BASE_MIB = 256, POD_MIB = 6, MIB = 1 << 20 };
+    int64_t total = capacity.memory / MIB;
+    int64_t needed = BASE_MIB + POD_MIB * capacity.pods + total / 100;
+    return reserved->has_memory ? reserved->memory
+                                : (needed < total / 4 ? needed : total / 4) * MIB;
+}
+
 struct sync_limits eviction_allocatable(const struct eviction_options *options,
                                         struct sync_limits capacity)
 {
     struct sync_limits left = capacity;
     left.cpu_milli = without(capacity.cpu_milli, options->reserved.cpu_milli);
-    left.memory = without(without(capacity.memory, options->reserved.memory),
+    left.memory = without(without(capacity.memory, reserved_memory(&options->reserved, capacity)),
                           thresholds_value(&options->hard[EVICTION_MEMORY], capacity.memory));
     left.storage = without(without(capacity.storage, options->reserved.storage),
                            thresholds_value(&options->hard[EVICTION_NODEFS], capacity.storage));

@@ -23,7 +23,7 @@ struct eviction_config {
     const char *root; /* the data directory */
     const struct eviction_options *options;
 };
-/* Returns what pods may request: `capacity` minus options->reserved and the memory.available and
+/* Returns what pods may request: `capacity` minus the reservations and the memory.available and
  * nodefs.available thresholds. No amount falls below 0. */
 struct sync_limits eviction_allocatable(const struct eviction_options *options,
                                         struct sync_limits capacity);

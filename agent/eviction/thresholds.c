@@ -83,6 +83,7 @@ int thresholds_parse_reserved(const char *text, struct reserved *ret_reserved, s
                            "ephemeral-storage with an amount, such as memory=1Gi",
                            TT_STR_ARG(item));
         }
+        ret_reserved->has_memory |= amount == &ret_reserved->memory;
     }
     return TT_OK;
 }

@@ -31,6 +31,7 @@ struct threshold {
 };
 struct reserved {
     int64_t cpu_milli, memory, storage;
+    bool has_memory; /* `memory` is specified, and replaces the default reservation */
 };
 struct eviction_options {
     struct threshold hard[EVICTION_SIGNALS];

@@ -223,10 +223,11 @@ static struct shortage find_shortage(const struct sync_pod *sp)
     if (slots <= 0) {
         return no_namespace_slot;
     }
-    if (requested.cpu_milli > left.cpu_milli) {
+    /* The running pods can exceed the limits after a reservation has grown. */
+    if (requested.cpu_milli > 0 && requested.cpu_milli > left.cpu_milli) {
         return (struct shortage){"OutOfcpu", "cpu", requested.cpu_milli, left.cpu_milli};
     }
-    if (requested.memory > left.memory) {
+    if (requested.memory > 0 && requested.memory > left.memory) {
         return (struct shortage){"OutOfmemory", "memory", requested.memory, left.memory};
     }
     if (storage > left.storage) {

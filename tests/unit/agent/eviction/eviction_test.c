@@ -58,6 +58,24 @@ static void options_are_validated(void **state)
     assert_int_equal(left.storage, 70 * GI);
 }
 
+static int64_t reserved_mib(const char *option, int64_t memory)
+{
+    struct eviction_options options = {0};
+    const struct sync_limits capacity = {.memory = memory, .pods = 110};
+    assert_int_equal(thresholds_parse_reserved(option, &options.reserved, NULL), TT_OK);
+    assert_int_equal(options.reserved.memory, 0); /* the amount that causes evictions */
+    return (memory - eviction_allocatable(&options, capacity).memory) >> 20;
+}
+
+static void memory_is_reserved_by_default(void **state)
+{
+    (void)state;
+    assert_int_equal(reserved_mib("", GI / 2), 128);
+    assert_int_equal(reserved_mib("", 8 * GI), 997);
+    assert_int_equal(reserved_mib("cpu=1", 64 * GI), 1571);
+    assert_int_equal(reserved_mib("memory=0", 8 * GI), 0);
+}
+
 static struct pod_usage usage_new(int priority, const char *resources, int64_t memory)
 {
     struct pod_usage usage = {.memory = memory};
@@ -393,6 +411,7 @@ static void generated_volumes_on_disk_count_toward_the_pod(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(memory_is_reserved_by_default),
         cmocka_unit_test(generated_volumes_on_disk_count_toward_the_pod),
         cmocka_unit_test(a_scan_of_volumes_reads_limited_entries_per_namespace),
         cmocka_unit_test(a_scan_reads_limited_entries_per_namespace),
