@@ -1,4 +1,4 @@
-/* Verifies a created container's image, and adjusts its default seccomp profile before it starts:
+/* Verifies a created container's image, and adjusts its default seccomp profile and its rlimits:
  *   Containers.Get -> Containers.Update -> Snapshots.Mounts
  * CRI can select that profile, but cannot change it. The last call identifies the container's
  * writable layer, because other programs can use the same snapshotter. See ADR 0551. */
@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <sched.h>
+#include <sys/resource.h>
 
 #include "agent/runtime/own_layers.h"
 #include "lib/json/build.h"
@@ -75,6 +76,36 @@ static bool hide_landlock(yyjson_mut_doc *doc, yyjson_mut_val *rules)
     return yyjson_mut_arr_append(rules, deny(doc, LANDLOCK_CALL, ENOSYS, 0));
 }
 
+/* Reserves half of each user ID's pending signals and timers for the node's own processes. The
+ * kernel compares the user ID's total with the limit of the process that needs one more. Keeps a
+ * limit from containerd's base_runtime_spec. Returns false if memory runs out. */
+static bool limit_signals(yyjson_mut_doc *doc)
+{
+    const char *type = "RLIMIT_SIGPENDING";
+    yyjson_mut_val *process = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), "process");
+    yyjson_mut_val *limits = yyjson_mut_obj_get(process, "rlimits");
+    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(limits);
+    struct rlimit own;
+    if (process == NULL || getrlimit(RLIMIT_SIGPENDING, &own) != 0 ||
+        own.rlim_cur == RLIM_INFINITY) {
+        return true;
+    }
+    for (yyjson_mut_val *limit; (limit = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        if (yyjson_mut_equals_str(yyjson_mut_obj_get(limit, "type"), type)) {
+            return true;
+        }
+    }
+    if (!yyjson_mut_is_arr(limits)) {
+        limits = yyjson_mut_arr(doc);
+        if (limits == NULL || !tt_json_put(doc, process, TT_STR("rlimits"), limits)) {
+            return false;
+        }
+    }
+    int64_t half = (int64_t)(own.rlim_cur / 2);
+    return yyjson_mut_arr_append(limits, TT_JSON_BUILD(doc, "{type: %, hard: %, soft: %}",
+                                                       TT_IN(type), TT_IN(half), TT_IN(half)));
+}
+
 /* Writes the adjusted OCI specification `text` of op's container to `out`. */
 static int adjust(const struct cri_op *op, struct tt_str text, struct tt_buf *out,
                   struct tt_err *err)
@@ -95,7 +126,7 @@ static int adjust(const struct cri_op *op, struct tt_str text, struct tt_buf *ou
         pod_security(config->pod, &config->pod->containers[config->index], "seccompProfile");
     bool fits = profile != NULL &&
                 (tt_json_get_str(requested, "type").len > 0 || minimize(doc, profile)) &&
-                hide_landlock(doc, yyjson_mut_obj_get(profile, "syscalls"));
+                hide_landlock(doc, yyjson_mut_obj_get(profile, "syscalls")) && limit_signals(doc);
     tt_json_mut_write(out, yyjson_mut_doc_get_root(doc));
     return fits && tt_buf_ok(out)
                ? TT_OK

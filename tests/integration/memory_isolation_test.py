@@ -4,6 +4,7 @@ hierarchy, in which a limit on all pods stands in for the size of the machine.
 import contextlib
 import ctypes
 import os
+import resource
 import sys
 import unittest
 from pathlib import Path
@@ -165,6 +166,11 @@ class MemoryIsolation(unittest.TestCase):
         self.start("modest", "exec sleep 1000")
         wait_for("modest runs", lambda: processes("modest", "sleep"))
         self.assertEqual(int(instances.read_text()), 2**31 - 1)
+
+    def test_4_containers_leave_pending_signals_for_the_node(self):
+        (process,) = processes("small", "dd")
+        half = resource.getrlimit(resource.RLIMIT_SIGPENDING)[0] // 2
+        self.assertRegex((process / "limits").read_text(), f"pending signals +{half} +{half} ")
 
 
 if __name__ == "__main__":
