@@ -128,10 +128,10 @@ bool ranking_allows(const struct node_info *node, const struct demand *demand)
            filter_topology(demand->topology, node) == FITS;
 }
 
-/* Returns left / whole in thousandths. The pod fits, so both values fit in 64 bits. */
+/* Returns left / whole in thousandths, or 0 if nothing is left. `whole` fits in 64 bits. */
 static double share(tt_i128 left, tt_i128 whole)
 {
-    return whole > 0 ? (double)(int64_t)left * 1000 / (double)(int64_t)whole : 0;
+    return left > 0 && whole > 0 ? (double)(int64_t)left * 1000 / (double)(int64_t)whole : 0;
 }
 
 /* Scores a feasible node: the thousandths of its scarcer resource that remain after the pod, minus

@@ -340,7 +340,7 @@ enum resources_fit resources_check(const struct resources *all, const struct res
     if (requests->cpu_milli > all->cpu_milli - used->cpu_milli) {
         return RESOURCES_NO_CPU;
     }
-    if (requests->memory > all->memory - used->memory) {
+    if (requests->memory > 0 && requests->memory > all->memory - used->memory) {
         return RESOURCES_NO_MEMORY;
     }
     if (requests->pods > all->pods - used->pods) {

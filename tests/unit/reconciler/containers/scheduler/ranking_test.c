@@ -146,9 +146,18 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     tt_arena_free(scene.arena);
 }
 
+static void pod_without_a_memory_request_fits_on_an_overcommitted_node(void **state)
+{
+    const struct resources all = {.memory = 1, .pods = 9}, used = {.memory = 2}, pod = {.pods = 1};
+    struct tt_str extra;
+    (void)state;
+    assert_int_equal(resources_check(&all, &used, &pod, &extra), RESOURCES_FIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pod_without_a_memory_request_fits_on_an_overcommitted_node),
         cmocka_unit_test(shared_ranking_matches_a_fresh_ranking),
         cmocka_unit_test(identical_pods_do_not_reevaluate_every_node),
     };
