@@ -53,7 +53,7 @@ static const char *const resource_of[EVICTION_SIGNALS] = {
     "memory", "pids", "ephemeral-storage", "inodes", "ephemeral-storage", "inodes"};
 
 /* Returns the memory that pods cannot request. The default covers the daemons, a runtime shim for
- * each pod, and the kernel's tables. Unlike a specified amount, it causes no eviction (ADR 0590). */
+ * each pod, and the kernel's tables. Unlike a specified amount, it evicts no pod (ADR 0590). */
 static int64_t reserved_memory(const struct reserved *reserved, struct sync_limits capacity)
 {
     enum { BASE_MIB = 256, POD_MIB = 6, MIB = 1 << 20 };
