@@ -176,6 +176,18 @@ class Kubelets(PoolTest):
         self.assertEqual(self.sizes(), ["large", "small"])
         self.why("deployment/huge", "no node is added: the pod would not fit on a new node")
 
+    def test_template_follows_a_new_memory_reservation(self):
+        def memory():
+            templates = self.status().get("nodeAutoscaling", {}).get("templates", [])
+            return [item["allocatable"]["memory"] for item in templates]
+
+        self.create_pool({"maxReplicas": 1})
+        self.deploy("web", 1, "100m")
+        self.until("the template is learned", lambda: memory() == ["8Gi"])
+        (name,) = self.servers()
+        self.patch(f"{NODES}/{name}/status", status={"allocatable": {"memory": "7Gi"}})
+        self.until("the template is updated", lambda: memory() == ["7Gi"])
+
     def test_another_namespace_does_not_stop_growth(self):
         other = "/namespaces/a-neighbour"
         self.create("/api/v1/namespaces", "a-neighbour")

@@ -77,9 +77,9 @@ struct tt_str autoscaler_now(const struct tt_pass *pass);
 bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_mut_doc *doc,
                          yyjson_mut_val *labels);
 /* Records the allocatable resources and labels of each location's first ready Node as its node
- * template in pool->next. Keeps an earlier template until the location or spec.software changes.
- * Skips Nodes with no resources or over 128 resources and labels. Returns false if the arena is
- * full. */
+ * template in pool->next. Keeps an earlier template until the location or spec.software changes,
+ * but takes its memory from the newest ready Node. Skips Nodes with no resources or over 128
+ * resources and labels. Returns false if the arena is full. */
 bool template_learn(struct node_pool *pool);
 /* Returns the allocatable resources and labels expected of a location's nodes: its template in
  * status.nodeAutoscaling if that is still current, else the one in spec.nodeAutoscaling, or

@@ -93,6 +93,24 @@ static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
     return NULL;
 }
 
+/* Returns the allocatable memory of the location's newest ready Node, or "" if there is none. */
+static struct tt_str newest_memory(const struct node_pool *pool, int64_t location)
+{
+    struct tt_str memory = TT_STR(""), newest = TT_STR("");
+    for (size_t i = 0; i < pool->count; i++) {
+        const struct node_info *node = pool->nodes[i].node;
+        if (pool->nodes[i].location != location || node == NULL || !node->is_ready) {
+            continue;
+        }
+        struct tt_str created = tt_view_str(&node->view, "metadata.creationTimestamp");
+        if (tt_str_cmp(created, newest) >= 0) {
+            newest = created;
+            memory = tt_view_str(&node->view, "status.allocatable.memory");
+        }
+    }
+    return memory;
+}
+
 bool template_learn(struct node_pool *pool)
 {
     yyjson_mut_doc *doc = pool->object.doc;
@@ -101,7 +119,11 @@ bool template_learn(struct node_pool *pool)
     for (int64_t i = 0; ok && i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
         yyjson_val *known = learned(pool, i), *node = sample_of(pool, i);
         if (known != NULL) {
-            ok = yyjson_mut_arr_append(list, yyjson_val_mut_copy(doc, known));
+            /* An upgrade of the agent can change its memory reservation. */
+            struct tt_str memory = newest_memory(pool, i);
+            yyjson_mut_val *item = yyjson_val_mut_copy(doc, known);
+            ok = yyjson_mut_arr_append(list, item) &&
+                 (memory.len == 0 || tt_json_set_str(doc, item, "allocatable.memory", memory));
         } else if (node != NULL) {
             yyjson_mut_val *item = TT_JSON_BUILD(
                 doc, "{location: %?, revision: %, allocatable: %, labels: %?}", TT_IN(i),
