@@ -186,6 +186,7 @@ class Kubelets(PoolTest):
         self.until("the template is learned", lambda: memory() == ["8Gi"])
         (name,) = self.servers()
         self.patch(f"{NODES}/{name}/status", status={"allocatable": {"memory": "7Gi"}})
+        self.patch(self.pool_path, spec={"nodeAutoscaling": {"maxReplicas": 2}})  # starts a pass
         self.until("the template is updated", lambda: memory() == ["7Gi"])
 
     def test_another_namespace_does_not_stop_growth(self):
