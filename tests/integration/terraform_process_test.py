@@ -84,6 +84,15 @@ class QuotaTest(ProvidersTest):
         call("GET", path, codes=(404,))
         self.assertEqual(self.read("counted"), "one")
 
+        wait_for("free quota",
+                 lambda: "0" in call("GET", f"{quotas}/files")["status"]["used"].values())
+        create("last", 201)
+        wait_for("it is ready", lambda: "Synced" in str(call("GET", f"{files}/last")))
+        call("DELETE", "/api/v1/namespaces/team")
+        wait_for("the namespace is gone",
+                 lambda: "team" not in str(call("GET", "/api/v1/namespaces")))
+        self.assertEqual(self.read("last"), "one")
+
 
 class TenantProcessTest(ProvidersTest):
     @classmethod

@@ -11,7 +11,8 @@
 
 #define TT_TERRAFORM_FINALIZER "terraform.tutti.dev/resource"
 
-/* Reports whether the object's namespace has tenants and a ResourceQuota on its kind's count. */
+/* Reports whether the object's namespace has tenants and a ResourceQuota on its kind's count,
+ * and is not being deleted. */
 bool tt_retention_is_counted(struct tt_version *version, const struct tt_object_ref *ref);
 /* Checks an update of a Terraform resource. Restores the finalizer of a counted object that is not
  * being deleted, so that a manifest can replace the object. */
