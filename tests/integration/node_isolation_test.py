@@ -68,6 +68,21 @@ class NodeIsolation(DeputyTest):
             "selector": {"matchLabels": {"a": "b"}}, "template": template}), "ann")  # fmt: skip
         wait_for("the rejection", lambda: "a registered node" in self.send("GET", sets).text)
 
+    def test_volumes_are_provisioned_only_on_the_nodes_of_the_namespace(self):
+        def claim(node, expected):
+            self.call("POST", f"{self.namespace}/persistentvolumeclaims", {
+                "metadata": {"name": node,
+                             "annotations": {"volume.kubernetes.io/selected-node": node}},
+                "spec": {"accessModes": ["ReadWriteOnce"],
+                         "resources": {"requests": {"storage": "1"}}}}, "ann")  # fmt: skip
+            events = f"{self.namespace}/events?fieldSelector=involvedObject.name%3D{node}"
+            wait_for(expected, lambda: expected in self.send("GET", events).text)
+
+        claim("c-dedicated", "is not available")
+        self.select("pool=own")
+        claim("a-other", "is not available")
+        claim("b-own", "ProvisioningSucceeded")
+
     def test_invalid_selector_is_rejected(self):
         for text in ("pool", "pool!=a", "a=b,", "a=b=c", "a=b,a=c", "a=b\n", "a in (b)", " "):
             self.select(text, 422)

@@ -1,9 +1,16 @@
-/* Reads validated objects, so nothing can fail. An unknown access mode is ignored. */
+/* Reads validated objects. An unknown access mode is ignored. */
 #include "reconciler/containers/storage/storage.h"
 
+#include "api/admission/capacity.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
+#include "model/kinds/core/dedicated_node.h"
+#include "model/kinds/core/system_namespace.h"
+#include "model/kinds/storage/volume.h"
+#include "model/object/selector.h"
 #include "reconciler/containers/storage/claim_cache.h"
+
+enum { SCRATCH_CHUNK = 8 << 10 };
 
 static unsigned modes_of(yyjson_val *list)
 {
@@ -55,4 +62,32 @@ yyjson_mut_val *storage_node_affinity(yyjson_mut_doc *doc, struct tt_str node)
                       TT_IN("In"), TT_IN(node));
     return TT_JSON_BUILD(doc, "{required: {nodeSelectorTerms: [{matchExpressions: [%]}]}}",
                          TT_IN(expression));
+}
+
+/* Reports whether a pod of `ns` may name the node (ADR 0569). */
+static bool may_use_node(const struct tt_version *version, struct tt_str ns, yyjson_val *node)
+{
+    struct tt_str text = tt_namespace_annotation(version, ns, TT_STR(TT_NODE_SELECTOR_ANNOTATION));
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
+    const struct tt_label_selector *selector = NULL;
+    return !tt_capacity_has_tenants(version, ns) ||
+           (tt_node_accepts(tt_node_dedicated_to(node), ns) &&
+            tt_label_selector_parse(scratch, text, &selector, NULL) == TT_OK &&
+            tt_label_selector_imatch(selector, tt_json_get(node, "metadata.labels")));
+}
+
+/* Only an agent can release a provisioned volume, so one on an unknown node would outlive its
+ * namespace. A volume also keeps the autoscaler from removing its node. */
+int storage_check_node(struct tt_pass *pass, const struct claim *claim, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = claim->request.node};
+    struct tt_view node;
+    int r = tt_pass_get(pass, &ref, &node, err);
+    if (r != TT_OK || (node.item != NULL && may_use_node(pass->version, claim->ns, node.root))) {
+        return r;
+    }
+    return TT_FAIL(err, TT_EINVALID,
+                   "node \"%.*s\" %s: remove the annotation " TT_VOLUME_SELECTED_NODE,
+                   TT_STR_ARG(tt_utf8_head(ref.name, 253)),
+                   node.item == NULL ? "does not exist" : "is not available to this namespace");
 }

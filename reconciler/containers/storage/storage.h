@@ -2,12 +2,12 @@
  *
  * Ownership: strings are borrowed from the stored object.
  * Thread: any.
- * Errors: none. */
+ * Errors: written for the claim's Events. */
 #ifndef RECONCILER_CONTAINERS_STORAGE_STORAGE_H
 #define RECONCILER_CONTAINERS_STORAGE_STORAGE_H
 
 #include "model/schema/quantity.h"
-#include "reconciler/engine/view.h"
+#include "reconciler/engine/pass.h"
 
 struct storage {         /* a claim's request or a volume's capacity */
     struct tt_str class; /* "": none */
@@ -26,5 +26,9 @@ struct claim;
 yyjson_mut_val *storage_claim_ref(yyjson_mut_doc *doc, const struct claim *claim);
 /* Builds the nodeAffinity of a volume on `node`. Returns NULL if the document is full. */
 yyjson_mut_val *storage_node_affinity(yyjson_mut_doc *doc, struct tt_str node);
+/* Checks the claim's selected node, which its author can set. Returns TT_EINVALID if the node does
+ * not exist, or if the pods of a namespace with tenants may not run on it. */
+int storage_check_node(struct tt_pass *pass, const struct claim *claim,
+                       struct tt_err *err) TT_MUST_USE;
 
 #endif

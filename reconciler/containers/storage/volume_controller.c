@@ -395,18 +395,7 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
             "the namespace has %d released PersistentVolumes: ask an administrator to delete them",
             RELEASED_MAX);
     }
-    /* The claim's author can set the node. Only an agent can release a provisioned volume, so one
-     * on an unknown node would outlive its claim and its namespace. */
-    const struct tt_object_ref selected = {.resource = TT_STR("nodes"),
-                                           .name = claim->request.node};
-    struct tt_view node;
-    r = tt_pass_get(rec->pass, &selected, &node, err);
-    if (r == TT_OK && node.item == NULL) {
-        return TT_FAIL(
-            err, TT_EINVALID,
-            "node \"%.*s\" does not exist: remove the annotation " TT_VOLUME_SELECTED_NODE,
-            TT_STR_ARG(tt_utf8_head(selected.name, 253)));
-    }
+    r = storage_check_node(rec->pass, claim, err);
     return r != TT_OK ? r : provision(rec, claim, &class, err);
 }
 
