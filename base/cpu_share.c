@@ -12,6 +12,8 @@ enum {
     REFILL_MS = TT_CPU_BURST_MS * TT_CPU_DIVISOR, /* from empty to full */
     LONGEST_MS_MAX = 1000,                        /* limits the quiet period */
     SLICES_MAX = 32,                              /* the least used one makes room */
+    OVERRUN_MS = 100,                             /* a slice of this length starts a cooldown */
+    COOLDOWN_MS_MAX = 250,
 };
 
 /* An account's time in one turn. It counts the ticks of the millisecond clock during the steps,
@@ -37,6 +39,7 @@ struct tt_cpu_share {
     uint64_t sampled_cpu_ns; /* the thread's CPU clock */
     struct slice slices[SLICES_MAX];
     size_t slice_count;
+    uint64_t cooldown_end_ms; /* until then, overrun slices are not renewed */
 };
 
 struct tt_cpu_share *tt_cpu_share_new(const struct tt_clock *clock, uint32_t quiet_factor)
@@ -163,9 +166,35 @@ static void use_slice(struct tt_cpu_share *share, uint64_t account, uint64_t use
     *slice = (struct slice){account, used_ms};
 }
 
+/* Returns how much longer `slice` outlasts the turns. All overrun slices share one cooldown, or
+ * two accounts could fill each other's. */
+static uint64_t cooldown_of(const struct tt_cpu_share *share, const struct slice *slice)
+{
+    if (slice->used_ms < OVERRUN_MS) {
+        return 0;
+    }
+    return share->cooldown_end_ms - tt_u64_min(share->cooldown_end_ms, tt_clock_ms(share->clock));
+}
+
 void tt_cpu_share_turn(struct tt_cpu_share *share)
 {
-    share->slice_count = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < share->slice_count; i++) {
+        if (cooldown_of(share, &share->slices[i]) > 0) {
+            share->slices[count++] = share->slices[i];
+        }
+    }
+    share->slice_count = count;
+}
+
+uint64_t tt_cpu_share_cooldown_ms(const struct tt_cpu_share *share, uint64_t account)
+{
+    for (size_t i = 0; i < share->slice_count; i++) {
+        if (share->slices[i].account == account) {
+            return cooldown_of(share, &share->slices[i]);
+        }
+    }
+    return 0;
 }
 
 bool tt_cpu_share_has_slice(const struct tt_cpu_share *share, uint64_t account)
@@ -184,6 +213,12 @@ void tt_cpu_share_end(struct tt_cpu_share *share, struct tt_cpu_step step)
     uint64_t cpu_ms = 0;
     if (step.account != TT_CPU_EXEMPT && now_ms - step.began_ms >= TT_CPU_SLOW_MS) {
         cpu_ms = (tt_clock_thread_ns() - share->sampled_cpu_ns) / 1000000;
+    }
+    /* An account that is already cooling down must not keep the others waiting. */
+    if (step.account != TT_CPU_EXEMPT && now_ms - step.began_ms >= OVERRUN_MS &&
+        tt_cpu_share_has_slice(share, step.account)) {
+        uint64_t cooldown_ms = (now_ms - step.began_ms) / TT_CPU_DIVISOR;
+        share->cooldown_end_ms = now_ms + tt_u64_min(cooldown_ms, COOLDOWN_MS_MAX);
     }
     if (step.account != TT_CPU_EXEMPT && now_ms > step.began_ms) {
         use_slice(share, step.account, now_ms - step.began_ms);

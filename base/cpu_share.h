@@ -47,8 +47,11 @@ void tt_cpu_share_record(struct tt_cpu_share *share, struct tt_cpu_step step, ui
  * bucket by `overdraft_ms` of CPU time. Steps of other accounts can extend the wait. */
 uint64_t tt_cpu_share_wait_ms(const struct tt_cpu_share *share, uint64_t account,
                               uint64_t overdraft_ms, uint64_t now_ms);
-/* Begins a turn, in which every account has a new time slice. */
+/* Begins a turn, in which every account has a new time slice. After a step of 100 ms or more, the
+ * account first waits for a cooldown, in which others can finish work that takes several turns. */
 void tt_cpu_share_turn(struct tt_cpu_share *share);
+/* Returns the rest of the account's cooldown, or 0 if the next turn renews its time slice. */
+uint64_t tt_cpu_share_cooldown_ms(const struct tt_cpu_share *share, uint64_t account);
 /* Reports whether the account's steps in this turn have lasted less than TT_CPU_SLICE_MS. Always
  * returns true for TT_CPU_EXEMPT. */
 bool tt_cpu_share_has_slice(const struct tt_cpu_share *share, uint64_t account);

@@ -65,6 +65,20 @@ static void set_idle(struct tt_api_worker *worker, bool is_idle)
     }
 }
 
+void api_worker_wake(struct tt_api_worker *worker, uint64_t delay_ms)
+{
+    if (delay_ms == 0) {
+        tt_poke_fire(&worker->published);
+        return;
+    }
+    uv_update_time(worker->tick.loop); /* a long step has made the loop's time stale */
+    set_idle(worker, false);
+    if (uv_timer_get_due_in(&worker->tick) > delay_ms) {
+        /* Fails only when closed. */
+        (void)uv_timer_start(&worker->tick, on_tick, delay_ms, API_TICK_MS);
+    }
+}
+
 /* Releases the memory of large objects for other threads, and wipes any Secret data before the next
  * request. */
 static void clear_scratch(struct tt_api_worker *worker)

@@ -285,6 +285,7 @@ static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready
                              struct tt_version *version)
 {
     struct tt_list postponed;
+    uint64_t delay_ms = UINT64_MAX;
     tt_list_init(&postponed);
     tt_cpu_share_turn(worker->cpu);
     while (!tt_list_empty(ready)) {
@@ -293,6 +294,7 @@ static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready
             resume_request(rq, version, TT_OK);
             continue;
         }
+        delay_ms = tt_u64_min(delay_ms, tt_cpu_share_cooldown_ms(worker->cpu, rq->account));
         rq->min_revision = tt_u64_min(rq->min_revision, tt_version_revision(version));
         tt_list_remove(&rq->link);
         tt_list_push_back(&postponed, &rq->link);
@@ -301,7 +303,7 @@ static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready
         /* They go first, or requests that wait again could starve them. */
         move_all(&postponed, &worker->waiting);
         move_all(&worker->waiting, &postponed);
-        tt_poke_fire(&worker->published);
+        api_worker_wake(worker, delay_ms);
     }
 }
 

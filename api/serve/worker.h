@@ -175,6 +175,8 @@ void api_writes_submit(struct tt_api_worker *worker);
  * also handles those past their deadline: api_wait requests resume, and others fail with
  * TT_ETIMEOUT. */
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
+/* Makes the worker call api_waiting_resume within `delay_ms`, which may be 0. */
+void api_worker_wake(struct tt_api_worker *worker, uint64_t delay_ms);
 /* Suspends a running request if its account has used its time slice, and returns whether it did.
  * `proceed` is then called in a later slice, unless the client has disconnected. */
 bool api_postpone(struct api_request *rq, void (*proceed)(struct api_request *rq));

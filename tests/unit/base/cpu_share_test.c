@@ -91,6 +91,33 @@ static void wall_time_is_not_charged(void **state)
     tt_cpu_share_free(share);
 }
 
+static void long_steps_of_two_accounts_leave_time_for_others(void **state)
+{
+    const uint64_t accounts[] = {HEAVY, HEAVY + 4};
+    uint64_t now = 1;
+    const struct tt_clock clock = {.monotonic_ns = read_ns, .ctx = &now};
+    struct tt_cpu_share *share = tt_cpu_share_new(&clock, 10);
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct tt_cpu_step step = tt_cpu_share_begin(share, accounts[i]);
+        now += 2000;
+        tt_cpu_share_end(share, step);
+        tt_cpu_share_turn(share);
+    }
+    assert_int_equal(tt_cpu_share_cooldown_ms(share, HEAVY), 250);
+    for (int turn = 0; turn < 25; turn++) {
+        assert_false(tt_cpu_share_has_slice(share, accounts[turn % 2]));
+        assert_true(tt_cpu_share_has_slice(share, LIGHT));
+        struct tt_cpu_step step = tt_cpu_share_begin(share, LIGHT);
+        now += 10;
+        tt_cpu_share_end(share, step);
+        tt_cpu_share_turn(share);
+    }
+    assert_true(tt_cpu_share_has_slice(share, accounts[0]));
+    assert_true(tt_cpu_share_has_slice(share, accounts[1]));
+    tt_cpu_share_free(share);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -98,6 +125,7 @@ int main(void)
         cmocka_unit_test(uncontended_time_leaves_one_step_of_debt),
         cmocka_unit_test(consecutive_slow_steps_are_not_a_quiet_period),
         cmocka_unit_test(wall_time_is_not_charged),
+        cmocka_unit_test(long_steps_of_two_accounts_leave_time_for_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
