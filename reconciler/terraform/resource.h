@@ -28,8 +28,9 @@ struct resource_pass {
     struct tt_str taint;                 /* error of a partial create; see taint_of */
     struct tt_str secret_problem;        /* why the connection Secret cannot be written, or "" */
     struct resource_state state;
-    int64_t applies; /* of this spec since the last refresh that found no difference */
-    bool is_waiting; /* waiting for a repair slot */
+    int64_t applies;          /* of this spec since the last refresh that found no difference */
+    bool is_provider_changed; /* the resource is missing since its Provider changed */
+    bool is_waiting;          /* waiting for a repair slot */
 };
 
 /* Reports whether the Provider's spec.namespaces lists the object's namespace or "*". Returns false
@@ -59,6 +60,14 @@ struct tt_str resource_state(const struct tt_effect_row *run);
  * res->scheduled overrides its argument if the spec has arguments. The caller adds `do` (the
  * operation) and the previous `state`. Returns NULL if the arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
+
+/* Records two hashes of the Provider's settings and Secret revisions in res->request: the current
+ * one, and the one with which a run last found the resource. Requires res->pass. Returns false if
+ * the arena is full. */
+bool resource_record_provider(struct resource_pass *res) TT_MUST_USE;
+/* Reports whether the Provider's settings or Secrets have changed since a run last found the
+ * resource. Returns false if no run has recorded them. Requires res->pass. */
+bool resource_has_provider_changed(const struct resource_pass *res);
 
 /* Returns the parsed annotation TT_PLAN_REQUEST, in which a Stack requests a provider's plan.
  * Returns NULL if it is absent or malformed, the annotation TT_PLAN_RESPONSE has the same ID, or

@@ -16,6 +16,7 @@
  */
 #include "api/admission/plugins/infra/retention.h"
 #include "lib/json/build.h"
+#include "model/object/repair.h"
 #include "model/stack/provider/plan.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -223,6 +224,14 @@ static void evaluate(struct resource_pass *res)
         .pending = res->taint.len > 0 ? PENDING_REPLACE : pending(res),
         .is_applied = tt_drift_is_applied(res->pass, &res->view, configuration_of(res)),
         .drift = tt_drift_policy_of(res->view.root)};
+    /* The resource may still exist in the previous account or region, and a creation would
+     * overwrite its state. Only a repair request allows that (ADR 0600). */
+    res->is_provider_changed = res->state.existed && resource_has_provider_changed(res) &&
+                               !tt_repair_is_requested(res->view.root);
+    if (res->is_provider_changed) {
+        res->state.is_applied = true;
+        res->state.drift = TT_DRIFT_REPORT;
+    }
 }
 
 /* ---- actions ---- */
@@ -283,7 +292,7 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
     bool ok = tt_json_set_str(doc, res->request, "do", tt_str_c(verb)) &&
               tt_json_set_str(doc, res->request, "by", resource_provider_name(res)) &&
               carry_applies(res) && carry_state(res, is_refresh) && carry_sensitive(res) &&
-              record_import(res);
+              resource_record_provider(res) && record_import(res);
     if (ok && strcmp(verb, "apply") == 0 && !res->state.exists) {
         ok = tt_json_set_str(doc, res->object.root, "status.pending", TT_STR("Create"));
     }
@@ -417,6 +426,13 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
                                      .status = "False",
                                      .reason = res->state.is_deleting ? "DeleteFailed" : "Failed",
                                      .message = res->run.message};
+    }
+    if (res->is_provider_changed) {
+        return (struct tt_condition){
+            "Ready", "False", "ProviderChanged",
+            TT_STR("the resource was not found after its Provider's configuration or credentials "
+                   "changed: revert that change, or run \"tuttictl drift --repair\" to create a "
+                   "new resource")};
     }
     if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE || res->is_waiting) {
         return drifted(res);

@@ -165,6 +165,22 @@ static int keep_server_finalizer(struct tt_admission *admission, struct tt_objec
                    admission_title(object, admission->arena), TT_STR_ARG(provider.name));
 }
 
+/* Keeps the arguments of an imported Terraform resource if an update omits them. They may exist
+ * only in the cluster, and without them the provider would reset every argument. Returns false if
+ * the arena is full. */
+static bool keep_imported_arguments(struct tt_object *object, const struct tt_object *old)
+{
+    yyjson_mut_val *arguments = tt_json_mut_get(old->root, "spec.arguments");
+    const char *field = tt_json_mut_get_str(object->root, "spec.import").len > 0
+                            ? "spec.import"
+                            : "spec.importSecret";
+    struct tt_str source = tt_json_mut_get_str(object->root, field);
+    bool is_lost = arguments != NULL && tt_json_mut_get(object->root, "spec.arguments") == NULL &&
+                   source.len > 0 && tt_str_eq(source, tt_json_mut_get_str(old->root, field));
+    return !is_lost || tt_json_set(object->doc, object->root, "spec.arguments",
+                                   tt_json_copy(object->doc, arguments));
+}
+
 static int infrastructure_update(struct tt_admission *admission, struct tt_object *object,
                                  const struct tt_object *old, struct tt_err *err)
 {
@@ -173,6 +189,9 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
                 : keep_server_finalizer(admission, object, old, err);
     if (r != TT_OK) {
         return r;
+    }
+    if (!keep_imported_arguments(object, old)) {
+        return TT_TOO_LARGE(err, "the request");
     }
     yyjson_mut_val *after = yyjson_mut_obj_get(object->root, "spec");
     yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
