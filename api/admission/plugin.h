@@ -66,6 +66,7 @@ struct tt_admission_plugin {
     X(admission_autoscaler_plugin)                                                                 \
     X(admission_service_plugin)                                                                    \
     X(admission_service_address_plugin)                                                            \
+    X(admission_address_pool_plugin)                                                               \
     X(admission_ingress_plugin)                                                                    \
     X(admission_storage_protection_plugin)                                                         \
     X(admission_default_storage_class_plugin)                                                      \
@@ -97,6 +98,7 @@ struct tt_admission_plugin {
     X(admission_workflow_schedule_plugin)                                                          \
     X(admission_put_events_plugin)                                                                 \
     X(admission_subscription_plugin)                                                               \
+    X(admission_site_plugin)                                                                       \
     X(admission_placement_plugin)                                                                  \
     X(admission_delivery_plugin)
 

@@ -6,8 +6,9 @@ Usage: operator_errors_test.py [--seed N] [unittest arguments]
 import itertools
 
 from cluster import run_tests, wait_for
-from deputy import CRDS, DeputyTest, config_map, named, stack
+from deputy import CRDS, SITE, DeputyTest, config_map, named, stack
 
+POOLS = "/apis/network.tutti.dev/v1/addresspools"
 CONTAINERS = [{"name": "c", "image": "none"}]
 
 
@@ -142,6 +143,55 @@ class OperatorErrors(DeputyTest):
         self.assertEqual([path for path in specs if not self.items(path)], [])
         self.call("DELETE", f"{self.core}/pods/web?gracePeriodSeconds=0")
         wait_for("the deletion", lambda: not self.exists(self.core))
+
+    def test_address_pool_in_use_is_kept(self):
+        service = f"{self.core}/services/web"
+        pool = {"addresses": ["192.0.2.8/30"], "namespaces": [self.ns]}
+        spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
+        self.call("POST", POOLS, named("old", spec=pool))
+        self.call("POST", POOLS, named("foreign", spec={**pool, "namespaces": ["other"]}))
+        self.call("POST", f"{self.core}/services", named("web", spec=spec))
+        self.wait_reason(service, "AddressPool")
+        self.assertEqual(self.send("DELETE", f"{POOLS}/old").code, 409)
+        self.call("POST", POOLS, named("new", spec=pool))
+        self.call("DELETE", f"{POOLS}/old")
+        self.send("DELETE", POOLS)
+        self.call("PATCH", f"{POOLS}/new", {"spec": {"namespaces": ["other"]}})
+        self.call("DELETE", f"{POOLS}/new")
+
+    def test_stack_deletes_its_pool_and_service(self):
+        pool = resource("pool", "network.tutti.dev/v1", "AddressPool",
+                        spec={"addresses": ["192.0.2.20"]})
+        service = resource("web", "v1", "Service", spec={
+            "type": "LoadBalancer", "loadBalancerIP": "192.0.2.20", "ports": [{"port": 80}]})
+        for resources in ((pool, service), (service, pool)):
+            self.call("POST", self.stacks, stack("web", *resources))
+            self.wait_reason(f"{self.stacks}/web", "Synced")
+            self.wait_reason(f"{self.core}/services/web", "AddressPool")
+            self.call("DELETE", f"{self.stacks}/web")
+            wait_for("the deletion", lambda: not self.items(self.stacks))
+            self.assertFalse(self.exists(f"{POOLS}/pool"))
+
+    def test_recreated_site_needs_labels(self):
+        deliveries = f"/apis/{SITE}/v1/namespaces/site-shop/deliveries"
+        self.cluster.ctl("site", "invite", "shop", "--labels", "kind=shop")
+        self.call("POST", self.path("apps", "deployments"), named("web", spec=workload()))
+        self.call("POST", self.path(SITE, "placements"),
+                  named("web", spec={"selector": {}, "sites": {"matchLabels": {"kind": "shop"}}}))
+        wait_for("the Delivery", lambda: self.items(deliveries))
+        self.cluster.ctl("site", "invite", "shop")
+        self.call("DELETE", f"/apis/{SITE}/v1/sites/shop")
+        with self.assertRaisesRegex(RuntimeError, "set its previous labels"):
+            self.cluster.ctl("site", "invite", "shop")
+        self.cluster.ctl("site", "invite", "shop", "--labels", "kind=shop")
+        self.assertFalse(any(each["spec"].get("remove") for each in self.items(deliveries)))
+
+    def test_placement_cannot_orphan(self):
+        placements = self.path(SITE, "placements")
+        self.call("POST", placements, named("web", spec={"selector": {}, "sites": {}}))
+        response = self.send("DELETE", f"{placements}/web", {"propagationPolicy": "Orphan"})
+        self.assertEqual(response.code, 400, response.text)
+        self.call("DELETE", f"{placements}/web")
 
     def test_malformed_pull_secret_is_rejected(self):
         def secret(key, text):

@@ -8,6 +8,7 @@
 #define MODEL_KINDS_NETWORK_SERVICE_ADDRESS_H
 
 #include "base/cidr.h"
+#include "lib/json/json.h"
 
 /* Lists, separated by commas, the claims of the Service that admission has authorized. A claim is
  * an external IP, or TT_NODE_CLAIM_PREFIX followed by a privileged port of the nodes. */
@@ -21,6 +22,7 @@
 #define TT_EXCLUDE_BALANCERS_LABEL "node.kubernetes.io/exclude-from-external-load-balancers"
 
 enum {
+    TT_ADDRESS_POOLS_MAX = 64,
     TT_PRIVILEGED_PORT_LAST = 1023,
     TT_EXTERNAL_IPS_MAX = 64,    /* of one Service */
     TT_SERVICE_PORTS_MAX = 128,  /* of one Service; agents route no more */
@@ -53,6 +55,36 @@ static inline bool tt_address_range_parse(struct tt_str text, uint32_t *ret_firs
     }
     return tt_str_cut(&text, '-', &first) && tt_ipv4_parse(first, ret_first) &&
            tt_ipv4_parse(text.ptr != NULL ? text : first, ret_last) && *ret_first <= *ret_last;
+}
+
+/* Reports whether the AddressPool with this spec lists `address`. */
+static inline bool tt_address_pool_contains(yyjson_val *spec, uint32_t address)
+{
+    size_t index, count;
+    yyjson_val *range;
+    uint32_t first, last;
+    yyjson_arr_foreach(yyjson_obj_get(spec, "addresses"), index, count, range)
+    {
+        if (tt_address_range_parse(tt_json_str_of(range), &first, &last) && address >= first &&
+            address <= last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether the AddressPool with this spec applies to the namespace `ns`. */
+static inline bool tt_address_pool_serves(yyjson_val *spec, struct tt_str ns)
+{
+    yyjson_val *namespaces = yyjson_obj_get(spec, "namespaces"), *item;
+    size_t index, count;
+    yyjson_arr_foreach(namespaces, index, count, item)
+    {
+        if (tt_str_eq(tt_json_str_of(item), ns)) {
+            return true;
+        }
+    }
+    return yyjson_arr_size(namespaces) == 0;
 }
 
 #endif

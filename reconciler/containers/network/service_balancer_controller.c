@@ -24,7 +24,6 @@
 
 enum {
     FAILURES_MAX = 2, /* per namespace and pass; every pass repeats a failed update */
-    POOLS_MAX = 64,
     NODES_SHOWN_MAX = 32,
     TENANT_PORTS_MAX = TT_SERVICE_PORTS_MAX, /* of the nodes, for a namespace with tenants */
     HELD_MAX = 1 << 20,
@@ -52,7 +51,7 @@ struct pool {
 struct balancer_pass {
     struct balancer_controller *self;
     struct tt_pass *pass;
-    struct pool pools[POOLS_MAX];
+    struct pool pools[TT_ADDRESS_POOLS_MAX];
     size_t pool_count;
     struct tt_map *held;   /* an address or "PORT/PROTOCOL" -> the stored Service or Node */
     struct tt_map *names;  /* the name of a node that can receive traffic -> its address */
@@ -105,17 +104,7 @@ static bool is_assignable(uint32_t address)
 
 static bool pool_contains(const struct pool *pool, uint32_t address)
 {
-    size_t index, count;
-    yyjson_val *range;
-    uint32_t first, last;
-    yyjson_arr_foreach(yyjson_obj_get(pool->spec, "addresses"), index, count, range)
-    {
-        if (tt_address_range_parse(tt_json_str_of(range), &first, &last) && address >= first &&
-            address <= last) {
-            return is_assignable(address);
-        }
-    }
-    return false;
+    return is_assignable(address) && tt_address_pool_contains(pool->spec, address);
 }
 
 /* Counts the address or port `key` of `holder` toward the shares. */
@@ -211,9 +200,9 @@ static int read_pool(void *ctx, const struct tt_view *pool, struct tt_err *err)
 {
     struct balancer_pass *rec = ctx;
     struct tt_view kept;
-    if (rec->pool_count == POOLS_MAX) {
+    if (rec->pool_count == TT_ADDRESS_POOLS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "assign load balancers: more than %d AddressPools exist",
-                       POOLS_MAX);
+                       TT_ADDRESS_POOLS_MAX);
     }
     int r = tt_pass_view(rec->pass, pool->item, &kept, err);
     if (r == TT_OK) {
@@ -274,15 +263,7 @@ static int read_holdings(void *ctx, const struct tt_view *service, struct tt_err
 
 static bool pool_serves(const struct pool *pool, const struct tt_view *service)
 {
-    yyjson_val *namespaces = yyjson_obj_get(pool->spec, "namespaces"), *ns;
-    size_t index, count;
-    yyjson_arr_foreach(namespaces, index, count, ns)
-    {
-        if (tt_str_eq(tt_json_str_of(ns), service->ref.ns)) {
-            return true;
-        }
-    }
-    return yyjson_arr_size(namespaces) == 0;
+    return tt_address_pool_serves(pool->spec, service->ref.ns);
 }
 
 /* Reports whether `text` is an address of a pool that the Service holds or may receive. */

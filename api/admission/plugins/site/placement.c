@@ -13,7 +13,13 @@ int tt_authorize_placement(struct tt_admission *admission, const struct tt_objec
 static int placement_delete(struct tt_admission *admission, struct tt_object *placement,
                             const struct tt_delete_options *options, struct tt_err *err)
 {
-    (void)options;
+    /* Placed objects have no owner reference, so the hub would delete them regardless. */
+    if (options->propagation == TT_PROPAGATE_ORPHAN) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s cannot orphan its placed objects: to keep them, annotate them with "
+                       "site.tutti.dev/deletion-policy=Retain, and omit --cascade=orphan",
+                       admission_title(placement, admission->arena));
+    }
     return tt_object_is_deleting(placement) ? TT_OK
                                             : admission_placement_delete(admission, placement, err);
 }
