@@ -6,6 +6,7 @@
  * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
 #include "model/kinds/infra/node_pool.h"
+#include "model/kinds/storage/volume.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -63,6 +64,8 @@ static int check_agent(struct pool *pool, struct member *member, yyjson_val *kno
     struct tt_view node;
     int r = tt_pass_get(pool->pass, &ref, &node, err);
     *ret_is_good = r == TT_OK && node.item != NULL && tt_view_condition_true(&node, "Ready", NULL);
+    member->state.has_volumes = r == TT_OK && node.item != NULL &&
+                                tt_view_condition(&node, TT_NODE_VOLUMES_PRESENT) != NULL;
     member->has_undrained_node =
         *ret_is_good && tt_node_annotation(node.root, TT_NODE_SERVER_ANNOTATION).len > 0 &&
         !tt_str_eq_c(tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION), TT_NODE_DRAINED) &&

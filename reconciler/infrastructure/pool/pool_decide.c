@@ -103,12 +103,13 @@ static bool can_remove(const struct pool_desired *desired, const struct pool_mem
                                        : counts->serving - serves(member) >= desired->replicas;
 }
 
-/* Reports whether `a` is removed before `b`. Ties go to an unprotected member, then to the highest
- * price, then to the latest failure, then to the last name. */
+/* Reports whether `a` is removed before `b`. Ties go to an unprotected member, then to one without
+ * volumes, then to the highest price, then to the latest failure, then to the last name. */
 static bool is_removed_first(const struct pool_member *a, const struct pool_member *b)
 {
     return removal_rank(a) != removal_rank(b)   ? removal_rank(a) > removal_rank(b)
            : a->is_protected != b->is_protected ? b->is_protected
+           : a->has_volumes != b->has_volumes   ? b->has_volumes
            : a->rate != b->rate                 ? a->rate > b->rate
                                                 : a->failed_ms >= b->failed_ms;
 }

@@ -53,6 +53,7 @@ struct pool_member {
     bool is_unknown;        /* unknown whether it serves */
     bool is_stuck;          /* creation keeps failing; other locations exist */
     bool is_protected;      /* was stopped, and has not served up to date since */
+    bool has_volumes;       /* its node stores the data of persistent volumes */
     bool is_last_on_demand; /* the only dependable member besides spot members */
     int64_t rate;           /* its price or POOL_UNPRICED; 0 if the pool ignores prices */
     uint64_t failed_ms;     /* Unix time at which its latest failure began; 0: never */
