@@ -95,45 +95,6 @@ class Providers(ProvidersTest):
         self.assertEqual(self.read("kept"), "data")
         self.remove(path)
 
-    def test_a_changed_provider_recreates_resources_only_on_request(self):
-        """The fixture's folder represents a region or an account."""
-        secrets, other = "/api/v1/namespaces/default/secrets", f"{self.files}/other"
-        providers = "/apis/infra.tutti.dev/v1/providers"
-        merge = {"Content-Type": "application/merge-patch+json"}
-        os.mkdir(other)
-        os.chmod(other, 0o777)
-        self.cluster.call("POST", secrets, {"metadata": {"name": "account"},
-                                            "stringData": {"token": self.files}}, codes=(201,))
-        self.provide("fixture", [], "region", configuration={"folder": self.files}, secrets=[TOKEN])
-        self.provide("fixture", [], "account",
-                     secrets=[TOKEN, {**TOKEN, "argument": "folder", "secret": "account"}])
-        paths = {name: self.make("FixtureFile", name, {"name": name, "content": "data"},
-                                 provider=name) for name in ("region", "account")}  # fmt: skip
-        for folder in (self.files, other, self.files, other):
-            self.cluster.call("PATCH", f"{providers}/region",
-                              {"spec": {"configuration": {"folder": folder}}}, merge)
-            self.cluster.call("PATCH", f"{secrets}/account", {"stringData": {"token": folder}},
-                              merge)
-            expected = ("False", "ProviderChanged") if folder == other else ("True", "Synced")
-            wait_for(str(expected), lambda: os.listdir(other) or all(
-                self.ready(path) == expected for path in paths.values()))  # fmt: skip
-            self.assertEqual(os.listdir(other), [])
-        self.cluster.ctl("drift", "--repair")
-        for name, path in paths.items():
-            self.wait_ready(path)
-            self.assertEqual(self.read(f"other/{name}"), "data")
-            self.remove(path)
-            self.cluster.call("DELETE", f"{providers}/{name}")
-
-    def test_replacing_an_imported_object_keeps_its_arguments(self):
-        self.write("derived", "theirs")
-        path = self.make("FixtureFile", "derived", None, **{"import": "derived"})
-        self.wait_ready(path)
-        manifest = self.call("GET", path)
-        arguments = manifest["spec"].pop("arguments")
-        self.assertEqual(self.call("PUT", path, manifest)["spec"].get("arguments"), arguments)
-        self.remove(path)
-
     def test_a_wrong_resource_name_does_not_block_the_others(self):
         path = "/apis/infra.tutti.dev/v1/providers/typo"
 

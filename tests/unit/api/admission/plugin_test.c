@@ -106,11 +106,13 @@ static const struct {
     {"StateMachine", NULL},
     /* Their plugins authorize no field that a manifest can restore. */
     {"Activator", NULL},
+    {"AddressPool", NULL},
     {"CredentialClaim", NULL},
     {"CredentialLease", NULL},
     {"Delivery", NULL},
     {"PolicyException", NULL},
     {"PriceBook", NULL},
+    {"Site", NULL},
     {"StateMachineAlias", NULL},
 };
 
