@@ -762,6 +762,9 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     if (r == TT_OK && !source->is_refs_only && !tt_graph_propagate_create_first(&graph)) {
         return TT_TOO_LARGE(err, "the stack");
     }
+    if (r == TT_OK && !source->is_refs_only) {
+        tt_ignore_mark_autoscaled(&graph);
+    }
     *ret_graph = graph;
     return r;
 }

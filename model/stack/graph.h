@@ -44,6 +44,7 @@ struct tt_stack_resource {
     bool has_external_refs;           /* contains ${KIND/NAME:PATH} */
     bool has_parameters;              /* contains ${parameters.NAME} */
     bool is_computed;                 /* may change with the locals or with the set of instances */
+    bool is_autoscaled;               /* a HorizontalPodAutoscaler of the Stack targets it */
     uint32_t position;                /* index in spec.resources */
     yyjson_val *entry;                /* the item of spec.resources */
     const struct tt_stack_item *each; /* NULL without forEach */

@@ -316,37 +316,47 @@ bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct t
     return true;
 }
 
-/* Reports whether a HorizontalPodAutoscaler of the Stack targets the resource. A target name that
- * is an expression counts if the autoscaler depends on the resource. */
-static bool has_autoscaler(const struct tt_graph *graph, const struct tt_stack_resource *resource)
+/* Marks the target of `autoscaler`. If the target's name is an expression, marks the autoscaler's
+ * dependencies of that kind. */
+static void mark_target(struct tt_graph *graph, const struct tt_stack_resource *autoscaler)
 {
-    bool is_found = false;
-    for (uint32_t i = 0; !is_found && i < graph->resource_count; i++) {
-        const struct tt_stack_resource *other = &graph->resources[i];
-        if (!tt_str_eq_c(other->ref.resource, "horizontalpodautoscalers") ||
-            !tt_str_eq(other->ref.ns, resource->ref.ns) ||
-            !tt_str_eq(tt_json_get_str(other->object, "spec.scaleTargetRef.kind"),
-                       resource->kind->kind)) {
-            continue;
-        }
-        struct tt_str name = tt_json_get_str(other->object, "spec.scaleTargetRef.name");
-        is_found = tt_str_eq(name, resource->ref.name);
-        for (uint32_t k = 0; tt_str_starts(name, TT_STR("${")) && k < other->need_count; k++) {
-            is_found |= tt_str_eq(graph->resources[other->needs[k]].name, resource->name);
+    yyjson_val *target = tt_json_get(autoscaler->object, "spec.scaleTargetRef");
+    const struct tt_kind *kind = tt_kinds_kind(graph->kinds, tt_json_get_str(target, "apiVersion"),
+                                               tt_json_get_str(target, "kind"));
+    if (kind == NULL) {
+        return;
+    }
+    const struct tt_object_ref ref = {kind->group, kind->plural, autoscaler->ref.ns,
+                                      tt_json_get_str(target, "name")};
+    const struct tt_stack_resource *named = tt_graph_find_object(graph, &ref);
+    if (named != NULL) {
+        graph->resources[named - graph->resources].is_autoscaled = true;
+    }
+    for (uint32_t i = 0; tt_str_starts(ref.name, TT_STR("${")) && i < autoscaler->need_count; i++) {
+        struct tt_stack_resource *needed = &graph->resources[autoscaler->needs[i]];
+        needed->is_autoscaled |= needed->kind == kind && tt_str_eq(needed->ref.ns, ref.ns);
+    }
+}
+
+void tt_ignore_mark_autoscaled(struct tt_graph *graph)
+{
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        if (tt_str_eq_c(graph->resources[i].ref.resource, "horizontalpodautoscalers")) {
+            mark_target(graph, &graph->resources[i]);
         }
     }
-    return is_found;
 }
 
 void tt_ignore_release_replicas(const struct tt_stack_world *world,
                                 const struct tt_stack_resource *resource, yyjson_mut_val *last,
                                 yyjson_mut_val *manifest)
 {
-    const char *path =
-        world->stack.name.len > 0 ? tt_replicas_path(resource->kind, world->arena) : NULL;
+    const char *path = world->stack.name.len > 0 && resource->is_autoscaled
+                           ? tt_replicas_path(resource->kind, world->arena)
+                           : NULL;
     int64_t count = 0; /* an autoscaler does not start a target that has 0 replicas */
     if (path != NULL && tt_json_mut_to_i64(tt_json_mut_get(last, path), &count) && count > 0 &&
-        tt_json_mut_get(manifest, path) == NULL && has_autoscaler(world->graph, resource)) {
+        tt_json_mut_get(manifest, path) == NULL) {
         (void)tt_json_remove_path(last, path); /* known to exist */
     }
 }

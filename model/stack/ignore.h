@@ -39,6 +39,8 @@ bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt
  * false if the document is full. */
 bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct tt_stack_id *stack,
                             yyjson_mut_val *manifest) TT_MUST_USE;
+/* Sets is_autoscaled on the resources of a valid graph, in time linear in its size. */
+void tt_ignore_mark_autoscaled(struct tt_graph *graph);
 /* Removes the replica count from `last`, the previous manifest, if an autoscaler takes it over. The
  * merge would otherwise reset the count to its default of 1. */
 void tt_ignore_release_replicas(const struct tt_stack_world *world,
