@@ -245,14 +245,15 @@ void preempt_choose(const struct sched_cache *cache, const struct demand *demand
     }
 }
 
-/* Removes the terminating pods of lower priority from the trial: trusted or untrusted ones. */
+/* Removes terminating pods of lower priority from the trial: the trusted ones, or the overdue
+ * untrusted ones. Other untrusted pods stay, or a tenant could keep offering a later one. */
 static void remove_terminating(struct trial *trial, bool is_trusted)
 {
     const struct tt_list *all = &trial->choice->node->pods;
     for (const struct tt_list *at = all->next; at != all; at = at->next) {
-        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         if (is_trusted ? pod->is_deleting && is_preemptible(trial, pod) && !is_untrusted(trial, pod)
-                       : victim_is_terminating(trial->pass, pod, trial->demand->self)) {
+                       : victim_update_overdue(trial->pass, pod, trial->demand->self)) {
             adjust(trial, pod, -1);
         }
     }

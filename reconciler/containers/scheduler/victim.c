@@ -98,8 +98,8 @@ bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod)
            pod->deletion_ms <= pass->now_ms + VICTIM_GRACE_SECONDS_MAX * UINT64_C(1000);
 }
 
-bool victim_is_terminating(const struct tt_pass *pass, const struct pod_info *pod,
-                           const struct pod_info *preemptor)
+static bool is_awaited(const struct tt_pass *pass, const struct pod_info *pod,
+                       const struct pod_info *preemptor)
 {
     return pod->is_deleting && victim_ends_soon(pass, pod) && pod->priority < preemptor->priority &&
            victim_is_untrusted(pass, pod, preemptor->ns);
@@ -109,7 +109,7 @@ bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemp
 {
     const struct tt_list *all = &preemptor->nominee->pods;
     for (const struct tt_list *at = all->next; at != all; at = at->next) {
-        if (victim_is_terminating(pass, TT_CONTAINER_OF(at, struct pod_info, on_node), preemptor)) {
+        if (is_awaited(pass, TT_CONTAINER_OF(at, struct pod_info, on_node), preemptor)) {
             return true;
         }
     }
@@ -122,7 +122,7 @@ bool victim_update_overdue(const struct tt_pass *pass, struct pod_info *pod,
                            const struct pod_info *preemptor)
 {
     if (pod->node->arena == NULL || !pod->node->is_ready || pod->deletion_ms == 0 ||
-        pod->deletion_ms > pass->now_ms || !victim_is_terminating(pass, pod, preemptor)) {
+        pod->deletion_ms > pass->now_ms || !is_awaited(pass, pod, preemptor)) {
         pod->evictions.overdue_ms = 0;
         return false;
     }

@@ -21,10 +21,8 @@ int victim_evict(struct tt_pass *pass, struct pod_info *victim, const struct tt_
 bool victim_ends_soon(const struct tt_pass *pass, const struct pod_info *pod);
 /* Reports whether an untrusted pod of lower priority ends soon on the nominated node. */
 bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemptor);
-/* Reports whether `pod` is an untrusted pod of lower priority whose grace period ends soon. */
-bool victim_is_terminating(const struct tt_pass *pass, const struct pod_info *pod,
-                           const struct pod_info *preemptor);
-/* Updates the deadline of such a pod after its grace period, and reports whether it has passed. */
+/* Updates the deadline of an untrusted pod of lower priority after its grace period, and reports
+ * whether it has passed. Returns false for any other pod. */
 bool victim_update_overdue(const struct tt_pass *pass, struct pod_info *pod,
                            const struct pod_info *preemptor);
 /* Force-deletes an overdue pod. */

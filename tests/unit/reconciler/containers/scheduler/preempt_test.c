@@ -320,9 +320,23 @@ static void overdue_pod_that_is_not_in_the_way_is_kept(void **state)
     assert_string_equal(node_of(*state, "small"), "n0");
 }
 
+static void later_deletion_does_not_spare_an_overdue_pod(void **state)
+{
+    add_pod(*state, "a", HALF, BOUND);
+    add_pod(*state, "b", HALF, BOUND);
+    world_create(*state, "v1", "Pod", "prod", HIGH(HALF));
+    advance(*state, 60);
+    assert_false(is_bound(*state));
+    world_delete(*state, pod_ref(grace_of(*state, "a") < 0 ? "a" : "b"));
+    advance(*state, 50);
+    assert_true(is_bound(*state));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(later_deletion_does_not_spare_an_overdue_pod, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(overdue_pod_that_is_not_in_the_way_is_kept, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(grace_period_is_capped, setup, teardown),
