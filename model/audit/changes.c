@@ -222,6 +222,11 @@ static bool push(struct walk *walk, const struct entry *entry, bool is_item)
 static void compare(struct walk *walk, struct tt_str name, const struct tt_str values[2],
                     enum exposure exposure);
 
+static bool is_over_limit(const struct walk *walk)
+{
+    return walk->work < 0 || walk->out->len - walk->start >= TT_CHANGES_SIZE_MAX;
+}
+
 /* Compares the entries of values[side] with those of the other side. Side 1 finds additions and
  * replacements, and side 0 removals. Returns false if a limit was exceeded. Clears *is_in_step
  * unless both sides have the same entries in the same order. */
@@ -232,7 +237,7 @@ static bool compare_side(struct walk *walk, const struct tt_str values[2], unsig
     size_t path_size = walk->path_size;
     struct entry entry;
     for (size_t start = own.at; next_entry(walk, &own, &entry); start = own.at) {
-        if (skip_same_entry(&own, start, &other)) {
+        if (!is_over_limit(walk) && skip_same_entry(&own, start, &other)) {
             continue;
         }
         struct tt_str pair[2];
@@ -241,8 +246,7 @@ static bool compare_side(struct walk *walk, const struct tt_str values[2], unsig
         pair[!side] = find_entry(walk, &other, &entry);
         *is_in_step = *is_in_step && other.index == own.index;
         bool differs = side == 1 ? !tt_str_eq(pair[0], pair[1]) : pair[1].len == 0;
-        if (walk->work < 0 || walk->out->len - walk->start >= TT_CHANGES_SIZE_MAX ||
-            (differs && !push(walk, &entry, is_item))) {
+        if (is_over_limit(walk) || (differs && !push(walk, &entry, is_item))) {
             return false;
         }
         if (differs && !is_omitted(walk)) {
