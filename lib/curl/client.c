@@ -482,6 +482,10 @@ static int on_ready(void *ctx, char *to, char *from, int to_port, int from_port)
     (void)to_port;
     (void)from_port;
     call->is_sent = true;
+    if (call->rejection_code == TT_EFORBIDDEN) { /* another address of the host was allowed */
+        call->rejection = NULL;
+        call->rejection_code = TT_OK;
+    }
     return CURL_PREREQFUNC_OK;
 }
 
