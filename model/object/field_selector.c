@@ -3,12 +3,15 @@
  * request can be authorized by its selector before the response reveals which kinds exist. */
 #include "model/object/selector.h"
 
+#include <stdlib.h>
+
 #include "model/object/storage_alias.h"
 
 struct field_term {
     struct tt_str path, value; /* in the arena; value is unescaped */
     const char *dotted;        /* path, NUL-terminated */
     bool equal;                /* = or ==; false: != */
+    bool repeats_path;         /* the previous term has the same path */
 };
 struct tt_field_selector {
     struct field_term *items; /* in the arena; all must match */
@@ -102,6 +105,22 @@ static size_t term_count_max(struct tt_str text)
     return count < TT_SELECTOR_TERMS_MAX ? count : TT_SELECTOR_TERMS_MAX;
 }
 
+static int cmp_path(const void *left, const void *right)
+{
+    const struct field_term *a = left, *b = right;
+    return tt_str_cmp(a->path, b->path);
+}
+
+/* Groups the terms by path, so that a match looks up each field once. */
+static void group_terms(struct tt_field_selector *selector)
+{
+    struct field_term *items = selector->items;
+    qsort(items, selector->count, sizeof *items, cmp_path);
+    for (size_t i = 0; i < selector->count; i++) {
+        items[i].repeats_path = i > 0 && tt_str_eq(items[i - 1].path, items[i].path);
+    }
+}
+
 int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
                             const struct tt_field_selector **ret_selector, struct tt_err *err)
 {
@@ -134,6 +153,7 @@ int tt_field_selector_parse(struct tt_arena *arena, struct tt_str text,
         }
         text = tt_str_skip(text, len + 1);
     }
+    group_terms(out);
     *ret_selector = out;
     return TT_OK;
 }
@@ -184,7 +204,7 @@ int tt_field_selector_require(struct tt_arena *arena, const struct tt_field_sele
     if (selector->count > 0) {
         memcpy(items, selector->items, selector->count * sizeof *items);
     }
-    items[selector->count] = (struct field_term){tt_str_c(path), value, path, true};
+    items[selector->count] = (struct field_term){tt_str_c(path), value, path, true, false};
     *out = (struct tt_field_selector){items, selector->count + 1};
     *ret_selector = out;
     return TT_OK;
@@ -214,18 +234,29 @@ static bool text_matches(const struct field_term *term, bool absent, struct tt_s
     return (unset || tt_str_eq(text, term->value)) == term->equal;
 }
 
+static yyjson_val *find_field(yyjson_val *root, const char *dotted)
+{
+    yyjson_val *val = tt_json_get(root, dotted);
+    if (yyjson_is_obj(val)) { /* for Events, "source" means source.component */
+        val = yyjson_obj_get(val, "component");
+    }
+    if (val == NULL && strcmp(dotted, "source") == 0) { /* set by newer event reporters */
+        val = yyjson_obj_get(root, "reportingComponent");
+    }
+    return val;
+}
+
 bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_val *root)
 {
+    yyjson_val *val = NULL;
+    struct tt_str text = TT_STR("");
     for (size_t i = 0; i < selector->count; i++) {
         const struct field_term *term = &selector->items[i];
-        yyjson_val *val = tt_json_get(root, term->dotted);
-        if (yyjson_is_obj(val)) { /* for Events, "source" means source.component */
-            val = yyjson_obj_get(val, "component");
+        if (!term->repeats_path) {
+            val = find_field(root, term->dotted);
+            text = scalar_text(val);
         }
-        if (val == NULL && strcmp(term->dotted, "source") == 0) { /* set by newer event reporters */
-            val = yyjson_obj_get(root, "reportingComponent");
-        }
-        if (!text_matches(term, val == NULL, scalar_text(val))) {
+        if (!text_matches(term, val == NULL, text)) {
             return false;
         }
     }

@@ -110,6 +110,8 @@ static void field_selectors_match(void **state)
     assert_true(fields_match(f, "spec.nodeName=n1,status.phase!=Pending", pod));
     assert_true(fields_match(f, "metadata.name==a\\,b", pod));
     assert_false(fields_match(f, "spec.nodeName=", pod));
+    assert_true(fields_match(f, "spec.nodeName!=a,status.phase=Running,spec.nodeName=n1", pod));
+    assert_false(fields_match(f, "spec.nodeName!=a,status.phase!=x,spec.nodeName!=n1", pod));
     assert_true(fields_match(f, "spec.nodeName=", "{}"));
     assert_true(fields_match(f, "spec.hostNetwork=false", "{}"));
     assert_false(fields_match(f, "spec.hostNetwork=true", "{}"));
