@@ -159,6 +159,13 @@ class OperatorErrors(DeputyTest):
         self.call("PATCH", f"{POOLS}/new", {"spec": {"namespaces": ["other"]}})
         self.call("DELETE", f"{POOLS}/new")
 
+    def test_address_pools_are_limited(self):
+        spec = {"addresses": ["198.51.100.1"], "namespaces": ["other"]}
+        for i in range(len(self.items(POOLS)), 64):
+            self.call("POST", POOLS, named(f"p{i}", spec=spec))
+            self.addCleanup(self.call, "DELETE", f"{POOLS}/p{i}")
+        self.forbidden("64 AddressPools", "POST", POOLS, named("excess", spec=spec), "admin")
+
     def test_stack_deletes_its_pool_and_service(self):
         pool = resource("pool", "network.tutti.dev/v1", "AddressPool",
                         spec={"addresses": ["192.0.2.20"]})

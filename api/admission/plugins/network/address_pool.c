@@ -1,7 +1,9 @@
 /* Rejects the deletion of an AddressPool if a Service would lose its address, because recreating
- * the pool does not restore the assignment (ADR 0601). */
+ * the pool does not restore the assignment (ADR 0601). Also limits the number of pools. */
 #include "api/admission/plugin.h"
 #include "model/kinds/network/service_address.h"
+
+#define POOLS_KEY "o/network.tutti.dev/addresspools"
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 64 << 20 };
 
@@ -67,8 +69,22 @@ static int pool_check_unused(struct tt_admission *admission, const struct tt_obj
     return r == TT_OK ? admission_each(admission, &services, check_service, &deletion, err) : r;
 }
 
+/* Rejects a pool beyond the controller's limit, which would stop all address assignment. */
+static int pool_create(struct tt_admission *admission, struct tt_object *pool, struct tt_err *err)
+{
+    uint64_t count =
+        tt_version_count_range(admission->version, TT_STR(POOLS_KEY "/"), TT_STR(POOLS_KEY "0"));
+    return count < TT_ADDRESS_POOLS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: a cluster can have %d AddressPools; add the addresses "
+                         "to an existing one",
+                         admission_title(pool, admission->arena), TT_ADDRESS_POOLS_MAX);
+}
+
 const struct tt_admission_plugin admission_address_pool_plugin = {
     .name = "AddressPool",
     .resources = {ADMISSION_RESOURCE("network.tutti.dev", "addresspools")},
+    .on_create = pool_create,
     .check_unused = pool_check_unused,
 };
