@@ -3,6 +3,8 @@
  *   underused for consolidateAfterSeconds → consolidation_decide → draining (drain.c)
  *   → empty: the pool shrinks by one, and `removing` names the member
  *
+ * A tenant can prolong a drain, so empty nodes meanwhile pass through `drainingEmpty`.
+ *
  * A drain is abandoned if it times out or the remaining pods no longer fit elsewhere, so a
  * consolidation never overrides a PodDisruptionBudget. The workloads that it moves are recorded in
  * the pool's status, and no pool moves them again for a day. A drain pauses while it is unknown
@@ -15,8 +17,10 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
 
-#define SAFE_TO_EVICT "cluster-autoscaler.kubernetes.io/safe-to-evict"
-#define KEEP_NODE     "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+#define DRAINING       "draining"
+#define DRAINING_EMPTY "drainingEmpty"
+#define SAFE_TO_EVICT  "cluster-autoscaler.kubernetes.io/safe-to-evict"
+#define KEEP_NODE      "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 enum {
     DAY_MS = 86400000,
     PODS_MAX = 256,          /* on one node */
@@ -40,6 +44,7 @@ struct candidate {
     struct movable pods[PODS_MAX];
     size_t count;
     struct member_volumes volumes;
+    bool is_draining; /* its evictions check the disruption budgets, so `facts` omits them */
 };
 
 /* ---- pods ---- */
@@ -62,9 +67,25 @@ static int load_pods(const struct node_pool *pool, struct candidate *candidate, 
             candidate->facts.lacks_room = true;
             break;
         }
+        size_t used = movable_memory_used(pool->scaler->pass);
         r = movable_load(pool->scaler->pass, info, &candidate->pods[candidate->count++], err);
+        if (!candidate->is_draining) {
+            movable_charge(pool->scaler->pass, pool->scaler->cache->survey_debts, info->ns, used);
+        }
     }
     return r;
+}
+
+static bool has_throttled_pod(const struct autoscaler *scaler, const struct node_info *node)
+{
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (!pod->is_daemon &&
+            movable_is_throttled(scaler->pass, scaler->cache->survey_debts, pod->ns)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Reports whether evicting the pod would lose data or work, or nothing would recreate it. */
@@ -262,8 +283,12 @@ static int collect_facts(const struct node_pool *pool, struct candidate *candida
     for (size_t i = 0; r == TT_OK && i < candidate->count; i++) {
         const struct tt_view *pod = &candidate->pods[i].view;
         facts->has_pinned_pod |= is_pinned(pod);
-        facts->is_budget_exhausted = facts->is_budget_exhausted || movable_lacks_memory(pass) ||
-                                     !tt_pass_may_evict(pass, pod);
+        if (!candidate->is_draining && !facts->is_budget_exhausted) {
+            size_t used = movable_memory_used(pass);
+            facts->is_budget_exhausted =
+                movable_lacks_memory(pass) || !tt_pass_may_evict(pass, pod);
+            movable_charge(pass, pool->scaler->cache->survey_debts, pod->ref.ns, used);
+        }
     }
     facts->has_disrupted_pod =
         r == TT_OK && candidate->count > 0 && (is_full || has_moved_pod(pass, candidate));
@@ -347,7 +372,8 @@ static bool record_workloads(struct node_pool *pool, const struct candidate *can
     return ok && (!is_new || node_pool_set(pool, "movedWorkloads", list));
 }
 
-static int start_drain(struct node_pool *pool, struct candidate *candidate, struct tt_err *err)
+static int start_drain(struct node_pool *pool, const char *field, struct candidate *candidate,
+                       struct tt_err *err)
 {
     struct tt_pass *pass = pool->scaler->pass;
     struct tt_str name = candidate->member->name;
@@ -360,7 +386,7 @@ static int start_drain(struct node_pool *pool, struct candidate *candidate, stru
                   candidate->count);
     yyjson_mut_val *entry = TT_JSON_BUILD(pool->object.doc, "{name: %, since: %}", TT_IN(name),
                                           TT_IN(autoscaler_now(pass)));
-    return record_workloads(pool, candidate) && node_pool_set(pool, "draining", entry)
+    return record_workloads(pool, candidate) && node_pool_set(pool, field, entry)
                ? TT_OK
                : TT_TOO_LARGE(err, "the pool status");
 }
@@ -380,6 +406,7 @@ struct survey {
     struct consolidation best_facts;
     yyjson_mut_val *list; /* the next status.nodeAutoscaling.underused */
     bool may_shrink;
+    bool has_drain; /* only empty nodes are candidates */
 };
 
 static int survey_member(struct node_pool *pool, struct survey *survey,
@@ -394,7 +421,8 @@ static int survey_member(struct node_pool *pool, struct survey *survey,
     /* Sampling bounds the work of a pass without starving any node. */
     bool is_sampled =
         drain_count(member->node) == 0 ||
-        (tt_rng_below(&pass->rng, pool->count) < EVALUATIONS_MAX && !movable_lacks_memory(pass));
+        (!survey->has_drain && tt_rng_below(&pass->rng, pool->count) < EVALUATIONS_MAX &&
+         !movable_lacks_memory(pass) && !has_throttled_pod(pool->scaler, member->node));
     if (survey->may_shrink && autoscaler_age_ms(pass, since) >= wait_ms && is_sampled) {
         TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
         survey->current.member = member;
@@ -421,10 +449,16 @@ static int choose_node(struct node_pool *pool, struct tt_err *err)
 {
     TT_AUTO_FREE struct survey *survey = TT_NEW(struct survey);
     survey->list = yyjson_mut_arr(pool->object.doc);
-    survey->may_shrink = may_shrink(pool);
+    survey->may_shrink = yyjson_obj_get(pool->state, DRAINING_EMPTY) == NULL && may_shrink(pool);
+    survey->has_drain = yyjson_obj_get(pool->state, DRAINING) != NULL;
     for (size_t i = 0; i < pool->count; i++) {
         const struct pool_node *member = &pool->nodes[i];
-        int r = is_underused(pool, member) ? survey_member(pool, survey, member, err) : TT_OK;
+        bool is_draining =
+            tt_str_eq(tt_json_get_str(pool->state, DRAINING ".name"), member->name) ||
+            tt_str_eq(tt_json_get_str(pool->state, DRAINING_EMPTY ".name"), member->name);
+        int r = !is_draining && is_underused(pool, member)
+                    ? survey_member(pool, survey, member, err)
+                    : TT_OK;
         if (r != TT_OK) {
             return r;
         }
@@ -433,7 +467,8 @@ static int choose_node(struct node_pool *pool, struct tt_err *err)
         return TT_TOO_LARGE(err, "the pool status");
     }
     survey->current.member = survey->best;
-    return survey->best != NULL ? start_drain(pool, &survey->current, err) : TT_OK;
+    const char *field = survey->has_drain ? DRAINING_EMPTY : DRAINING;
+    return survey->best != NULL ? start_drain(pool, field, &survey->current, err) : TT_OK;
 }
 
 /* ---- following a drain ---- */
@@ -454,37 +489,54 @@ static int shrink(struct node_pool *pool, struct tt_str name, struct tt_err *err
     tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_NORMAL, "ScaledDown",
                   "shrinking from %lld to %lld members by removing %.*s", (long long)pool->size,
                   (long long)pool->size - 1, TT_STR_ARG(name));
-    node_pool_unset(pool, "draining");
     return node_pool_set(pool, "replicas", yyjson_mut_sint(doc, pool->size - 1)) &&
                    node_pool_set(pool, "removing", yyjson_mut_strncpy(doc, name.ptr, name.len))
                ? TT_OK
                : TT_TOO_LARGE(err, "the pool status");
 }
 
+/* Suspends the evictions from `member`, which may be NULL, unless it is being reclaimed. */
+static void pause_drain(struct node_pool *pool, const struct pool_node *member)
+{
+    if (member != NULL && yyjson_obj_get(member->member, "interruptionTime") == NULL) {
+        pool->paused = member;
+    }
+}
+
 /* Reports whether the pods of the draining member may fit on other nodes. Pauses their eviction
- * while that is unknown, unless the machine is being reclaimed. */
+ * while that is unknown. */
 static bool may_fit(struct node_pool *pool, const struct candidate *candidate)
 {
     if (match_terms(candidate)) {
         return fits_elsewhere(pool->scaler->cache, candidate);
     }
-    if (yyjson_obj_get(candidate->member->member, "interruptionTime") == NULL) {
-        pool->paused = candidate->member;
-    }
+    pause_drain(pool, candidate->member);
     return true;
 }
 
-static int follow_drain(struct node_pool *pool, yyjson_val *drain, struct tt_err *err)
+static void cancel_drain(struct node_pool *pool, const char *field, const char *problem)
 {
+    struct tt_str name = tt_json_get_str(yyjson_obj_get(pool->state, field), "name");
+    tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_WARNING, "ConsolidationCancelled",
+                  "keeping the node %.*s: %s", TT_STR_ARG(name), problem);
+    node_pool_unset(pool, field);
+}
+
+/* Completes or cancels the drain that `field` of the status names, or lets it continue. */
+static int follow_drain(struct node_pool *pool, const char *field, struct tt_err *err)
+{
+    yyjson_val *drain = yyjson_obj_get(pool->state, field);
     struct tt_pass *pass = pool->scaler->pass;
     struct tt_str name = tt_json_get_str(drain, "name");
     TT_AUTO_FREE struct candidate *candidate = TT_NEW(struct candidate);
     const char *problem = "the pool has changed";
     candidate->member = member_named(pool, name);
+    candidate->is_draining = true;
     if (candidate->member != NULL && may_shrink(pool)) {
         const struct node_info *node = candidate->member->node;
         bool is_empty = node == NULL || (node->is_cordoned && drain_count(node) == 0);
         if (is_empty && !has_volume(pool, candidate)) {
+            node_pool_unset(pool, field);
             return shrink(pool, name, err);
         }
         TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
@@ -502,10 +554,7 @@ static int follow_drain(struct node_pool *pool, yyjson_val *drain, struct tt_err
                                                     : NULL;
     }
     if (problem != NULL) {
-        tt_pass_event(pass, &pool->view, TT_EVENT_WARNING, "ConsolidationCancelled",
-                      "keeping the node %.*s: %s", TT_STR_ARG(name), problem);
-        node_pool_unset(pool, "draining");
-        node_pool_unset(pool, "underused");
+        cancel_drain(pool, field, problem);
     }
     return TT_OK;
 }
@@ -525,9 +574,29 @@ static bool expire_workloads(struct node_pool *pool)
     return ok && node_pool_set(pool, "movedWorkloads", list);
 }
 
+/* Advances the drains, and chooses the next node unless the pool shrinks in this pass. */
+static int advance(struct node_pool *pool, struct tt_err *err)
+{
+    static const char *const fields[] = {DRAINING_EMPTY, DRAINING};
+    const struct pool_node *empty =
+        member_named(pool, tt_json_get_str(pool->state, DRAINING_EMPTY ".name"));
+    if (empty != NULL && drain_count(empty->node) > 0) {
+        cancel_drain(pool, DRAINING_EMPTY, "it is no longer empty");
+    }
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        int r = yyjson_mut_obj_get(pool->next, fields[i]) != NULL
+                    ? follow_drain(pool, fields[i], err)
+                    : TT_OK;
+        if (r != TT_OK || yyjson_mut_obj_get(pool->next, "removing") != NULL) {
+            return r;
+        }
+    }
+    return choose_node(pool, err);
+}
+
 int consolidate_reconcile(struct node_pool *pool, struct tt_err *err)
 {
-    yyjson_val *drain = yyjson_obj_get(pool->state, "draining");
+    yyjson_val *drain = yyjson_obj_get(pool->state, DRAINING);
     uint64_t wait_ms =
         (uint64_t)tt_json_get_i64(pool->settings, "consolidateAfterSeconds", 0) * 1000;
     tt_pass_requeue_after(pool->scaler->pass, drain != NULL || wait_ms < IDLE_PERIOD_MS
@@ -541,8 +610,9 @@ int consolidate_reconcile(struct node_pool *pool, struct tt_err *err)
     }
     if (member_named(pool, tt_json_get_str(pool->state, "removing")) != NULL &&
         pool->active > pool->size) {
+        pause_drain(pool, member_named(pool, tt_json_get_str(drain, "name")));
         return TT_OK; /* the pool controller has not acted yet */
     }
     node_pool_unset(pool, "removing");
-    return drain != NULL ? follow_drain(pool, drain, err) : choose_node(pool, err);
+    return advance(pool, err);
 }

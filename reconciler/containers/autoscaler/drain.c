@@ -10,7 +10,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
 
-enum { EVICTIONS_MAX = 32, IMMINENT_MS = 45000, DRAIN_PERIOD_MS = 1000 };
+enum { EVICTIONS_MAX = 32, IMMINENT_MS = 45000, DRAIN_PERIOD_MS = 1000, CONTINUE_MS = 1 };
 
 enum drain_goal { GOAL_SCHEDULABLE, GOAL_CORDONED, GOAL_DRAINED };
 
@@ -33,6 +33,7 @@ static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_n
     if (pool_node_is(member, "Leaving") || (pool_node_is(member, "Stopping") && pool->size > 0) ||
         (pool_node_is(member, "Stopped") && is_drained) ||
         tt_str_eq(tt_json_mut_get_str(pool->next, "draining.name"), member->name) ||
+        tt_str_eq(tt_json_mut_get_str(pool->next, "drainingEmpty.name"), member->name) ||
         tt_str_eq(tt_json_mut_get_str(pool->next, "removing"), member->name)) {
         return GOAL_DRAINED;
     }
@@ -72,12 +73,16 @@ static int evict_pods(struct tt_pass *pass, const struct node_info *node, struct
     return TT_OK;
 }
 
-/* Visits the node's namespaces in random order, until one has pods that can be evicted. */
-static int evict_namespace(struct tt_pass *pass, const struct node_info *node, struct tt_err *err)
+/* Visits the node's namespaces in random order, until one has pods that can be evicted. Skips
+ * throttled namespaces. */
+static int evict_namespace(const struct autoscaler *scaler, const struct node_info *node,
+                           struct tt_err *err)
 {
+    struct tt_pass *pass = scaler->pass;
+    struct tt_map *debts = scaler->cache->eviction_debts;
     uint64_t seed = tt_rng_below(&pass->rng, UINT64_MAX) | 1, done = 0;
     int r = TT_OK;
-    while (r == TT_OK && pass->write_count == 0) {
+    while (r == TT_OK && pass->write_count == 0 && !movable_lacks_memory(pass)) {
         const struct pod_info *next = NULL;
         uint64_t next_rank = UINT64_MAX;
         for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
@@ -92,7 +97,15 @@ static int evict_namespace(struct tt_pass *pass, const struct node_info *node, s
             break;
         }
         done = next_rank;
+        if (movable_is_throttled(pass, debts, next->ns)) {
+            continue;
+        }
+        size_t used = movable_memory_used(pass);
         r = evict_pods(pass, node, next->ns, err);
+        movable_charge(pass, debts, next->ns, used);
+        if (movable_lacks_memory(pass) && movable_is_throttled(pass, debts, next->ns)) {
+            tt_pass_requeue_after(pass, CONTINUE_MS); /* for the other namespaces */
+        }
     }
     return r;
 }
@@ -180,7 +193,7 @@ int drain_evict(const struct node_pool *pool, struct tt_err *err)
             goal_of(pool, member) != GOAL_DRAINED) {
             continue;
         }
-        int r = evict_namespace(pass, member->node, err);
+        int r = evict_namespace(pool->scaler, member->node, err);
         if (r != TT_OK) {
             return r;
         }

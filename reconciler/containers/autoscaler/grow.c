@@ -9,79 +9,15 @@
  *
  * All namespaces share a pass, so each has a budget for it. The pods, pools and DaemonSets of a
  * namespace that has spent its budget are left out, and the pass continues with the others. */
-#include "base/clock.h"
 #include "base/hash.h"
 #include "model/cost/scaling.h"
 #include "model/kinds/core/normalize.h"
-#include "model/object/selector.h"
-#include "reconciler/containers/autoscaler/node_pool.h"
+#include "model/kinds/core/quota_usage.h"
+#include "reconciler/containers/autoscaler/growth.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/ranking.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/pass_capacity.h"
-
-enum {
-    POOLS_MAX = 128,
-    POOLS_PER_NAMESPACE_MAX = 16,
-    PODS_MAX = 1024,
-    PODS_PER_NAMESPACE_MAX = 256,
-    DAEMONS_MAX = 256,
-    NEW_NODES_MAX = 512,
-    SCRATCH_CHUNK = 16 << 10,
-    NOTE_PERIOD_MS = 1800000, /* shorter than the lifetime of an Event */
-    WORK_MAX = 4000000,       /* node evaluations per pass */
-    CHOICES_MAX = 4,          /* pools from which a pass picks one to grow */
-    UNUSABLE_NODES_MAX = 2,   /* see is_displaced */
-    /* The budget of a namespace whose nodes are not shared: */
-    TENANT_DAEMONS_MAX = 32,
-    TENANT_NEW_NODES_MAX = 128,  /* that are being created and are dedicated to it */
-    TENANT_SIZE_MAX = 2 << 20,   /* of its pods; pools get 1/4 of this, DaemonSets 1/8 */
-    TENANT_ARENA_MAX = 16 << 20, /* for its objects and its simulated nodes */
-    TENANT_CPU_NS_MAX = 250000000,
-    TENANTS_MAX = PODS_MAX + POOLS_MAX + DAEMONS_MAX,
-};
-
-/* What the objects of one namespace have cost in this pass. */
-struct tenant {
-    bool is_trusted; /* an administrator shares its nodes, so it needs no budget */
-    bool is_done;    /* its pods cause no further growth in this pass */
-    size_t pod_size, pool_size, daemon_size, daemon_count, arena_size;
-    uint64_t cpu_ns;
-};
-
-struct daemon {
-    struct tt_view template;
-    const struct tt_label_selector *node_selector; /* of its namespace */
-    bool is_global; /* it also counts in the pools of other namespaces */
-};
-
-/* A member's Node, with the requests of the DaemonSet pods that are bound to it. */
-struct sample {
-    const struct node_info *node;
-    uint64_t create_revision;
-    struct resources overhead;
-};
-
-struct growth {
-    const struct autoscaler *scaler; /* borrowed */
-    struct node_pool pools[POOLS_MAX];
-    size_t pool_count;
-    struct movable pods[PODS_MAX];
-    size_t pod_count;
-    struct daemon daemons[DAEMONS_MAX];
-    size_t daemon_count;
-    struct node_info *nodes[NEW_NODES_MAX];            /* simulated, in order of addition */
-    const struct node_pool *node_pools[NEW_NODES_MAX]; /* the pool of each */
-    size_t node_count;
-    const char *obstacles[PODS_MAX]; /* for each pod, why a pool that suits it cannot grow */
-    struct growth_option best;
-    struct node_pool *best_pool; /* NULL: no location fits */
-    int64_t best_location;
-    struct tt_map *tenants; /* owned; namespace → struct tenant */
-    struct tenant others;   /* shared by the namespaces beyond TENANTS_MAX */
-    uint64_t charged_ns;    /* the thread's CPU time at the last charge */
-    size_t charged_size;    /* the arena's size at the last charge */
-};
 
 /* Records an Event about a pod, unless it repeats the last one. The reasons are those of
  * Kubernetes' cluster autoscaler. */
@@ -102,44 +38,11 @@ static void notify(struct growth *growth, const struct movable *pod, bool is_tri
     }
 }
 
-/* ---- budgets ---- */
-
-static struct tenant *tenant_of(struct growth *growth, struct tt_str ns)
-{
-    struct tenant *tenant = tt_map_get(growth->tenants, ns);
-    if (tenant == NULL && tt_map_count(growth->tenants) < TENANTS_MAX) {
-        tenant = TT_NEW(struct tenant);
-        tenant->is_trusted = template_is_shared(growth->scaler->pass, ns);
-        int r = tt_map_set(growth->tenants, ns, tenant, NULL);
-        TT_ASSERT(r == TT_OK);
-    }
-    return tenant != NULL ? tenant : &growth->others;
-}
-
-/* Charges the CPU time and memory used since the last call to `tenant`, unless it is NULL. */
-static void charge(struct growth *growth, struct tenant *tenant)
-{
-    uint64_t now_ns = tt_clock_thread_ns();
-    size_t size = tt_arena_used(growth->scaler->pass->arena);
-    if (tenant != NULL) {
-        tenant->cpu_ns += now_ns - growth->charged_ns;
-        tenant->arena_size += size - growth->charged_size;
-    }
-    growth->charged_ns = now_ns;
-    growth->charged_size = size;
-}
-
-static bool is_spent(const struct tenant *tenant)
-{
-    return !tenant->is_trusted &&
-           (tenant->cpu_ns > TENANT_CPU_NS_MAX || tenant->arena_size > TENANT_ARENA_MAX);
-}
-
 /* Adds the item's size to *used, one of the tenant's sums, unless that would exceed `most`. */
 static bool afford(const struct tenant *tenant, size_t *used, const struct tt_item *item,
                    size_t most)
 {
-    if (item == NULL || is_spent(tenant) ||
+    if (item == NULL || tenant_is_spent(tenant) ||
         (!tenant->is_trusted && *used + item->value.bytes.len > most)) {
         return false;
     }
@@ -170,12 +73,12 @@ static int add_pool(void *ctx, const struct tt_view *peeked, struct tt_err *err)
     if (!afford(tenant, &tenant->pool_size, peeked->item, TENANT_SIZE_MAX / 4)) {
         return TT_OK;
     }
-    charge(growth, NULL);
+    tenant_charge(growth, NULL);
     int r = tt_pass_view(growth->scaler->pass, peeked->item, &view, err);
     if (r == TT_OK && node_pool_load(growth->scaler, &view, &growth->pools[count], NULL) == TT_OK) {
         growth->pool_count++;
     }
-    charge(growth, tenant);
+    tenant_charge(growth, tenant);
     return r;
 }
 
@@ -245,14 +148,14 @@ static void add_pod(struct growth *growth, struct pod_info *info)
     size_t budget = MATCH_STEP_BUDGET;
     bool is_pinned = false;
     struct tenant *tenant = tenant_of(growth, info->ns);
-    charge(growth, NULL);
+    tenant_charge(growth, NULL);
     if (info->nominee != NULL || info->is_daemon ||
         (info->priority < -10 && info->growth_note != 0) ||
         !afford(tenant, &tenant->pod_size, tt_version_get(pass->version, info->key),
                 TENANT_SIZE_MAX) ||
         movable_load(pass, info, pod, NULL) != TT_OK ||
         !check_claims(pass, tenant, &pod->view, &is_pinned)) {
-        charge(growth, tenant);
+        tenant_charge(growth, tenant);
         return;
     }
     if (info->priority < -10) {
@@ -262,7 +165,7 @@ static void add_pod(struct growth *growth, struct pod_info *info)
     } else if (counted_pod_match(&info->counted, &budget)) {
         growth->pod_count++;
     }
-    charge(growth, tenant);
+    tenant_charge(growth, tenant);
 }
 
 static void add_pods(struct growth *growth, struct tt_list *waiting, size_t most)
@@ -345,21 +248,21 @@ static void add_daemon_pod(struct node_info *node, const struct daemon *daemon)
 static bool push_node(struct growth *growth, const struct node_pool *pool, int64_t location)
 {
     struct tenant *owner = tenant_of(growth, pool->view.ref.ns);
-    charge(growth, NULL);
-    struct node_info *node = growth->node_count < NEW_NODES_MAX && !is_spent(owner)
+    tenant_charge(growth, NULL);
+    struct node_info *node = growth->node_count < NEW_NODES_MAX && !tenant_is_spent(owner)
                                  ? template_add_node(pool, location)
                                  : NULL;
-    charge(growth, owner);
+    tenant_charge(growth, owner);
     if (node == NULL) {
         return false;
     }
-    growth->node_pools[growth->node_count] = pool;
+    growth->origins[growth->node_count] = (struct origin){pool, location, TT_STR("")};
     growth->nodes[growth->node_count++] = node;
     for (size_t i = 0; i < growth->daemon_count; i++) {
         struct tenant *tenant = tenant_of(growth, growth->daemons[i].template.ref.ns);
-        if ((tenant == owner || growth->daemons[i].is_global) && !is_spent(tenant)) {
+        if ((tenant == owner || growth->daemons[i].is_global) && !tenant_is_spent(tenant)) {
             add_daemon_pod(node, &growth->daemons[i]);
-            charge(growth, tenant);
+            tenant_charge(growth, tenant);
         }
     }
     return true;
@@ -369,16 +272,16 @@ static bool push_node(struct growth *growth, const struct node_pool *pool, int64
 static bool place(struct growth *growth, const struct movable *pod, size_t first)
 {
     struct tenant *tenant = tenant_of(growth, pod->info->ns);
-    if (pod->info->node != NULL || tenant->is_done || is_spent(tenant) ||
+    if (pod->info->node != NULL || tenant->is_done || tenant_is_spent(tenant) ||
         first == growth->node_count ||
         (growth->node_count - first == 1 &&
          !tt_node_accepts(growth->nodes[first]->dedicated, pod->info->ns))) {
         return false;
     }
-    charge(growth, NULL);
+    tenant_charge(growth, NULL);
     bool is_placed = simulation_place(growth->scaler->cache, pod, growth->nodes + first,
                                       growth->node_count - first);
-    charge(growth, tenant);
+    tenant_charge(growth, tenant);
     return is_placed;
 }
 
@@ -402,6 +305,9 @@ static bool push_upcoming(struct growth *growth, const struct node_pool *pool)
         if ((!has_joined || is_unlabelled) && member->location >= 0 &&
             !pool_node_is_retired(member) && !pool_node_is_overdue(pool, member)) {
             ok = push_node(growth, pool, member->location);
+            if (ok) {
+                growth->origins[growth->node_count - 1].member = member->name;
+            }
         }
     }
     for (int64_t i = pool->active; ok && i < pool->size; i++) {
@@ -437,64 +343,6 @@ static int64_t headroom_of(const struct node_pool *pool, int64_t location, const
     return pool->active < pool->size ? 0 : most.count - pool->size;
 }
 
-static void sum_overhead(struct growth *growth, struct sample *sample)
-{
-    const struct node_info *node = sample->node;
-    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
-        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
-        if (!pod->is_daemon) {
-            continue;
-        }
-        struct tenant *tenant = tenant_of(growth, pod->ns);
-        if (is_spent(tenant)) {
-            resources_add_relevant(&sample->overhead, &pod->requests, 1, &node->allocatable);
-        } else {
-            resources_add(&sample->overhead, &pod->requests);
-            charge(growth, tenant);
-        }
-    }
-}
-
-/* Samples the Nodes of a location, and returns their number. The caller frees each overhead. */
-static size_t sample_nodes(struct growth *growth, const struct node_pool *pool, int64_t location,
-                           struct sample *ret_samples)
-{
-    size_t count = 0;
-    charge(growth, NULL);
-    for (size_t i = 0; i < pool->count; i++) {
-        const struct node_info *node = pool->nodes[i].node;
-        if (node == NULL || pool->nodes[i].location != location || node->dedicated.len > 0) {
-            continue;
-        }
-        TT_AUTO_FREE char *key = tt_xasprintf("o/core/nodes//%s", node->name);
-        const struct tt_item *item = tt_version_get(growth->scaler->pass->version, tt_str_c(key));
-        if (item != NULL && node->is_ready) {
-            ret_samples[count] =
-                (struct sample){.node = node, .create_revision = item->create_revision};
-            sum_overhead(growth, &ret_samples[count++]);
-        }
-    }
-    return count;
-}
-
-/* Reports whether DaemonSet pods leave no room for the pod on most of the nodes that have joined
- * while it waited. The simulation omits tenants' DaemonSets, so it would keep adding such nodes. */
-static bool is_displaced(struct growth *growth, const struct movable *pod,
-                         const struct sample *samples, size_t count)
-{
-    int excess = 0; /* of unusable nodes over usable ones */
-    for (const struct sample *at = samples; at < samples + count; at++) {
-        struct tt_str extra;
-        if (at->create_revision > pod->view.item->create_revision) {
-            enum resources_fit fit = resources_check(&at->node->allocatable, &at->overhead,
-                                                     &pod->info->requests, &extra);
-            excess += fit == RESOURCES_FIT || at->overhead.pods == 0 ? -1 : 1;
-        }
-    }
-    charge(growth, tenant_of(growth, pod->info->ns));
-    return excess >= UNUSABLE_NODES_MAX;
-}
-
 static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
                                  int64_t location, int64_t headroom)
 {
@@ -502,8 +350,7 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
         .rate = node_pool_rate(pool, location),
         .is_spot = tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)location))};
     size_t first = growth->node_count;
-    TT_AUTO_FREE struct sample *samples = tt_xcalloc(pool->count + 1, sizeof *samples);
-    size_t sample_count = sample_nodes(growth, pool, location, samples);
+    struct samples samples = samples_collect(growth, pool, location);
     bool has_spare = push_node(growth, pool, location); /* the last node is empty */
     option.cpu_milli = has_spare ? (int64_t)growth->nodes[first]->allocatable.cpu_milli : 0;
     for (size_t i = 0; i < growth->pod_count; i++) {
@@ -511,20 +358,26 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
         if (!place(growth, pod, first)) {
             continue;
         }
-        if (is_displaced(growth, pod, samples, sample_count)) {
-            growth->obstacles[i] = "DaemonSet pods leave no room for the pod on new nodes";
+        bool is_first = has_spare && pod->info->node == growth->nodes[growth->node_count - 1];
+        const char *obstacle =
+            tenant_is_displaced(growth, pod, &samples)
+                ? "DaemonSet pods leave no room for the pod on new nodes"
+            : is_first && !tenant_may_add_node(growth, pod->info, &samples, option.nodes)
+                ? "the namespace has reached its share of the pool's maxReplicas; an administrator "
+                  "can annotate it with " TT_DEFAULT_QUOTA_ANNOTATION "=disabled"
+                : NULL;
+        if (obstacle != NULL) {
+            growth->obstacles[i] = obstacle;
             sched_cache_move(growth->scaler->cache, pod->info, NULL);
             continue;
         }
         option.pods++;
-        if (has_spare && pod->info->node == growth->nodes[growth->node_count - 1]) {
+        if (is_first) {
             has_spare = ++option.nodes < headroom && push_node(growth, pool, location);
         }
     }
     pop_nodes(growth, first);
-    for (size_t i = 0; i < sample_count; i++) {
-        resources_fini(&samples[i].overhead);
-    }
+    samples_fini(&samples);
     return option;
 }
 
@@ -542,7 +395,7 @@ static void evaluate(struct growth *growth, struct node_pool *pool, bool is_prob
 {
     for (int64_t i = 0; i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
         if (tt_pool_location(pool->view.root, (size_t)i) == NULL || is_crowded(growth) ||
-            is_spent(tenant_of(growth, pool->view.ref.ns))) {
+            tenant_is_spent(tenant_of(growth, pool->view.ref.ns))) {
             return;
         }
         const char *reason;
@@ -591,7 +444,7 @@ static void explain_pod(struct growth *growth, size_t index)
     const struct movable *pod = &growth->pods[index];
     for (size_t i = 0; pod->info->node != NULL && i < growth->node_count; i++) {
         if (growth->nodes[i] == pod->info->node) {
-            const struct tt_object_ref *ref = &growth->node_pools[i]->view.ref;
+            const struct tt_object_ref *ref = &growth->origins[i].pool->view.ref;
             notify(growth, pod, true,
                    tt_arena_printf(growth->scaler->pass->arena,
                                    "ServerPool %.*s/%.*s is adding a node for the pod",
@@ -600,7 +453,7 @@ static void explain_pod(struct growth *growth, size_t index)
         }
     }
     const struct tenant *tenant = tenant_of(growth, pod->info->ns);
-    if (tenant->is_done || is_spent(tenant)) {
+    if (tenant->is_done || tenant_is_spent(tenant)) {
         notify(growth, pod, false, "the namespace has reached a limit of the node autoscaler");
         return;
     }
@@ -662,7 +515,9 @@ static void choose(struct growth *growth)
     growth->best_pool = NULL;
     /* A random start keeps costly pools from using up every pass before the others. */
     size_t first = tt_rng_below(&growth->scaler->pass->rng, growth->pool_count);
-    for (int round = 0; round < 2 && growth->best_pool == NULL; round++) {
+    /* The rounds try known locations, unknown ones, and known ones with a reservation. */
+    for (int round = 0; round < 2 + growth->has_displaced && growth->best_pool == NULL; round++) {
+        growth->may_reserve = round == 2;
         for (size_t i = 0; i < growth->pool_count; i++) {
             evaluate(growth, &growth->pools[(first + i) % growth->pool_count], round == 1);
         }
@@ -780,7 +635,11 @@ int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
     int r = load(growth, err);
     if (r == TT_OK && growth->pool_count > 0) {
         tt_pass_requeue_after(scaler->pass, 5 * NODE_POOL_PERIOD_MS); /* members become overdue */
-        if (place_on_upcoming(growth)) {
+        bool is_complete = place_on_upcoming(growth);
+        r = tenant_reserve_nodes(growth, err);
+        if (r == TT_OK && scaler->pass->write_count > 0) { /* a changing pool must not fail these */
+            r = TT_FAIL(err, TT_EBUSY, "the pools will grow in the next pass");
+        } else if (r == TT_OK && is_complete) {
             grow_best(growth);
         }
         pop_nodes(growth, 0);

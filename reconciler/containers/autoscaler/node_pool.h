@@ -100,6 +100,14 @@ struct movable {
     struct tt_view view;
     struct pod_info *info; /* borrowed from the cache */
 };
+/* Returns the memory that the pass has used, in its arena and to admit evictions. */
+size_t movable_memory_used(const struct tt_pass *pass);
+/* Adds the memory used since movable_memory_used returned `used_before` to the debt of `ns`, if
+ * that namespace has tenants. A debt decreases by about 16 MiB per second (ADR 0605). */
+void movable_charge(const struct tt_pass *pass, struct tt_map *debts, struct tt_str ns,
+                    size_t used_before);
+/* Reports whether `ns` needs more than a second to repay its debt, so that its pods are skipped. */
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *debts, struct tt_str ns);
 /* Reports whether the pass has used so much memory, in its arena or to admit evictions, that it
  * should load no more pods. */
 bool movable_lacks_memory(const struct tt_pass *pass);
@@ -121,6 +129,7 @@ bool simulation_place(struct sched_cache *cache, const struct movable *pod,
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err) TT_MUST_USE;
 /* Advances the removal of one underused node (less than half of its CPU and memory requested) in
  * pool->next: selects it as `draining`, lowers `replicas` once it is empty, or cancels the drain.
+ * Meanwhile, removes empty nodes in the same way through `drainingEmpty`.
  * Call node_pool_edit first; drain_evict evicts the pods. */
 int consolidate_reconcile(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Returns the number of pods on the node, except DaemonSet pods, or 0 if `node` is NULL. */

@@ -1,11 +1,35 @@
 /* Places pods on the scheduler's cache with the scheduler's own filters, so that the autoscaler
  * never expects a placement that the scheduler would refuse. */
 #include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/containers/scheduler/deadlines.h"
 #include "reconciler/containers/scheduler/ranking.h"
+#include "reconciler/engine/pass_capacity.h"
+
+enum { DEBT_BYTES_PER_MS = 16 << 10, DEBT_MS_MAX = 1000 };
+
+size_t movable_memory_used(const struct tt_pass *pass)
+{
+    return tt_arena_used(pass->arena) + pass->admission_scanned_size;
+}
 
 bool movable_lacks_memory(const struct tt_pass *pass)
 {
-    return tt_arena_used(pass->arena) + pass->admission_scanned_size > TT_PASS_ARENA_MAX / 4;
+    return movable_memory_used(pass) > TT_PASS_ARENA_MAX / 4;
+}
+
+void movable_charge(const struct tt_pass *pass, struct tt_map *debts, struct tt_str ns,
+                    size_t used_before)
+{
+    uint64_t cost_ms = (movable_memory_used(pass) - used_before) / DEBT_BYTES_PER_MS;
+    if (cost_ms > 0 && tt_pass_has_tenants(pass, ns)) {
+        deadlines_set(debts, ns, pass->monotonic_ms,
+                      deadlines_remaining_ms(debts, ns, pass->monotonic_ms) + cost_ms);
+    }
+}
+
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *debts, struct tt_str ns)
+{
+    return deadlines_remaining_ms(debts, ns, pass->monotonic_ms) > DEBT_MS_MAX;
 }
 
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,

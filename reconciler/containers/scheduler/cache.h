@@ -106,6 +106,9 @@ struct sched_cache {
     size_t deferral;         /* attempts left before waiting pods may be queued again */
     bool are_scores_current; /* no node has changed since price_score_update */
     bool has_deferred_retry; /* a change during the deferral may have unblocked them */
+    /* Owned deadlines (deadlines.h) of the node autoscaler: */
+    struct tt_map *eviction_debts, *survey_debts; /* by namespace; see movable_charge */
+    struct tt_map *joining_holds;                 /* by node; see reservation_hold_joining */
 };
 
 struct sched_cache *sched_cache_new(void);

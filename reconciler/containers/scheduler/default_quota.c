@@ -472,9 +472,8 @@ static int visit_quota(void *ctx, const struct tt_view *view, struct tt_err *err
     return TT_OK;
 }
 
-/* Sets *ret_is_enabled to whether the namespace `ns` needs a default quota. */
-static int check_enabled(struct tt_pass *pass, struct tt_str ns, bool *ret_is_enabled,
-                         struct tt_err *err)
+int default_quotas_check_enabled(struct tt_pass *pass, struct tt_str ns, bool *ret_is_enabled,
+                                 struct tt_err *err)
 {
     const struct tt_object_ref own_ref = {.resource = TT_STR("namespaces"), .name = ns};
     const struct tt_object_ref system_ref = {.resource = TT_STR("namespaces"),
@@ -526,7 +525,7 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
     size_t limit_count = 0;
     int r = tt_pass_get(pass, &ref, &rec.quota, err);
     if (r == TT_OK) {
-        r = check_enabled(pass, pass->ns, &is_enabled, err);
+        r = default_quotas_check_enabled(pass, pass->ns, &is_enabled, err);
     }
     if (r == TT_OK && is_enabled) {
         r = compute_limits(&rec, quotas, scaler, err);
@@ -584,7 +583,7 @@ static int needs_check(struct quota_pass *rec, struct tt_str ns, bool *ret_is_ne
                        struct tt_err *err)
 {
     struct tt_object_ref ref = {.resource = TT_STR("resourcequotas"), .ns = ns};
-    int r = check_enabled(rec->pass, ns, ret_is_needed, err);
+    int r = default_quotas_check_enabled(rec->pass, ns, ret_is_needed, err);
     if (r != TT_OK || !*ret_is_needed) {
         return r;
     }

@@ -30,6 +30,9 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
 int default_quotas_check(struct default_quotas *quotas, const struct autoscaler *scaler,
                          const struct pod_info *pod, const struct node_info *node, bool *ret_fits,
                          struct tt_err *err) TT_MUST_USE;
+/* Sets *ret_is_enabled to whether the namespace `ns` needs a default quota. */
+int default_quotas_check_enabled(struct tt_pass *pass, struct tt_str ns, bool *ret_is_enabled,
+                                 struct tt_err *err) TT_MUST_USE;
 /* Reports whether a pod has failed default_quotas_check since the previous call. */
 bool default_quotas_take_blocked(struct default_quotas *quotas);
 

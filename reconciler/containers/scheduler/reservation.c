@@ -3,12 +3,13 @@
 #include <stdio.h>
 
 #include "model/kinds/workloads/node_reservation.h"
+#include "reconciler/containers/scheduler/deadlines.h"
 #include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/victim.h"
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
 
-enum { HOLD_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000 };
+enum { HOLD_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000, JOINING_HOLD_MS = 30000 };
 
 static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
 {
@@ -21,17 +22,17 @@ static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority,
     return tt_pass_put_row(pass, TT_STR(TT_RESERVATION_TABLE), node, &json, err);
 }
 
-int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
+int reservation_raise(struct tt_pass *pass, struct tt_str node, int64_t priority,
                       struct tt_err *err)
 {
     char key[TT_KEY_SIZE_MAX];
-    (void)snprintf(key, sizeof key, ROW_PREFIX "%s", node->name); /* a name fits */
+    (void)snprintf(key, sizeof key, ROW_PREFIX "%.*s", TT_STR_ARG(node)); /* a name fits */
     const struct tt_item *row = tt_version_get(pass->version, tt_str_c(key));
     if ((row != NULL && tt_reservation_priority(row->value.bytes) >= priority) ||
         tt_pass_has_written(pass, tt_str_c(key))) {
         return TT_OK;
     }
-    return write_row(pass, tt_str_c(node->name), priority, err);
+    return write_row(pass, node, priority, err);
 }
 
 /* Returns the pod of the highest priority that waits for untrusted victims on the node, or NULL.
@@ -61,6 +62,7 @@ static int lower(struct tt_pass *pass, const struct sched_cache *cache, const st
     int64_t stored = tt_reservation_priority(row->value.bytes);
     bool is_held =
         node != NULL && pass->monotonic_ms < node->held_until_ms && node->held_priority >= stored;
+    is_held |= deadlines_remaining_ms(cache->joining_holds, name, pass->monotonic_ms) > 0;
     return is_held || priority >= stored ? TT_OK : write_row(pass, name, priority, err);
 }
 
@@ -84,7 +86,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
         }
         if (pod != NULL) {
             reservation_hold(pass, cache->nodes[i], pod->priority);
-            r = reservation_raise(pass, cache->nodes[i], pod->priority, err);
+            r = reservation_raise(pass, tt_str_c(cache->nodes[i]->name), pod->priority, err);
             r = r ? r : preempt_remove_overdue(pass, pod, err);
         }
     }
@@ -97,4 +99,11 @@ void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_
         node->held_until_ms = pass->monotonic_ms + HOLD_MS;
         node->held_priority = priority;
     }
+}
+
+int reservation_hold_joining(struct tt_pass *pass, const struct sched_cache *cache,
+                             struct tt_str name, struct tt_err *err)
+{
+    deadlines_set(cache->joining_holds, name, pass->monotonic_ms, JOINING_HOLD_MS);
+    return reservation_raise(pass, name, 1, err);
 }

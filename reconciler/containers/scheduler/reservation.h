@@ -1,5 +1,6 @@
 /* Maintains the reservations (model/kinds/workloads/node_reservation.h) of the nodes with untrusted
- * victims. A preemption creates the reservation, and a periodic key lowers or removes it.
+ * victims, and of joining nodes. A preemption or the node autoscaler creates the reservation,
+ * and a periodic key lowers or removes it.
  *
  * Ownership: borrows the pass and the scheduler cache.
  * Thread: the engine's loop.
@@ -15,7 +16,7 @@ enum { RESERVATIONS_PERIOD_MS = 5000 };
 
 /* Adds a write that reserves the node for `priority`, unless it is reserved for at least that
  * priority or the pass already writes its reservation. */
-int reservation_raise(struct tt_pass *pass, const struct node_info *node, int64_t priority,
+int reservation_raise(struct tt_pass *pass, struct tt_str node, int64_t priority,
                       struct tt_err *err) TT_MUST_USE;
 /* Reconciles RESERVATIONS_KEY: updates all reservations from the nominations, and removes overdue
  * victims. Always requeues the key. */
@@ -24,5 +25,9 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
 /* Keeps the node's reservation for some seconds, so that it outlasts the binding. An agent admits
  * the pods that it receives together in any order. */
 void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority);
+/* Keeps the pods that tenants bind directly off the node `name`, which need not exist yet, unless
+ * their priority is positive. The reservation expires 30 seconds after the last call. */
+int reservation_hold_joining(struct tt_pass *pass, const struct sched_cache *cache,
+                             struct tt_str name, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -403,7 +403,7 @@ static int evict_victims(struct schedule_pass *rec, struct preemption *choice, s
     int r = TT_OK;
     if (choice->has_untrusted && choice->node->arena != NULL) {
         reservation_hold(rec->pass, choice->node, rec->self->priority);
-        r = reservation_raise(rec->pass, choice->node, rec->self->priority, err);
+        r = reservation_raise(rec->pass, tt_str_c(choice->node->name), rec->self->priority, err);
     }
     if (choice->has_untrusted && rec->self->is_conflicted && rec->pass->write_count > writes) {
         choice->victim_count = 0;

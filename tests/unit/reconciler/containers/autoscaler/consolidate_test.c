@@ -331,20 +331,87 @@ static void a_drain_waits_until_the_terms_of_its_pods_are_matched(void **state)
     assert_true(world_has_event(world, "Pod/p Normal Evicted"));
 }
 
+static void large_disruption_budgets_do_not_delay_other_evictions_from_the_node(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"t\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    add_node(world, "n1", "");
+    add_pod(world, "pinned", "", "\"nodeName\":\"n0\",");
+    add_replica(world, "t", "p", "", "\"nodeName\":\"n1\"");
+    large_create(world, "policy/v1", "PodDisruptionBudget",
+                 world_ref("policy", "poddisruptionbudgets", "t", ""),
+                 "},\"spec\":{\"minAvailable\":1}}");
+    world_edit(world, POOL, add_leaving_member);
+    reconcile_pool(world, 3);
+    for (char name[] = "a"; name[0] < 'q'; name[0]++) {
+        TT_AUTO_FREE char *event = tt_xasprintf("Pod/%s Normal Evicted", name);
+        add_replica(world, name, name, "", "\"nodeName\":\"n1\"");
+        reconcile_pool(world, 1);
+        assert_true(world_has_event(world, event));
+    }
+}
+
+static void add_serving_member(struct tt_object *pool)
+{
+    assert_true(yyjson_mut_arr_append(
+        tt_json_mut_get(pool->root, "status.members"),
+        TT_JSON_BUILD(pool->doc, "{name: %, step: %}", TT_IN("n1"), TT_IN("Serving"))));
+    assert_true(
+        yyjson_mut_set_int(tt_json_mut_get(pool->root, "spec.nodeAutoscaling.maxReplicas"), 2));
+    assert_true(
+        yyjson_mut_set_int(tt_json_mut_get(pool->root, "status.nodeAutoscaling.replicas"), 2));
+}
+
+/* Drains n0, whose pod never terminates, and adds the empty member n1. */
+static void stall_drain(struct world *world)
+{
+    add_node(world, "other", "");
+    add_replica(world, "default", "p", "", "\"nodeName\":\"n0\"");
+    reconcile_pool(world, 4);
+    assert_true(world_has_event(world, "Pod/p Normal Evicted"));
+    add_node(world, "n1", "");
+    world_edit(world, POOL, add_serving_member);
+    reconcile_pool(world, 1);
+}
+
+static void an_empty_node_is_removed_during_a_drain(void **state)
+{
+    stall_drain(*state);
+    reconcile_pool(*state, 2);
+    assert_true(pool_contains(*state, "\"removing\":\"n1\""));
+    assert_true(pool_contains(*state, "\"draining\""));
+}
+
+static void a_new_pod_cancels_the_removal_of_an_empty_node(void **state)
+{
+    stall_drain(*state);
+    add_replica(*state, "default", "late", "", "\"nodeName\":\"n1\"");
+    reconcile_pool(*state, 4);
+    assert_true(world_has_event(*state, "no longer empty"));
+    assert_false(world_has_event(*state, "Pod/late Normal Evicted"));
+    assert_false(pool_contains(*state, "\"removing\""));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
-                                       TEST(a_claimed_volume_keeps_its_node),
-                                       TEST(a_new_volume_cancels_a_drain),
-                                       TEST(an_eviction_is_charged_to_its_budget),
-                                       TEST(large_disruption_budgets_do_not_fail_the_pool),
-                                       TEST(large_disruption_budgets_do_not_block_another_drain),
-                                       TEST(large_pods_on_an_underused_node_do_not_block_a_drain),
-                                       TEST(a_drain_waits_until_the_terms_of_its_pods_are_matched),
-                                       TEST(data_without_an_object_keeps_its_node),
-                                       TEST(a_node_without_an_owner_keeps_a_member_with_volumes),
-                                       TEST(the_time_to_join_restarts_at_a_resume)};
+    const struct CMUnitTest tests[] = {
+        TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
+        TEST(a_claimed_volume_keeps_its_node),
+        TEST(a_new_volume_cancels_a_drain),
+        TEST(an_eviction_is_charged_to_its_budget),
+        TEST(large_disruption_budgets_do_not_fail_the_pool),
+        TEST(large_disruption_budgets_do_not_block_another_drain),
+        TEST(large_pods_on_an_underused_node_do_not_block_a_drain),
+        TEST(a_drain_waits_until_the_terms_of_its_pods_are_matched),
+        TEST(large_disruption_budgets_do_not_delay_other_evictions_from_the_node),
+        TEST(an_empty_node_is_removed_during_a_drain),
+        TEST(a_new_pod_cancels_the_removal_of_an_empty_node),
+        TEST(data_without_an_object_keeps_its_node),
+        TEST(a_node_without_an_owner_keeps_a_member_with_volumes),
+        TEST(the_time_to_join_restarts_at_a_resume)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

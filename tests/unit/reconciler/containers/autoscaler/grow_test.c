@@ -31,12 +31,18 @@ static void add_member(struct tt_object *pool)
     assert_true(tt_json_set(pool->doc, pool->root, "status.members", members));
 }
 
-static void reconcile_growth(struct world *world)
+static void reconcile_key(struct world *world, const char *key)
 {
     world_observe(world);
-    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("*grow/all"));
-    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
+    struct tt_pass *pass = world_pass_for(world, 0, tt_str_c(key));
+    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0));
     world_commit(world, pass);
+}
+
+static void reconcile_growth(struct world *world)
+{
+    reconcile_key(world, "*grow/all");
 }
 
 /* Asserts the pool's size and requested location (-1: none) after one pass for four pods. Frees
@@ -233,10 +239,10 @@ static void schedule(struct world *world)
     }
 }
 
-static void daemon_pods_that_fill_each_new_node_cause_limited_growth(void **state)
+/* Returns a world in which DaemonSet pods of `ns` fill two new nodes, after one pass. */
+static struct world *displaced_world(const char *ns)
 {
     struct world *world = daemon_world(TENANTS);
-    (void)state;
     for (char name[] = "n0"; name[1] < '2'; name[1]++) {
         TT_AUTO_FREE char *pod = tt_xasprintf(
             "{\"metadata\":{\"name\":\"%s\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
@@ -245,16 +251,95 @@ static void daemon_pods_that_fill_each_new_node_cause_limited_growth(void **stat
             name, name);
         add_node(world, name, "");
         world_edit(world, world_ref("", "nodes", "", name), adopt);
-        world_create(world, "v1", "Pod", "b", pod);
+        world_create(world, "v1", "Pod", ns, pod);
     }
     world_edit(world, world_ref(INFRA, "serverpools", "kube-system", "p"), add_two_members);
     schedule(world);
     reconcile_growth(world);
+    return world;
+}
+
+static void daemon_pods_that_fill_each_new_node_cause_limited_growth(void **state)
+{
+    struct world *world = displaced_world("default");
+    (void)state;
     assert_true(world_has_event(world, "DaemonSet pods leave no room"));
     assert_false(world_has_event(world, "growing from"));
-    add_pod(world, "later", "\"cpu\":\"500m\"", ""); /* the tenant's quota may be used up */
+    add_pod(world, "later", "\"cpu\":\"500m\"", ""); /* the DaemonSet's quota may be used up */
     schedule(world);
     assert_true(grows(world));
+}
+
+static void add_third_member(struct tt_object *pool)
+{
+    assert_true(yyjson_mut_arr_append(tt_json_mut_get(pool->root, "status.members"),
+                                      TT_JSON_BUILD(pool->doc, "{name: %}", TT_IN("n2"))));
+}
+
+static bool is_third_member_reserved(struct world *world)
+{
+    reconcile_key(world, "*reservations");
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    return tt_version_get(version, TT_STR("t/node-reservations/n2")) != NULL;
+}
+
+static void pod_that_a_tenant_displaces_gets_a_reserved_node(void **state)
+{
+    struct world *world = displaced_world("b");
+    (void)state;
+    assert_true(world_has_event(world, "growing from 2 to 3"));
+    world_edit(world, world_ref(INFRA, "serverpools", "kube-system", "p"), add_third_member);
+    for (int i = 0; i < 3; i++) {
+        reconcile_growth(world);
+        world->now_ms += 20000;
+        assert_true(is_third_member_reserved(world));
+    }
+    assert_false(world_has_event(world, "growing from 3"));
+    world_delete(world, world_ref("", "pods", "default", "web"));
+    reconcile_growth(world);
+    world->now_ms += 20000;
+    assert_false(is_third_member_reserved(world));
+    world_free(world);
+}
+
+/* Asserts the Event of a pool in `pool_ns` for nine pods in "b" that each need their own node.
+ * `setting` is the default quota's annotation, and `quota` the name of a quota on CPU. */
+static void check_share(const char *setting, const char *quota, const char *cpu,
+                        const char *pool_ns, const char *event)
+{
+    struct world *world = world_new();
+    TT_AUTO_FREE char *ns = tt_xasprintf("{\"metadata\":{\"name\":\"b\",\"annotations\":{" TENANTS
+                                         ",\"tutti.dev/default-quota\":\"%s\"}}}",
+                                         setting);
+    TT_AUTO_FREE char *limit = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"hard\":{\"requests.cpu\":\"9\"}}}", quota);
+    world_add(world, tt_scheduler_controller_new());
+    world_create(world, "v1", "Namespace", "", ns);
+    for (int i = 0; i < 9; i++) {
+        TT_AUTO_FREE char *pod = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"p%d\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+            "\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"%s\"}}}],\"affinity\":{"
+            "\"podAntiAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"
+            "\"topologyKey\":\"kubernetes.io/hostname\",\"labelSelector\":{}}]}}}}",
+            i, cpu);
+        world_create(world, "v1", "Pod", "b", pod);
+    }
+    world_run(world);
+    world_create(world, "v1", "ResourceQuota", "b", limit);
+    add_small_pool(world, pool_ns);
+    reconcile_growth(world);
+    assert_true(world_has_event(world, event));
+    world_free(world);
+}
+
+static void tenant_gets_three_quarters_of_a_shared_pool(void **state)
+{
+    (void)state;
+    check_share("enabled", "tutti-default", "600m", "kube-system", "from 0 to 7");
+    check_share("enabled", "explicit", "1m", "kube-system", "from 0 to 7");
+    check_share("enabled", "explicit", "600m", "kube-system", "from 0 to 9");
+    check_share("disabled", "explicit", "1m", "kube-system", "from 0 to 9");
+    check_share("enabled", "explicit", "1m", "b", "from 0 to 9");
 }
 
 static void pool_that_cannot_be_updated_does_not_fail_the_pass(void **state)
@@ -272,6 +357,8 @@ int main(void)
         cmocka_unit_test(template_of_a_tenants_daemon_set_does_not_prevent_growth),
         cmocka_unit_test(daemon_set_counts_only_on_the_nodes_of_its_namespace),
         cmocka_unit_test(daemon_pods_that_fill_each_new_node_cause_limited_growth),
+        cmocka_unit_test(pod_that_a_tenant_displaces_gets_a_reserved_node),
+        cmocka_unit_test(tenant_gets_three_quarters_of_a_shared_pool),
         cmocka_unit_test(pool_that_cannot_be_updated_does_not_fail_the_pass),
         cmocka_unit_test(large_claims_of_another_namespace_do_not_prevent_growth),
         cmocka_unit_test(pool_spreads_the_members_if_all_locations_fit),
