@@ -1,14 +1,13 @@
 /* Reads validated objects. An unknown access mode is ignored. */
 #include "reconciler/containers/storage/storage.h"
 
-#include "api/admission/capacity.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/core/dedicated_node.h"
-#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/storage/claim_cache.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum { SCRATCH_CHUNK = 8 << 10 };
 
@@ -65,12 +64,12 @@ yyjson_mut_val *storage_node_affinity(yyjson_mut_doc *doc, struct tt_str node)
 }
 
 /* Reports whether a pod of `ns` may name the node (ADR 0569). */
-static bool may_use_node(const struct tt_version *version, struct tt_str ns, yyjson_val *node)
+static bool may_use_node(const struct tt_pass *pass, struct tt_str ns, yyjson_val *node)
 {
-    struct tt_str text = tt_namespace_annotation(version, ns, TT_STR(TT_NODE_SELECTOR_ANNOTATION));
+    struct tt_str text = tt_pass_node_selector(pass, ns);
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     const struct tt_label_selector *selector = NULL;
-    return !tt_capacity_has_tenants(version, ns) ||
+    return !tt_pass_has_tenants(pass, ns) ||
            (tt_node_accepts(tt_node_dedicated_to(node), ns) &&
             tt_label_selector_parse(scratch, text, &selector, NULL) == TT_OK &&
             tt_label_selector_imatch(selector, tt_json_get(node, "metadata.labels")));
@@ -83,7 +82,7 @@ int storage_check_node(struct tt_pass *pass, const struct claim *claim, struct t
     const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = claim->request.node};
     struct tt_view node;
     int r = tt_pass_get(pass, &ref, &node, err);
-    if (r != TT_OK || (node.item != NULL && may_use_node(pass->version, claim->ns, node.root))) {
+    if (r != TT_OK || (node.item != NULL && may_use_node(pass, claim->ns, node.root))) {
         return r;
     }
     return TT_FAIL(err, TT_EINVALID,
