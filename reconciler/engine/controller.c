@@ -55,7 +55,7 @@ static void free_indexes(struct tt_controller *controller)
     tt_index_free(controller->primary_keys);
 }
 
-/* Returns the bit of a resource in tt_controller.declared. */
+/* Returns the bit of a resource in tt_controller.ignored. */
 static uint64_t plural_bit(struct tt_str plural)
 {
     size_t first = plural.len > 0 ? (unsigned char)plural.ptr[0] : 0;
@@ -85,12 +85,12 @@ void tt_controller_init(struct tt_controller *controller, const struct tt_contro
     TT_ASSERT(declaration->owns[0].plural == NULL || declaration->resource.kind != NULL);
     TT_ASSERT(declaration->owns[0].plural == NULL || !declaration->resource.is_cluster_scoped);
     *controller = *declaration;
-    controller->declared = declared_bits(controller->resource.plural);
+    controller->ignored = ~declared_bits(controller->resource.plural);
     for (size_t i = 0; i < TT_OWNS_MAX; i++) {
-        controller->declared |= declared_bits(controller->owns[i].plural);
+        controller->ignored &= ~declared_bits(controller->owns[i].plural);
     }
     for (size_t i = 0; i < TT_WATCHES_MAX; i++) {
-        controller->declared |= declared_bits(controller->watches[i].plural);
+        controller->ignored &= ~declared_bits(controller->watches[i].plural);
     }
     create_indexes(controller);
 }
@@ -252,7 +252,7 @@ void tt_controller_observe(struct tt_controller *controller, const struct tt_cha
                            const struct tt_object_ref *ref, struct tt_observer *observer)
 {
     const struct tt_primary_resource *primary = &controller->resource;
-    bool may_match = (controller->declared & plural_bit(ref->resource)) != 0;
+    bool may_match = (controller->ignored & plural_bit(ref->resource)) == 0;
     if (may_match && primary->plural != NULL && matches(ref, primary->group, primary->plural)) {
         observe_primary(controller, change, ref, observer);
     }

@@ -136,7 +136,7 @@ struct tt_controller {
     /* Private to the dispatch; NULL unless `owns` or `watches` needs them. */
     struct tt_index *primary_keys;
     struct tt_ownership *ownership;
-    uint64_t declared; /* private; a Bloom filter of the plurals in the declaration */
+    uint64_t ignored; /* private; the complement of a Bloom filter of the declared plurals */
 };
 
 /* Creates a controller without state of its own from a declaration, which is copied. */
