@@ -218,7 +218,8 @@ void tt_cpu_share_end(struct tt_cpu_share *share, struct tt_cpu_step step)
     if (step.account != TT_CPU_EXEMPT && now_ms - step.began_ms >= OVERRUN_MS &&
         tt_cpu_share_has_slice(share, step.account)) {
         uint64_t cooldown_ms = (now_ms - step.began_ms) / TT_CPU_DIVISOR;
-        share->cooldown_end_ms = now_ms + tt_u64_min(cooldown_ms, COOLDOWN_MS_MAX);
+        share->cooldown_end_ms =
+            tt_u64_max(share->cooldown_end_ms, now_ms + tt_u64_min(cooldown_ms, COOLDOWN_MS_MAX));
     }
     if (step.account != TT_CPU_EXEMPT && now_ms > step.began_ms) {
         use_slice(share, step.account, now_ms - step.began_ms);

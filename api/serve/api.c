@@ -65,14 +65,12 @@ static void set_idle(struct tt_api_worker *worker, bool is_idle)
     }
 }
 
-void api_worker_wake(struct tt_api_worker *worker, uint64_t delay_ms)
+/* Brings the tick forward to the end of a cooldown (base/cpu_share.h). */
+static void schedule_cooldown(struct tt_api_worker *worker)
 {
-    if (delay_ms == 0) {
-        tt_poke_fire(&worker->published);
-        return;
-    }
+    uint64_t delay_ms = worker->cooldown_ms;
+    worker->cooldown_ms = 0;
     uv_update_time(worker->tick.loop); /* a long step has made the loop's time stale */
-    set_idle(worker, false);
     if (uv_timer_get_due_in(&worker->tick) > delay_ms) {
         /* Fails only when closed. */
         (void)uv_timer_start(&worker->tick, on_tick, delay_ms, API_TICK_MS);
@@ -104,6 +102,9 @@ static void on_turn(uv_prepare_t *handle)
     api_rbac_release_previous(worker);
     if (worker->requests_open > 0) {
         set_idle(worker, false);
+    }
+    if (worker->cooldown_ms > 0 && !worker->is_idle) {
+        schedule_cooldown(worker);
     }
 }
 

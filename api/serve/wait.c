@@ -303,7 +303,10 @@ static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready
         /* They go first, or requests that wait again could starve them. */
         move_all(&postponed, &worker->waiting);
         move_all(&worker->waiting, &postponed);
-        api_worker_wake(worker, delay_ms);
+        worker->cooldown_ms = delay_ms;
+        if (delay_ms == 0) {
+            tt_poke_fire(&worker->published);
+        }
     }
 }
 

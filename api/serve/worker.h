@@ -95,6 +95,7 @@ struct tt_api_worker {
     atomic_bool interested;                  /* read by the store's writer; see update_interest */
     uint32_t listeners;                      /* subscribers to every version (api_worker_listen) */
     uv_timer_t tick;                         /* timeouts and feature hooks */
+    uint64_t cooldown_ms;                    /* postponed requests need a tick this soon; 0: none */
     bool is_idle;                            /* ticking every API_TICK_IDLE_MS */
     uint32_t requests_open;                  /* requests in progress */
     struct tt_list barrier;                  /* requests waiting for a linearizable version */
@@ -175,8 +176,6 @@ void api_writes_submit(struct tt_api_worker *worker);
  * also handles those past their deadline: api_wait requests resume, and others fail with
  * TT_ETIMEOUT. */
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick);
-/* Makes the worker call api_waiting_resume within `delay_ms`, which may be 0. */
-void api_worker_wake(struct tt_api_worker *worker, uint64_t delay_ms);
 /* Suspends a running request if its account has used its time slice, and returns whether it did.
  * `proceed` is then called in a later slice, unless the client has disconnected. */
 bool api_postpone(struct api_request *rq, void (*proceed)(struct api_request *rq));
