@@ -85,6 +85,7 @@ static void pods_are_charged_to_their_tenant(void **state)
     struct world *world = *state;
     add_claim(world, "a", "c", "\"0\"");
     assert_true(is_bound(world, "a", "c"));
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
     world_create(world, "v1", "Pod", "a",
                  "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"nodeName\":\"n\","
                  "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"v\","
