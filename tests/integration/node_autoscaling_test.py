@@ -325,31 +325,19 @@ class Kubelets(PoolTest):
         self.until("its node accepts pods again", lambda: not any(
             self.items(NODES)[name]["spec"].get("unschedulable") for name in self.servers()))
 
-    def test_volumes_survive_scale_in_and_replacement(self):
+    def test_volumes_survive_scale_in(self):
         def members(step):
             return [one["name"] for one in self.status().get("members", []) if one["step"] == step]
 
-        def report_volumes(ready):
-            name = max(members("Serving"))
-            self.patch(f"{NODES}/{name}/status", status={"conditions": [
-                {"type": "Ready", "status": ready},
-                {"type": "LocalVolumesPresent", "status": "True"}]})  # fmt: skip
-            return name
-
-        def expect_retained(name):
-            self.until("the replacement",
-                       lambda: name in members("Stopped") or name not in self.servers())
-            self.assertIn(name, self.servers())
-
         self.create_pool(replicas=2, failureSeconds=1)
         self.until("two members serve", lambda: len(members("Serving")) == 2)
-        name = report_volumes("True")
+        name = max(members("Serving"))
+        self.patch(f"{NODES}/{name}/status", status={"conditions": [
+            {"type": "Ready", "status": "True"},
+            {"type": "LocalVolumesPresent", "status": "True"}]})  # fmt: skip
         self.patch(self.pool_path, spec={"replicas": 1})
         self.until("one member is left", lambda: len(self.servers()) == 1)
         self.assertIn(name, self.servers())
-        self.patch(self.pool_path, spec={"server": location("large")})
-        expect_retained(name)
-        expect_retained(report_volumes("False"))
         self.cluster.call("DELETE", self.pool_path)
         self.until("the servers are deleted", lambda: not self.servers())
 

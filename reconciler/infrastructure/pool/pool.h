@@ -110,8 +110,8 @@ void pool_move(const struct pool *pool, struct member *member, enum pool_step st
  * autoscaler. */
 void pool_protect(struct pool *pool);
 /* Moves a member that the pool does not need now to POOL_STOPPING if the pool keeps it for a later
- * scale-up, and otherwise to POOL_LEAVING. A protected member, or a replaced one with volumes, is
- * stopped and retained instead of leaving, with a warning Event. */
+ * scale-up, and otherwise to POOL_LEAVING. A protected member is stopped and retained instead of
+ * leaving, with a warning Event. */
 void pool_dismiss(const struct pool *pool, struct member *member);
 /* Returns the status message of a retained member. */
 struct tt_str pool_retained_message(void);

@@ -97,15 +97,11 @@ void pool_dismiss(const struct pool *pool, struct member *member)
     const struct pool_member *state = &member->state;
     bool is_obsolete = state->is_outdated || state->step == POOL_FAILED ||
                        (state->is_stuck && !state->is_protected);
-    /* A replacement must not destroy persistent volumes (ADR 0603). */
-    struct tt_str removing = tt_view_str(&pool->view, "status.nodeAutoscaling.removing");
-    bool keeps_volumes = state->has_volumes && is_obsolete && pool->size > 0 &&
-                         member->interruption.len == 0 && !tt_str_eq(member->name, removing);
     if (pool->replicas < pool->size && count_kept(pool) <= pool->size &&
         (!is_obsolete || pool->replicas == 0)) {
         pool_move(pool, member, POOL_STOPPING);
         member->stopped_size = pool->size;
-    } else if (may_delete(pool, member) && !keeps_volumes) {
+    } else if (may_delete(pool, member)) {
         pool_move(pool, member, POOL_LEAVING);
     } else {
         pool_move(pool, member, POOL_STOPPING);
