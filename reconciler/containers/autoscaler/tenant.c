@@ -189,6 +189,21 @@ int tenant_reserve_nodes(struct growth *growth, struct tt_err *err)
 
 /* ---- the share of a pool's members ---- */
 
+/* Reports whether the pods of other namespaces leave room for `pod` on the node. */
+static bool fits_beside_others(const struct node_info *node, const struct pod_info *pod)
+{
+    struct resources used = {0};
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *other = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (!tt_str_eq(other->ns, pod->ns)) {
+            resources_add_relevant(&used, &other->requests, 1, &node->allocatable);
+        }
+    }
+    bool has_room = fits(node, &used, &pod->requests);
+    resources_fini(&used);
+    return has_room;
+}
+
 /* Reports whether the node counts toward the share of the pod's namespace. An empty node counts if
  * it has the requested location, because a tenant can delete its pods and occupy it later. */
 static bool is_held(const struct tenant *tenant, const struct pod_info *pod,
@@ -203,10 +218,12 @@ static bool is_held(const struct tenant *tenant, const struct pod_info *pod,
             return false;
         }
     }
-    if (has_pod) { /* under an explicit quota, only a node that is at most half full counts */
-        return tenant->has_default_limit || fits(node, &node->requested, &node->requested);
+    if (has_pod) { /* an explicit quota on CPU limits the nodes whose CPU is mostly requested */
+        return tenant->has_default_limit ||
+               2 * node->requested.cpu_milli <= node->allocatable.cpu_milli;
     }
-    return is_same_location && (has_daemon || fits(node, &node->requested, &pod->requests));
+    return is_same_location && (has_daemon ? fits_beside_others(node, pod)
+                                           : fits(node, &node->requested, &pod->requests));
 }
 
 /* Reads the namespace's settings. A failed read leaves the namespace without a limit. */
