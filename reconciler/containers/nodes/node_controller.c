@@ -397,7 +397,8 @@ static int reconcile_missing(struct node_pass *rec, struct tt_err *err)
 {
     uint64_t missing_ms = nodes_missing_ms(rec->self->nodes, rec->name, rec->pass->monotonic_ms);
     if (missing_ms < MISSING_MS) {
-        requeue_after(rec->pass, MISSING_MS - missing_ms);
+        /* Without other nodes, a longer delay would count as a suspension and restart the wait. */
+        requeue_after(rec->pass, tt_u64_min(MISSING_MS - missing_ms, SUSPENDED_MS / 2));
         return TT_OK;
     }
     int r = evict_all(rec, err);
