@@ -66,8 +66,8 @@ static int find_creator(const struct resource_pass *res, struct tt_view *ret_cre
     const struct tt_object_ref ref = {.group = TT_STR("infra.tutti.dev"),
                                       .resource = TT_STR("providers"),
                                       .name = tt_json_get_str(res->run.request, "by")};
-    bool is_other =
-        res->state.exists && ref.name.len > 0 && !tt_str_eq(ref.name, resource_provider_name(res));
+    bool is_other = (res->state.exists || res->state.existed) && ref.name.len > 0 &&
+                    !tt_str_eq(ref.name, resource_provider_name(res));
     *ret_creator = (struct tt_view){.item = NULL};
     return is_other ? tt_pass_get(res->pass, &ref, ret_creator, err) : TT_OK;
 }
@@ -160,12 +160,15 @@ static yyjson_val *configuration_of(const struct resource_pass *res)
 }
 
 /* Returns the previous state after a refresh found nothing, which may be transient. The next
- * refresh, or a deletion, uses it again. Only the Provider that created a state can read it. */
+ * refresh, or a deletion, uses it again. Another Provider gets it only if the resource went missing
+ * through a change of its Provider, and may therefore still exist. */
 static struct tt_str lost_state_of(const struct resource_pass *res)
 {
     yyjson_val *request = res->run.request;
     bool is_same = tt_str_eq(tt_json_get_str(request, "by"), resource_provider_name(res));
-    return last_run(res) == RUN_REFRESH && res->tf_state.len == 0 && is_same
+    int64_t found = tt_json_get_i64(request, "foundProviderHash", 0);
+    bool may_exist = found != 0 && found != tt_json_get_i64(request, "providerHash", 0);
+    return last_run(res) == RUN_REFRESH && res->tf_state.len == 0 && (is_same || may_exist)
                ? tt_json_get_str(request, "state")
                : TT_STR("");
 }

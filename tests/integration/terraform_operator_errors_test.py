@@ -40,6 +40,28 @@ class OperatorErrors(ProvidersTest):
             self.remove(path)
             self.cluster.call("DELETE", f"{providers}/{name}")
 
+    def test_reverting_a_move_to_a_wrong_provider_finds_the_resource(self):
+        def provide(name, folder):
+            self.provide("fixture", [], name, configuration={"folder": folder}, secrets=[TOKEN])
+
+        def move(old, new, folder):
+            provide(new, folder)
+            self.change(path, provider=new)
+            self.cluster.call("DELETE", f"/apis/infra.tutti.dev/v1/providers/{old}")
+
+        os.mkdir(f"{self.files}/wrong")
+        provide("first", self.files)
+        path = self.make("FixtureFile", "moved", {"name": "moved", "content": "data"},
+                         provider="first")  # fmt: skip
+        self.wait_ready(path)
+        created = os.stat(f"{self.files}/moved").st_mtime_ns
+        move("first", "wrong", f"{self.files}/wrong")
+        wait_for("the report", lambda: self.ready(path) == ("False", "ProviderChanged"))
+        move("wrong", "first", self.files)
+        self.wait_ready(path)
+        self.assertEqual(os.stat(f"{self.files}/moved").st_mtime_ns, created)
+        self.remove(path)
+
     def test_replacing_an_imported_object_keeps_its_arguments(self):
         self.write("derived", "theirs")
         path = self.make("FixtureFile", "derived", None, **{"import": "derived"})
