@@ -474,9 +474,7 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view,
     pod->is_deleting = tt_view_is_deleting(view);
     pod->deletion_ms = parse_deletion(tt_view_str(view, "metadata.deletionTimestamp"));
     pod->evictions = evictions;
-    /* The controller binds its pods, so the owner of an unbound pod is forged. */
-    pod->is_daemon = tt_view_str(view, "spec.nodeName").len > 0 &&
-                     tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
+    pod->is_daemon = tt_view_controller(view, &owner, &owner_name, &owner_uid) &&
                      tt_str_eq_c(owner, "DaemonSet");
     if (tt_map_set(cache->pods_by_key, key, pod, NULL) != TT_OK) {
         free_pod(pod); /* over four million pods; the agent rejects any overcommit */
