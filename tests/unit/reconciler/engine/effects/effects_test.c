@@ -230,6 +230,20 @@ static void effect_is_cancelled_when_its_row_is_deleted(void **state)
     assert_false(row_contains(f, "a", ""));
 }
 
+static void effect_is_cancelled_when_its_row_is_recreated(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_txn_op remove = {.kind = TT_OP_DELETE, .key = TT_STR("t/effects/a")};
+    f->timeout_ms = 2 * WAIT_MS_MAX;
+    tt_effects_set_term(f->effects, 1);
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
+    commit(f, &remove, 1); /* the dispatcher sees only the new row */
+    request_effect(f, "a", 1, "fake");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 2);
+    assert_int_equal(count(f->fake, &f->fake->cancelled), 1);
+}
+
 static void effect_is_cancelled_on_timeout(void **state)
 {
     struct fixture *f = *state;
@@ -591,6 +605,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(effect_is_executed_and_its_outcome_recorded),
         TEST(effect_is_cancelled_when_its_row_is_deleted),
+        TEST(effect_is_cancelled_when_its_row_is_recreated),
         TEST(effect_is_cancelled_on_timeout),
         TEST(effects_run_only_on_the_leader),
         TEST(previews_need_no_leader_and_leave_no_row),
