@@ -514,9 +514,8 @@ static void offer(struct tt_effects *effects, struct tt_str key)
     const struct tt_item *item = tt_version_get(version, key);
     if (known != NULL) {
         known->is_offered_again = true;
-        /* A removed row may have been created again before this thread saw the removal. */
         if (item == NULL || item->create_revision > known->mod_revision) {
-            cancel(known);
+            cancel(known); /* its row was removed, and may already exist again */
         }
         return;
     }
