@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/work.h"
 
@@ -119,15 +120,16 @@ static int newest_first(const void *left, const void *right)
 }
 
 /* Deletes the oldest files that exceed total_size_max. The next call retries after a failure. */
-static void prune(const struct tt_line_file *file)
+static int prune(const struct tt_line_file *file, struct tt_err *err)
 {
     DIR *dir = opendir(file->path);
     struct entry *entries = NULL;
     size_t count = 0, capacity = 0;
     uint64_t size = 0;
     struct stat status;
+    int r = TT_OK;
     if (dir == NULL) {
-        return;
+        return TT_FAIL_ERRNO(err, errno, "open %s", file->path);
     }
     for (const struct dirent *at; (at = readdir(dir)) != NULL;) {
         if (fstatat(dirfd(dir), at->d_name, &status, 0) != 0 || !S_ISREG(status.st_mode)) {
@@ -145,13 +147,15 @@ static void prune(const struct tt_line_file *file)
     }
     for (size_t i = 0; i < count; i++) {
         size += entries[i].size + FILE_OVERHEAD;
-        if (size > file->total_size_max) {
-            (void)unlinkat(dirfd(dir), entries[i].name, 0);
+        if (size > file->total_size_max && unlinkat(dirfd(dir), entries[i].name, 0) != 0 &&
+            errno != ENOENT && r == TT_OK) {
+            r = TT_FAIL_ERRNO(err, errno, "delete %s/%s", file->path, entries[i].name);
         }
         tt_free(entries[i].name);
     }
     tt_free(entries);
     (void)closedir(dir);
+    return r;
 }
 
 static void run(struct tt_work *work)
@@ -163,8 +167,12 @@ static void run(struct tt_work *work)
     }
     file->unpruned_size += chunk->len;
     if (file->total_size_max > 0 && file->unpruned_size >= file->total_size_max / PRUNE_DIVISOR) {
+        struct tt_err err;
+        tt_err_init(&err);
         file->unpruned_size = 0;
-        prune(file);
+        if (prune(file, &err) != TT_OK) {
+            TT_LOG(TT_LOG_WARN, "log", "cannot delete old log files", TT_F_ERR(&err));
+        }
     }
     atomic_fetch_sub(&file->waiting, chunk->len);
     tt_free(chunk->path);

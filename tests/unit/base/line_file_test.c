@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-enum { LINES = 1000, ROTATE_SIZE = 4000, LINE_SIZE = 9 };
+enum { LINES = 1000, ROTATE_SIZE = 4000, LINE_SIZE = 9, HANG_MS = 60000 };
 
 static char dir[] = "/tmp/tutti-lines-XXXXXX";
 
@@ -100,8 +100,9 @@ static void failed_writes_are_counted(void **state)
     assert_int_equal(mkdir(path, 0700), 0);
     struct tt_line_file *file = open_file(1 << 20);
     add_lines(file, 0, 3);
-    while (tt_line_file_failed(file) < 3) {
-        (void)usleep(100);
+    for (int waited_ms = 0; tt_line_file_failed(file) < 3; waited_ms++) {
+        assert_true(waited_ms < HANG_MS);
+        (void)usleep(1000);
     }
     assert_int_equal(rmdir(path), 0);
     add_lines(file, 3, 4);
