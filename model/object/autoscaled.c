@@ -11,6 +11,37 @@ struct tt_str tt_autoscaler_of(yyjson_val *object)
                : TT_STR("");
 }
 
+static struct tt_str group_of(yyjson_val *reference)
+{
+    struct tt_str api_version = tt_json_get_str(reference, "apiVersion");
+    ptrdiff_t slash = tt_str_find(api_version, '/');
+    return slash < 0 ? TT_STR("") : tt_str_head(api_version, (size_t)slash);
+}
+
+static bool has_scale(const struct tt_kind *kind)
+{
+    for (size_t i = 0; i < kind->subresource_count; i++) {
+        if (tt_str_eq_c(kind->subresources[i].name, "scale")) {
+            return kind->namespaced;
+        }
+    }
+    return false;
+}
+
+const struct tt_kind *tt_scale_target_kind(const struct tt_kinds *kinds, yyjson_val *reference)
+{
+    struct tt_str name = tt_json_get_str(reference, "kind");
+    const struct tt_kind *kind =
+        tt_kinds_kind(kinds, tt_json_get_str(reference, "apiVersion"), name);
+    for (size_t i = 0; (kind == NULL || !has_scale(kind)) && i < tt_kinds_count(kinds); i++) {
+        const struct tt_kind *other = tt_kinds_at(kinds, i);
+        if (tt_str_eq(other->kind, name) && tt_str_eq(other->group, group_of(reference))) {
+            kind = other;
+        }
+    }
+    return kind != NULL && has_scale(kind) ? kind : NULL;
+}
+
 const char *tt_replicas_path(const struct tt_kind *kind, struct tt_arena *arena)
 {
     struct tt_str path = kind->scale.spec;

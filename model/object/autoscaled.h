@@ -10,13 +10,16 @@
 #define MODEL_OBJECT_AUTOSCALED_H
 
 #include "lib/json/json.h"
-#include "model/schema/schema.h"
+#include "model/schema/registry.h"
 
 #define TT_AUTOSCALER_ANNOTATION "tutti.dev/autoscaler"
 
 /* Returns the autoscaler's name from the object's TT_AUTOSCALER_ANNOTATION, or "" if the annotation
  * is absent or malformed or has another object's uid. Does not check that the autoscaler exists. */
 struct tt_str tt_autoscaler_of(yyjson_val *object);
+/* Returns the scalable, namespaced kind that a scaleTargetRef names, or NULL. As in Kubernetes, the
+ * version need not be served. */
+const struct tt_kind *tt_scale_target_kind(const struct tt_kinds *kinds, yyjson_val *reference);
 /* Returns the dotted path of the kind's desired replica count: the path that its scale subresource
  * declares, or otherwise "spec.replicas". Returns NULL if the arena is full. */
 const char *tt_replicas_path(const struct tt_kind *kind, struct tt_arena *arena);

@@ -321,8 +321,7 @@ bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct t
 static void mark_target(struct tt_graph *graph, const struct tt_stack_resource *autoscaler)
 {
     yyjson_val *target = tt_json_get(autoscaler->object, "spec.scaleTargetRef");
-    const struct tt_kind *kind = tt_kinds_kind(graph->kinds, tt_json_get_str(target, "apiVersion"),
-                                               tt_json_get_str(target, "kind"));
+    const struct tt_kind *kind = tt_scale_target_kind(graph->kinds, target);
     if (kind == NULL) {
         return;
     }

@@ -70,44 +70,12 @@ static uint64_t *epoch_of(struct hpa_controller *self, struct tt_str ns)
 
 /* ---- the target ---- */
 
-static struct tt_str group_of(yyjson_val *reference)
-{
-    struct tt_str api_version = tt_json_get_str(reference, "apiVersion");
-    ptrdiff_t slash = tt_str_find(api_version, '/');
-    return slash < 0 ? TT_STR("") : tt_str_head(api_version, (size_t)slash);
-}
-
-static bool has_scale(const struct tt_kind *kind)
-{
-    for (size_t i = 0; i < kind->subresource_count; i++) {
-        if (tt_str_eq_c(kind->subresources[i].name, "scale")) {
-            return kind->namespaced;
-        }
-    }
-    return false;
-}
-
-/* Returns the scalable kind that `reference` names. As in Kubernetes, any version will do. */
-static const struct tt_kind *find_kind(const struct tt_kinds *kinds, yyjson_val *reference)
-{
-    struct tt_str name = tt_json_get_str(reference, "kind");
-    const struct tt_kind *kind =
-        tt_kinds_kind(kinds, tt_json_get_str(reference, "apiVersion"), name);
-    for (size_t i = 0; (kind == NULL || !has_scale(kind)) && i < tt_kinds_count(kinds); i++) {
-        const struct tt_kind *other = tt_kinds_at(kinds, i);
-        if (tt_str_eq(other->kind, name) && tt_str_eq(other->group, group_of(reference))) {
-            kind = other;
-        }
-    }
-    return kind != NULL && has_scale(kind) ? kind : NULL;
-}
-
 /* Loads the target. If there is none, run->target.root stays NULL. */
 static int load_target(struct hpa_pass *run, struct tt_err *err)
 {
     yyjson_val *reference = yyjson_obj_get(run->spec, "scaleTargetRef");
     struct tt_str name = tt_json_get_str(reference, "name");
-    run->kind = reference != NULL ? find_kind(run->pass->kinds, reference) : NULL;
+    run->kind = reference != NULL ? tt_scale_target_kind(run->pass->kinds, reference) : NULL;
     if (run->kind == NULL || name.len == 0 || name.len > 253 || tt_str_find(name, '/') >= 0) {
         return TT_OK;
     }
@@ -287,7 +255,7 @@ static int find_rival(void *ctx, const struct tt_view *other, struct tt_err *err
     (void)err; /* cannot fail */
     if (other->item != run->view.item && !tt_view_is_deleting(other) &&
         tt_str_eq(tt_json_get_str(reference, "name"), run->target.ref.name) &&
-        find_kind(run->pass->kinds, reference) == run->kind &&
+        tt_scale_target_kind(run->pass->kinds, reference) == run->kind &&
         standing_of(other) > run->memory->rival_standing) {
         run->memory->rival_standing = standing_of(other);
         run->memory->rival = tt_arena_printf(
