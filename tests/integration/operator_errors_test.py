@@ -4,6 +4,7 @@
 Usage: operator_errors_test.py [--seed N] [unittest arguments]
 """
 import itertools
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import run_tests, wait_for
 from deputy import CRDS, SITE, DeputyTest, config_map, named, stack
@@ -108,8 +109,8 @@ class OperatorErrors(DeputyTest):
             return [resource(name, "apps/v1", "Deployment", spec={**workload(), **spec})
                     for name in "abc"]  # fmt: skip
 
-        def autoscaler(name, target):
-            ref = {"apiVersion": "apps/v1", "kind": "Deployment", "name": target}
+        def autoscaler(name, target, version="v1"):
+            ref = {"apiVersion": f"apps/{version}", "kind": "Deployment", "name": target}
             return resource(name, "autoscaling/v2", "HorizontalPodAutoscaler",
                             spec={"maxReplicas": 9, "scaleTargetRef": ref})  # fmt: skip
 
@@ -120,7 +121,7 @@ class OperatorErrors(DeputyTest):
         self.call("POST", self.stacks, stack("web", *deployments(replicas=3, minReadySeconds=1)))
         wait_for("the creation", lambda: len(replicas(1)) == 3)
         self.call("PATCH", f"{self.stacks}/web", stack(
-            "web", *deployments(minReadySeconds=2), autoscaler("x", "a"),
+            "web", *deployments(minReadySeconds=2), autoscaler("x", "a", "v1beta2"),
             autoscaler("y", "${b.metadata.name}")))  # fmt: skip
         wait_for("the update", lambda: len(replicas(2)) == 3)
         self.assertEqual(replicas(2), [3, 3, 1])
@@ -159,11 +160,26 @@ class OperatorErrors(DeputyTest):
         self.call("PATCH", f"{POOLS}/new", {"spec": {"namespaces": ["other"]}})
         self.call("DELETE", f"{POOLS}/new")
 
+    def test_collection_delete_keeps_one_pool_of_an_address(self):
+        spec = {"addresses": ["192.0.2.30"], "namespaces": [self.ns]}
+        for name in "ab":
+            self.call("POST", POOLS, named(name, spec=spec))
+        service = named("web", spec={"type": "LoadBalancer", "ports": [{"port": 8080}]})
+        path = f"{self.core}/services/web"
+        self.call("POST", f"{self.core}/services", service)
+        self.addCleanup(self.call, "DELETE", POOLS)
+        self.addCleanup(self.call, "DELETE", path)
+        wait_for("the address", lambda: "192.0.2.30" in str(self.call("GET", path)["status"]))
+        self.assertEqual(self.send("DELETE", POOLS).code, 409)
+        self.assertTrue(self.exists(f"{POOLS}/b"))
+
     def test_address_pools_are_limited(self):
         spec = {"addresses": ["198.51.100.1"], "namespaces": ["other"]}
-        for i in range(len(self.items(POOLS)), 64):
-            self.call("POST", POOLS, named(f"p{i}", spec=spec))
-            self.addCleanup(self.call, "DELETE", f"{POOLS}/p{i}")
+        with ThreadPoolExecutor(16) as threads:
+            list(threads.map(lambda i: self.send("POST", POOLS, named(f"p{i}", spec=spec)),
+                             range(90)))  # fmt: skip
+        self.addCleanup(self.call, "DELETE", POOLS)
+        self.assertEqual(len(self.items(POOLS)), 64)
         self.forbidden("64 AddressPools", "POST", POOLS, named("excess", spec=spec), "admin")
 
     def test_stack_deletes_its_pool_and_service(self):

@@ -268,6 +268,7 @@ struct batch {
     struct tt_reviews *reviews; /* borrowed; NULL if no webhook is registered */
     size_t pending_count;       /* objects waiting for webhooks */
     uint64_t scanned_size;      /* bytes that admission has scanned */
+    bool has_deferred;          /* the last object that was read starts the next batch */
 };
 
 static int collection_batch(struct api_request *rq, struct tt_version *version, struct tt_err *err);
@@ -316,11 +317,31 @@ static int put_marked(struct api_request *rq, struct tt_arena *arena,
     return tt_value_seal(rq->worker->api->config.sealer, arena, op->key, &op->value, err);
 }
 
+/* Reports whether the admission depends on a row that the batch changes. Its result would then be
+ * stale, as for two objects of which either may be deleted, but not both. */
+static bool depends_on_batch(const struct batch *batch, const struct tt_admission *admission)
+{
+    for (size_t i = 0; i < admission->compare_count; i++) {
+        for (size_t k = 0; k < batch->op_count; k++) {
+            if (tt_str_eq(admission->compares[i].key, batch->ops[k].key)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Adds the admission's compares to the batch without duplicates. Most objects depend on the same
- * rows, or on none. */
+ * rows, or on none. Sets batch->has_deferred instead if the object must start the next batch. */
 static int add_dependencies(struct batch *batch, const struct tt_admission *admission,
                             struct tt_err *err)
 {
+    if (batch->op_count > 0 &&
+        (batch->dependency_count + admission->compare_count > DEPENDENCIES_MAX ||
+         depends_on_batch(batch, admission))) {
+        batch->has_deferred = true;
+        return TT_OK;
+    }
     for (size_t i = 0; i < admission->compare_count; i++) {
         size_t at = 0;
         while (at < batch->compare_count &&
@@ -377,7 +398,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
         r = tt_admit_delete(&admission, &object, item->mod_revision, &op->options, &outcome, err);
     }
     r = r ? r : add_dependencies(batch, &admission, err);
-    if (r || outcome == TT_DELETION_UNCHANGED) {
+    if (r || batch->has_deferred || outcome == TT_DELETION_UNCHANGED) {
         return r;
     }
     api_write_warn_placed(rq, &object);
@@ -442,6 +463,9 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
            batch->size < BATCH_SIZE_MAX && !tt_reviews_is_depleted(batch->reviews) &&
            batch->scanned_size < TT_ADMISSION_SCANNED_SIZE_MAX && (item = tt_scan_next(scan))) {
         r = add_item(rq, op, item, batch, err);
+        if (batch->has_deferred) {
+            break;
+        }
         newest = item;
         if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */
             batch->pending_count++;

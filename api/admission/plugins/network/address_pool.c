@@ -75,7 +75,7 @@ static int pool_create(struct tt_admission *admission, struct tt_object *pool, s
     uint64_t count =
         tt_version_count_range(admission->version, TT_STR(POOLS_KEY "/"), TT_STR(POOLS_KEY "0"));
     return count < TT_ADDRESS_POOLS_MAX
-               ? TT_OK
+               ? admission_serialize(admission, TT_STR("kube-system"), err)
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: a cluster can have %d AddressPools; add the addresses "
                          "to an existing one",
