@@ -88,6 +88,25 @@ static void protected_pods_do_not_block_eviction(void **state)
     world_free(world);
 }
 
+/* No lease causes passes in a cluster without nodes, so only the requeues advance the time. */
+static void pods_of_the_last_node_are_removed(void **state)
+{
+    (void)state;
+    const struct tt_str key = TT_STR("gone");
+    struct world *world = world_new();
+    world_add(world, tt_node_controller_new());
+    add_bound_pod(world, "default", 0, "");
+    for (int i = 0; i < 10; i++) {
+        world_observe(world);
+        struct tt_pass *pass = world_pass_for(world, 0, key);
+        assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, NULL), TT_OK);
+        world->now_ms += pass->requeue_after_ms;
+        world_commit(world, pass);
+    }
+    assert_string_equal(node_of(world, "p0"), "-");
+    world_free(world);
+}
+
 static void missing_nodes_leave_room_for_real_ones(void **state)
 {
     (void)state;
@@ -162,6 +181,7 @@ int main(void)
         cmocka_unit_test(protected_pods_do_not_block_eviction),
         cmocka_unit_test(invented_nodes_do_not_delay_real_ones),
         cmocka_unit_test(only_a_new_term_restarts_the_timeouts_of_nodes),
+        cmocka_unit_test(pods_of_the_last_node_are_removed),
         cmocka_unit_test(missing_nodes_leave_room_for_real_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
