@@ -512,6 +512,16 @@ class Stacks(DeputyTest):
         self.forbidden("is being deleted", "PATCH", self.web,
                        {"spec": {"deletionPolicy": "Delete"}}, user="ann")  # fmt: skip
 
+    def test_suspended_stack_adds_protection(self):
+        names = [f"m{i}" for i in range(300)]  # more than one pass can write
+        self.create(*map(config_map, names))
+        resources = [config_map(name, protect=name != "m0") for name in names]
+        self.call("PATCH", self.web, {"spec": {"suspend": True, "resources": resources}})
+        wait_for("the pass", lambda: self.call("GET", self.web)["status"]["observedGeneration"] > 1)
+        for name in "m1", "m99":
+            self.forbidden("is protected", "DELETE", f"{self.maps}/{name}")
+        self.call("DELETE", f"{self.maps}/m0")
+
     def test_unapplied_retain_keeps_protection(self):
         resource = config_map("db", protect=True)
         self.create(nested(resource), user="ann")

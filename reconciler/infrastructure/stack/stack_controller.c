@@ -427,21 +427,65 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
                : r;
 }
 
-/* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
- * delete those objects. */
-static int keep_latest_retention(struct stack_pass *stack, struct tt_err *err)
+/* Reads the graph of the newest spec. The graph of an invalid spec has no resources. */
+static int read_latest_graph(const struct stack_pass *stack, struct tt_graph *ret_graph,
+                             struct tt_err *err)
 {
     struct tt_issues issues;
-    struct tt_graph last = {0};
     const struct tt_graph_source source = {.arena = stack->pass->arena,
                                            .kinds = stack->pass->kinds,
                                            .ns = stack->id.ns,
                                            .spec = yyjson_obj_get(stack->view.root, "spec")};
-    tt_issues_init(&issues, stack->pass->arena);
+    tt_issues_init(&issues, source.arena);
     size_t failure_count = tt_arena_failure_count(source.arena);
-    if (tt_graph_read(&source, &issues, &last, NULL) != TT_OK) {
-        bool is_full = tt_arena_failure_count(source.arena) != failure_count;
-        return is_full ? TT_TOO_LARGE(err, "the stack") : TT_OK; /* invalid, so never applied */
+    if (tt_graph_read(&source, &issues, ret_graph, NULL) != TT_OK) {
+        *ret_graph = (struct tt_graph){0};
+    }
+    return tt_arena_failure_count(source.arena) != failure_count ? TT_TOO_LARGE(err, "the stack")
+                                                                 : TT_OK;
+}
+
+/* Records the protection that the spec of a suspended Stack adds to its objects. */
+static int protect_suspended(struct stack_pass *stack, struct tt_err *err)
+{
+    struct tt_pass *pass = stack->pass;
+    struct tt_graph graph = {0};
+    struct tt_inventory inventory = {0};
+    if (tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
+            tt_view_i64(&stack->view, "metadata.generation", 0) ||
+        !tt_retention_protects(stack->view.root, false)) {
+        return TT_OK;
+    }
+    int r = read_latest_graph(stack, &graph, err);
+    if (r != TT_OK || graph.resource_count == 0) {
+        return r;
+    }
+    r = tt_inventory_bind(pass->version, pass->arena, &stack->id, &graph, err);
+    r = r ? r : tt_inventory_read(pass->version, pass->arena, &stack->id, &inventory, err);
+    for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        const struct tt_stack_resource *resource = tt_graph_find_object(&graph, &entry->ref);
+        if (resource != NULL && resource->is_protected && !entry->is_protected) {
+            struct tt_str row = entry->item->value.bytes;
+            TT_AUTO_BUF struct tt_buf json;
+            tt_buf_init(&json, TT_VALUE_SIZE_MAX);
+            tt_buf_str(&json, tt_str_head(row, row.len - 1));
+            tt_buf_c(&json, ",\"protect\":true}");
+            r = stack_check_capacity(stack, err);
+            r = r ? r : tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
+        }
+    }
+    return r;
+}
+
+/* Keeps `protect` and `Retain` from the newest spec during a rollback, so the rollback cannot
+ * delete those objects. */
+static int keep_latest_retention(struct stack_pass *stack, struct tt_err *err)
+{
+    struct tt_graph last = {0};
+    int r = read_latest_graph(stack, &last, err);
+    if (r != TT_OK || last.resource_count == 0) {
+        return r;
     }
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         struct tt_stack_resource *resource = &stack->graph.resources[i];
@@ -565,8 +609,9 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
         return reconcile_deletion(stack, err);
     }
     if (yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"))) {
-        return stack_write_status(
-            stack, TT_STR("spec.suspend is true: nothing is created, updated or deleted"), err);
+        struct tt_str idle = TT_STR("spec.suspend is true: nothing is created, updated or deleted");
+        r = protect_suspended(stack, err);
+        return r ? r : stack_write_status(stack, idle, err);
     }
     r = add_finalizer(stack, &is_changed, err);
     return r != TT_OK || is_changed ? r : reconcile_spec(stack, err);
