@@ -32,6 +32,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster is paused after a restore and waits for tuttictl cluster resume."
+      - alert: TuttiControllersDisabled
+        expr: max by (job) (tutti_controllers_disabled) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "A server has run with disabled controllers for an hour."
       - alert: TuttiObjectQuarantined
         expr: max by (job) (tutti_quarantines) > 0
         for: 1m
