@@ -17,6 +17,7 @@
 enum {
     POLL_MS = 1000,
     REPORT_MS = TT_EVENT_TTL_MS / 2,
+    REPEAT_MS = 10000,
     FINGERPRINT_SIZE = 96,
     NAME_SIZE = 96,
     NAME_DIGEST_SIZE = 12,
@@ -167,13 +168,25 @@ int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash, str
 
 /* Reporting and releasing. */
 
-/* Records the Warning Event about `about` if the previous one is about to expire. */
+/* Reports whether the Event is about to expire, or may have been lost: the leader that creates a
+ * Quarantine can store the time of the first report, and exit before it stores the Event. */
+static bool is_report_due(const struct tt_pass *pass, const struct tt_view *view)
+{
+    uint64_t reported_ms = 0, created_ms = 0;
+    if (!tt_time_parse(tt_view_str(view, "status.lastReportTime"), &reported_ms) ||
+        reported_ms > pass->now_ms) {
+        return true;
+    }
+    bool is_first = tt_time_parse(tt_view_str(view, "metadata.creationTimestamp"), &created_ms) &&
+                    reported_ms >= created_ms && reported_ms - created_ms < REPEAT_MS;
+    return pass->now_ms - reported_ms >= (is_first ? REPEAT_MS : REPORT_MS);
+}
+
+/* Records the Warning Event about `about` if it is due. */
 static int report(struct tt_pass *pass, const struct tt_view *view, const struct tt_view *about,
                   struct tt_err *err)
 {
-    uint64_t reported_ms = 0;
-    if (tt_time_parse(tt_view_str(view, "status.lastReportTime"), &reported_ms) &&
-        reported_ms <= pass->now_ms && pass->now_ms - reported_ms < REPORT_MS) {
+    if (!is_report_due(pass, view)) {
         return TT_OK;
     }
     const char *remedy = about == view ? "An administrator can release it with"
@@ -207,7 +220,7 @@ static int reconcile_quarantine(struct tt_controller *self, struct tt_pass *pass
     (void)self; /* the controller has no state */
     struct tt_object_ref ref;
     if (!object_of(view->root, &ref)) {
-        tt_pass_requeue_after(pass, REPORT_MS);
+        tt_pass_requeue_after(pass, REPEAT_MS);
         return report(pass, view, view, err);
     }
     struct tt_view object;
