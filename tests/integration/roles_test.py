@@ -325,6 +325,25 @@ class Roles(unittest.TestCase):
                 "metadata": {"name": role}, "roleRef": {"kind": "ClusterRole", "name": role},
                 "subjects": [{"kind": "User", "name": "someone"}]})  # fmt: skip
 
+    def test_example_policy_restricts_the_roles_that_an_admin_binds(self):
+        def bind(user, code, kind, role):
+            self.call(user, code, "POST", f"{url}/rolebindings", {
+                "metadata": {"name": role}, "roleRef": {"kind": kind, "name": role},
+                "subjects": [{"kind": "User", "name": "lead"}]})  # fmt: skip
+
+        url = f"{RBAC}/namespaces/restricted"
+        self.cluster.ctl("apply", "-f", f"{ROOT}/docs/examples/workloads/tenant-bindings.yaml")
+        metadata = {"name": "restricted", "labels": {"restrict-bindings": "true"}}
+        self.call(None, 201, "POST", "/api/v1/namespaces", {"metadata": metadata})
+        bind(None, 201, "ClusterRole", "admin")
+        for role, code in (("tenant-own", 201), ("operator", 403)):
+            self.call("lead", 201, "POST", f"{url}/roles", {"metadata": {"name": role}})
+            bind("lead", code, "Role", role)
+        bind(None, 201, "Role", "operator")
+        for patch, code in (({"metadata": {"labels": {"a": "b"}}}, 200),
+                            ({"subjects": [{"kind": "User", "name": "other"}]}, 403)):  # fmt: skip
+            self.call("lead", code, "PATCH", f"{url}/rolebindings/operator", patch)
+
 
 if __name__ == "__main__":
     run_tests(__doc__)
