@@ -5,12 +5,14 @@
  * returns the watch to catching and blocks it until drained; missed events are reread from history.
  * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
  * not stall the loop.
- * Compacted history ends a watch with ERROR 410, as does the expired scan (store/scan.h) of a
- * tenant's slow listing. Being blocked for STALL_MS ends it with a final BOOKMARK. A watch that is
+ * Compacted history ends a watch with ERROR 410, unless the collection is unchanged (ADR 0622). The
+ * expired scan (store/scan.h) of a tenant's slow listing also ends it.
+ * Being blocked for STALL_MS ends it with a final BOOKMARK. A watch that is
  * cancelled during a list traversal is freed afterwards. */
 #include "api/watch/broadcaster.h"
 
 #include "api/watch/event.h"
+#include "api/watch/scope.h"
 #include "api/watch/shares.h"
 #include "base/cpu_share.h"
 #include "base/intmath.h"
@@ -306,6 +308,17 @@ static int seek_after(const struct tt_version *version, uint64_t revision,
     return tt_history_seek(version, revision, ret_cursor, err);
 }
 
+/* Seeks to the changes that the watch has not processed. */
+static int seek_unsent(struct tt_watch *watch, const struct tt_version *version,
+                       struct tt_history_cursor *ret_cursor, struct tt_err *err)
+{
+    if (watch->sent < tt_version_compacted(version) && watch->sink.is_unchanged != NULL &&
+        watch->sink.is_unchanged(watch->sink.ctx, version, watch->bucket->keys, watch->sent)) {
+        watch->sent = tt_version_revision(version);
+    }
+    return seek_after(version, watch->sent, ret_cursor, err);
+}
+
 /* ---- live ---- */
 
 static void fall_behind(struct tt_watch *watch, uint64_t sent)
@@ -343,14 +356,6 @@ static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
     }
 }
 
-/* Completes the scope of one node's pods in all namespaces: "o/core/pods/", a NUL and the node
- * name. */
-static void node_scope(struct tt_buf *scope, struct tt_str node)
-{
-    tt_buf_char(scope, '\0');
-    tt_buf_str(scope, node);
-}
-
 /* Feeds the buckets of the pod's current and previous node, which rarely differ. */
 static void feed_nodes(struct tt_broadcaster *broadcaster, struct tt_str pods)
 {
@@ -360,7 +365,7 @@ static void feed_nodes(struct tt_broadcaster *broadcaster, struct tt_str pods)
     for (size_t i = 0; i < sizeof nodes / sizeof nodes[0]; i++) {
         tt_buf_reset(&broadcaster->scope);
         tt_buf_str(&broadcaster->scope, pods);
-        node_scope(&broadcaster->scope, nodes[i]);
+        watch_scope_add_node(&broadcaster->scope, nodes[i]);
         if (nodes[i].len > 0 && tt_buf_ok(&broadcaster->scope)) {
             feed_bucket(broadcaster, tt_buf_view(&broadcaster->scope));
         }
@@ -452,7 +457,7 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
     struct tt_str scope = watch->bucket->keys;
     bool exact = !tt_str_ends(scope, TT_STR("/"));
     struct tt_history_cursor cursor;
-    if (seek_after(version, watch->sent, &cursor, NULL)) {
+    if (seek_unsent(watch, version, &cursor, NULL)) {
         expire(watch, tt_version_compacted(version));
         return;
     }
@@ -564,34 +569,6 @@ bool tt_broadcaster_work(struct tt_broadcaster *broadcaster)
 
 /* ---- watch lifecycle ---- */
 
-/* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
- * scope is dropped, so large objects are not parsed just for their name. */
-static int build_scope(struct tt_watch *watch, struct tt_str ns, struct tt_buf *scope,
-                       struct tt_err *err)
-{
-    const struct tt_kind *kind = tt_kind_stored(watch->kind);
-    struct tt_object_ref ref = {kind->group, kind->plural, ns, TT_STR("")};
-    struct tt_str name;
-    bool one_name = watch->filter.fields &&
-                    tt_field_selector_exact(watch->filter.fields, "metadata.name", &name) &&
-                    name.len > 0 && (ns.len > 0 || !watch->kind->namespaced);
-    if (one_name) {
-        ref.name = name;
-        watch->filter.is_by_name = true;
-        if (tt_field_selector_only(watch->filter.fields, "metadata.name", &name)) {
-            watch->filter.fields = NULL;
-        }
-        return tt_key_object(scope, &ref, err);
-    }
-    int r = tt_key_list_prefix(scope, &ref, err);
-    if (r == TT_OK && ns.len == 0 && tt_str_eq(watch->kind->plural, TT_STR("pods")) &&
-        watch->filter.fields &&
-        tt_field_selector_exact(watch->filter.fields, "spec.nodeName", &name) && name.len > 0) {
-        node_scope(scope, name);
-    }
-    return r;
-}
-
 static int bucket_join(struct tt_watch *watch, struct tt_str scope, struct tt_err *err)
 {
     struct tt_broadcaster *broadcaster = watch->broadcaster;
@@ -624,7 +601,7 @@ static int seek_start(struct tt_watch *watch, const struct tt_watch_config *conf
         struct tt_version *version = tt_store_version(watch->broadcaster->store);
         struct tt_history_cursor cursor;
         watch->sent = config->revision;
-        int r = seek_after(version, config->revision, &cursor, err);
+        int r = seek_unsent(watch, version, &cursor, err);
         tt_version_unref(version);
         return r;
     }
@@ -645,7 +622,7 @@ static int join(struct tt_watch *watch, const struct tt_watch_config *config, st
 {
     TT_AUTO_BUF struct tt_buf scope;
     tt_buf_init(&scope, TT_OBJECT_KEY_SIZE_MAX);
-    int r = build_scope(watch, config->ns, &scope, err);
+    int r = watch_scope_build(watch->kind, &watch->filter, config->ns, &scope, err);
     if (r == TT_OK) {
         r = watch_shares_join(watch->broadcaster->shares, &watch->member, config, err);
     }

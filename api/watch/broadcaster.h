@@ -42,6 +42,10 @@ struct tt_watch_sink {
      * tt_convert_stored does. After TT_EPENDING, call tt_watch_drained once the webhook has
      * responded. Any other error ends the watch. Required only for kinds with such a webhook. */
     int (*convert)(void *ctx, struct tt_arena *arena, struct tt_str texts[2], struct tt_err *err);
+    /* Reports whether no key in `scope` has changed between `revision`, which may be compacted, and
+     * `version`. May be NULL. */
+    bool (*is_unchanged)(void *ctx, const struct tt_version *version, struct tt_str scope,
+                         uint64_t revision);
     void *ctx; /* first argument of the callbacks */
 };
 enum tt_watch_form { TT_WATCH_JSON, TT_WATCH_METADATA, TT_WATCH_TABLE, TT_WATCH_FORM_COUNT };

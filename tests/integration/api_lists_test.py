@@ -4,6 +4,7 @@
 Usage: api_lists_test.py --server PATH-OF-api_testd [unittest arguments]
 """
 import http.client
+import json
 
 import api_test
 from api_test import CONFIGMAPS
@@ -34,22 +35,46 @@ class IndexedLists(api_test.ApiTest):
 
 
 class SlowLists(api_test.ApiTest):
-    def begin(self, user):
+    def begin(self, user, path=CONFIGMAPS):
         connection = self.server.connect_slow(user)
         self.addCleanup(connection.close)
-        connection.request("GET", CONFIGMAPS)
+        connection.request("GET", path)
         return connection.getresponse()
+
+    def compact(self, name):
+        """Creates a ConfigMap and compacts the history through its revision."""
+        newest = self.create(name)["metadata"]["resourceVersion"]
+        # A watch ends at a tick, and each tick updates the change tracker.
+        self.call("GET", f"{CONFIGMAPS}?watch=true&resourceVersion={newest}&timeoutSeconds=1")
+        self.server.compact(newest)
 
     def test_compaction_aborts_a_tenants_slow_list(self):
         """An open list retains every object that is replaced meanwhile."""
         for i in range(12):
             self.create(f"big{i}", a="x" * 900_000)
         admin, tenant = self.begin("admin"), self.begin("reader")
-        self.server.compact(self.create("later")["metadata"]["resourceVersion"])
+        self.compact("later")
         aborted = 'tutti_api_requests_total{verb="list",code="0"}'
         wait_for("the abort", lambda: aborted in self.call("GET", "/metrics").text, HANG_S, 0.2)
         self.assertIn(b"big11", admin.read())
         self.assertRaises((http.client.HTTPException, OSError), tenant.read)
+
+    def test_pages_and_watches_of_an_unchanged_collection_survive_compaction(self):
+        for i in range(3):
+            self.call("POST", SECRETS, secret(f"s{i}", 0))
+        first = self.call("GET", f"{SECRETS}?limit=1")
+        page = f"{SECRETS}?limit=1&continue={first.json['metadata']['continue']}"
+        watch = f"{SECRETS}?watch=true&resourceVersion={first.revision}"
+        self.compact("noise")
+        second = self.call("GET", page)
+        self.assertEqual(second.code, 200)
+        self.assertEqual(second.revision, first.revision)
+        self.assertEqual(second.json["items"][0]["metadata"]["name"], "s1")
+        self.assertEqual(second.json["metadata"]["remainingItemCount"], 1)
+        events = self.begin("admin", watch)
+        self.call("DELETE", f"{SECRETS}/s2")
+        self.assertEqual(json.loads(events.readline())["type"], "DELETED")
+        self.assertEqual([self.call("GET", path).code for path in (page, watch)], [410, 410])
 
 
 if __name__ == "__main__":

@@ -203,7 +203,7 @@ class Partitions(unittest.TestCase):
         """Reports whether the hub has compacted `revision`."""
         with self.hub.client() as client:
             connection = client.open()
-            connection.request("GET", f"{MAPS}?watch=true&resourceVersion={revision}")
+            connection.request("GET", f"/api/v1/configmaps?watch=true&resourceVersion={revision}")
             code = connection.getresponse().status
             connection.close()
         return code == 410

@@ -15,13 +15,15 @@
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
  * the current revision. A tenant's slow stream is aborted once its scan has expired
- * (store/scan.h), which bounds what the pinned versions retain together. */
+ * (store/scan.h), which bounds what the pinned versions retain together. The token of an unchanged
+ * collection survives a compaction (ADR 0622). */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
 #include "api/serve/convert.h"
 #include "api/serve/encoding/encoding.h"
+#include "api/serve/history/change_tracker.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "api/watch/undecryptable.h"
@@ -564,16 +566,22 @@ static struct api_candidates *find_candidates(struct api_request *rq, const stru
     }
     const struct lister *lister = api_state(rq->worker, &api_list_feature);
     bool is_built_in = rq->kind->schema == NULL;
-    struct api_index_query query = {.version = op->version,
-                                    .revision = op->revision,
-                                    .from = op->whole.from,
-                                    .to = op->whole.to,
-                                    .start = op->from,
-                                    .labels = rq->labels,
-                                    .node = is_built_in ? api_selectors_exact(rq, "spec.nodeName")
-                                                        : TT_STR(""),
-                                    .now_ms = api_now_ms(rq->worker)};
+    struct api_index_query query = {
+        .version = op->version,
+        .revision = op->at_revision > 0 ? op->at_revision : tt_version_revision(op->version),
+        .from = op->whole.from,
+        .to = op->whole.to,
+        .start = op->from,
+        .labels = rq->labels,
+        .node = is_built_in ? api_selectors_exact(rq, "spec.nodeName") : TT_STR(""),
+        .now_ms = api_now_ms(rq->worker)};
     return api_indexes_find(lister->indexes, &query);
+}
+
+static bool is_unchanged(const struct list_op *op, const struct tt_version *version)
+{
+    return tt_change_tracker_is_unchanged(op->rq->worker->api->changes, version, op->whole.from,
+                                          op->revision);
 }
 
 static int list_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -584,6 +592,9 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
         op->at_revision = 0;
     }
     op->revision = op->at_revision > 0 ? op->at_revision : current;
+    if (op->revision < tt_version_compacted(version) && is_unchanged(op, version)) {
+        op->at_revision = 0;
+    }
     op->version = version;
     tt_buf_init(&op->chunk, rq->is_yaml ? API_YAML_SOURCE_SIZE_MAX : PAGE_BYTES_MAX);
     rq->cleanup = list_cleanup;
@@ -695,6 +706,7 @@ static void lister_tick(void *state, struct tt_version *version)
 {
     struct lister *lister = state;
     uint64_t now_ms = api_now_ms(lister->worker);
+    tt_change_tracker_tick(lister->worker->api->changes, version, now_ms);
     for (struct tt_list *node = lister->streams.next, *next; node != &lister->streams;
          node = next) {
         const struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);

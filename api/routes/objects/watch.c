@@ -10,6 +10,7 @@
 
 #include "api/routes/features.h"
 #include "api/serve/convert.h"
+#include "api/serve/history/change_tracker.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -36,6 +37,13 @@ static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
     int r = tt_http_stream_write(rq->ex, part, 1);
     rq->worker->metrics.events += r == TT_OK;
     return r;
+}
+
+static bool sink_is_unchanged(void *ctx, const struct tt_version *version, struct tt_str scope,
+                              uint64_t revision)
+{
+    const struct api_request *rq = ctx;
+    return tt_change_tracker_is_unchanged(rq->worker->api->changes, version, scope, revision);
 }
 
 static void sink_ended(void *ctx)
@@ -176,7 +184,11 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .deadline_ms = watch_deadline(rq),
         .client = rq->subject.impersonator.len > 0 ? rq->subject.impersonator : rq->subject.actor,
         .account = rq->account,
-        .sink = {.write = sink_write, .ended = sink_ended, .convert = sink_convert, .ctx = rq},
+        .sink = {.write = sink_write,
+                 .ended = sink_ended,
+                 .convert = sink_convert,
+                 .is_unchanged = sink_is_unchanged,
+                 .ctx = rq},
     };
     if (!tt_table_include_parse(query->include_object, &config.include)) {
         return TT_FAIL(err, TT_EBADREQUEST, "Invalid value: \"%.*s\": unknown includeObject",

@@ -1,0 +1,35 @@
+/* See scope.h. */
+#include "api/watch/scope.h"
+
+#include "model/object/keys.h"
+
+void watch_scope_add_node(struct tt_buf *scope, struct tt_str node)
+{
+    tt_buf_char(scope, '\0');
+    tt_buf_str(scope, node);
+}
+
+int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, struct tt_str ns,
+                      struct tt_buf *scope, struct tt_err *err)
+{
+    const struct tt_kind *stored = tt_kind_stored(kind);
+    struct tt_object_ref ref = {stored->group, stored->plural, ns, TT_STR("")};
+    struct tt_str name;
+    bool one_name = filter->fields &&
+                    tt_field_selector_exact(filter->fields, "metadata.name", &name) &&
+                    name.len > 0 && (ns.len > 0 || !kind->namespaced);
+    if (one_name) {
+        ref.name = name;
+        filter->is_by_name = true;
+        if (tt_field_selector_only(filter->fields, "metadata.name", &name)) {
+            filter->fields = NULL;
+        }
+        return tt_key_object(scope, &ref, err);
+    }
+    int r = tt_key_list_prefix(scope, &ref, err);
+    if (r == TT_OK && ns.len == 0 && tt_str_eq(kind->plural, TT_STR("pods")) && filter->fields &&
+        tt_field_selector_exact(filter->fields, "spec.nodeName", &name) && name.len > 0) {
+        watch_scope_add_node(scope, name);
+    }
+    return r;
+}

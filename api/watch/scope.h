@@ -1,0 +1,19 @@
+/* Builds the scope of a watch: the key or key prefix by which the broadcaster groups it.
+ *
+ * Ownership: the caller owns the buffers.
+ * Thread: any.
+ * Errors: those of model/object/keys.h. */
+#ifndef API_WATCH_SCOPE_H
+#define API_WATCH_SCOPE_H
+
+#include "api/watch/event.h"
+
+/* Completes the scope of one node's pods in all namespaces: "o/core/pods/", a NUL and the node
+ * name. */
+void watch_scope_add_node(struct tt_buf *scope, struct tt_str node);
+/* Builds the narrowest scope that contains everything the watch can see. A selector implied by the
+ * scope is dropped, so large objects are not parsed just for their name. */
+int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, struct tt_str ns,
+                      struct tt_buf *scope, struct tt_err *err) TT_MUST_USE;
+
+#endif
