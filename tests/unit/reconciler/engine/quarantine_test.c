@@ -1,4 +1,4 @@
-/* Tests which edits release a quarantined object that has no generation. */
+/* Tests which edits release a quarantined object that has no generation, and its Events. */
 #include "reconciler/engine/quarantine.h"
 
 #include "tests/unit/reconciler/settle.h"
@@ -75,11 +75,25 @@ static void renewal_does_not_release_a_lease(void **state)
     assert_int_equal(count_after(world, ref, renew), 1);
 }
 
+static void the_first_event_is_repeated_once(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"a\"}}");
+    crash_on(world, "o/core/configmaps/shop/a");
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(world_has_event(world, "Warning Quarantined"), i < 2);
+        tt_buf_reset(&world->events);
+        world->now_ms += 60000;
+        world_run(world);
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(only_a_change_of_content_releases_a_config_map),
+        T(the_first_event_is_repeated_once),
         T(renewal_does_not_release_a_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
