@@ -70,7 +70,7 @@ static int load_pods(const struct node_pool *pool, struct candidate *candidate, 
         size_t used = movable_memory_used(pool->scaler->pass);
         r = movable_load(pool->scaler->pass, info, &candidate->pods[candidate->count++], err);
         if (!candidate->is_draining) {
-            movable_charge(pool->scaler->pass, pool->scaler->cache->survey_debts, info->ns, used);
+            movable_charge(pool->scaler->pass, pool->scaler->cache->simulation_buckets, info->ns, used);
         }
     }
     return r;
@@ -81,7 +81,7 @@ static bool has_throttled_pod(const struct autoscaler *scaler, const struct node
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         if (!pod->is_daemon &&
-            movable_is_throttled(scaler->pass, scaler->cache->survey_debts, pod->ns)) {
+            movable_is_throttled(scaler->pass, scaler->cache->simulation_buckets, pod->ns)) {
             return true;
         }
     }
@@ -287,7 +287,7 @@ static int collect_facts(const struct node_pool *pool, struct candidate *candida
             size_t used = movable_memory_used(pass);
             facts->is_budget_exhausted =
                 movable_lacks_memory(pass) || !tt_pass_may_evict(pass, pod);
-            movable_charge(pass, pool->scaler->cache->survey_debts, pod->ref.ns, used);
+            movable_charge(pass, pool->scaler->cache->simulation_buckets, pod->ref.ns, used);
         }
     }
     facts->has_disrupted_pod =

@@ -79,7 +79,7 @@ static int evict_namespace(const struct autoscaler *scaler, const struct node_in
                            struct tt_err *err)
 {
     struct tt_pass *pass = scaler->pass;
-    struct tt_map *debts = scaler->cache->eviction_debts;
+    struct tt_map *buckets = scaler->cache->eviction_buckets;
     uint64_t seed = tt_rng_below(&pass->rng, UINT64_MAX) | 1, done = 0;
     int r = TT_OK;
     while (r == TT_OK && pass->write_count == 0 && !movable_lacks_memory(pass)) {
@@ -97,13 +97,13 @@ static int evict_namespace(const struct autoscaler *scaler, const struct node_in
             break;
         }
         done = next_rank;
-        if (movable_is_throttled(pass, debts, next->ns)) {
+        if (movable_is_throttled(pass, buckets, next->ns)) {
             continue;
         }
         size_t used = movable_memory_used(pass);
         r = evict_pods(pass, node, next->ns, err);
-        movable_charge(pass, debts, next->ns, used);
-        if (movable_lacks_memory(pass) && movable_is_throttled(pass, debts, next->ns)) {
+        movable_charge(pass, buckets, next->ns, used);
+        if (movable_lacks_memory(pass) && movable_is_throttled(pass, buckets, next->ns)) {
             tt_pass_requeue_after(pass, CONTINUE_MS); /* for the other namespaces */
         }
     }

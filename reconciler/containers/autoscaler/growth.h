@@ -40,7 +40,7 @@ struct tenant {
     uint64_t samples_id;    /* for which the following members were computed; 0: none */
     bool has_share;         /* the default quota is enabled for it */
     bool has_default_limit; /* no explicit quota replaces the default limit on CPU */
-    int64_t held_count;     /* Nodes of the pool that count toward its share */
+    int64_t used_count;     /* Nodes of the pool that count toward its share */
 };
 
 struct daemon {

@@ -102,12 +102,12 @@ struct movable {
 };
 /* Returns the memory that the pass has used, in its arena and to admit evictions. */
 size_t movable_memory_used(const struct tt_pass *pass);
-/* Adds the memory used since movable_memory_used returned `used_before` to the debt of `ns`, if
- * that namespace has tenants. A debt decreases by about 16 MiB per second (ADR 0605). */
-void movable_charge(const struct tt_pass *pass, struct tt_map *debts, struct tt_str ns,
+/* Charges the memory used since movable_memory_used returned `used_before` to the token bucket of
+ * `ns`, if that namespace has tenants. A bucket refills at about 16 MiB per second (ADR 0605). */
+void movable_charge(const struct tt_pass *pass, struct tt_map *buckets, struct tt_str ns,
                     size_t used_before);
-/* Reports whether `ns` needs more than a second to repay its debt, so that its pods are skipped. */
-bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *debts, struct tt_str ns);
+/* Reports whether the token bucket of `ns` is empty, so that its pods are skipped. */
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets, struct tt_str ns);
 /* Reports whether the pass has used so much memory, in its arena or to admit evictions, that it
  * should load no more pods. */
 bool movable_lacks_memory(const struct tt_pass *pass);

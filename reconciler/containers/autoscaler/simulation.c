@@ -5,7 +5,7 @@
 #include "reconciler/containers/scheduler/ranking.h"
 #include "reconciler/engine/pass_capacity.h"
 
-enum { DEBT_BYTES_PER_MS = 16 << 10, DEBT_MS_MAX = 1000 };
+enum { REFILL_BYTES_PER_MS = 16 << 10, BURST_MS = 1000 };
 
 size_t movable_memory_used(const struct tt_pass *pass)
 {
@@ -17,19 +17,19 @@ bool movable_lacks_memory(const struct tt_pass *pass)
     return movable_memory_used(pass) > TT_PASS_ARENA_MAX / 4;
 }
 
-void movable_charge(const struct tt_pass *pass, struct tt_map *debts, struct tt_str ns,
+void movable_charge(const struct tt_pass *pass, struct tt_map *buckets, struct tt_str ns,
                     size_t used_before)
 {
-    uint64_t cost_ms = (movable_memory_used(pass) - used_before) / DEBT_BYTES_PER_MS;
+    uint64_t cost_ms = (movable_memory_used(pass) - used_before) / REFILL_BYTES_PER_MS;
     if (cost_ms > 0 && tt_pass_has_tenants(pass, ns)) {
-        deadlines_set(debts, ns, pass->monotonic_ms,
-                      deadlines_remaining_ms(debts, ns, pass->monotonic_ms) + cost_ms);
+        deadlines_set(buckets, ns, pass->monotonic_ms,
+                      deadlines_remaining_ms(buckets, ns, pass->monotonic_ms) + cost_ms);
     }
 }
 
-bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *debts, struct tt_str ns)
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets, struct tt_str ns)
 {
-    return deadlines_remaining_ms(debts, ns, pass->monotonic_ms) > DEBT_MS_MAX;
+    return deadlines_remaining_ms(buckets, ns, pass->monotonic_ms) > BURST_MS;
 }
 
 int movable_load(struct tt_pass *pass, struct pod_info *info, struct movable *ret_pod,

@@ -206,7 +206,7 @@ static bool fits_beside_others(const struct node_info *node, const struct pod_in
 
 /* Reports whether the node counts toward the share of the pod's namespace. An empty node counts if
  * it has the requested location, because a tenant can delete its pods and occupy it later. */
-static bool is_held(const struct tenant *tenant, const struct pod_info *pod,
+static bool counts_toward_share(const struct tenant *tenant, const struct pod_info *pod,
                     const struct node_info *node, bool is_same_location)
 {
     bool has_pod = false, has_daemon = false;
@@ -226,19 +226,20 @@ static bool is_held(const struct tenant *tenant, const struct pod_info *pod,
                                            : fits(node, &node->requested, &pod->requests));
 }
 
-/* Reads the namespace's settings. A failed read leaves the namespace without a limit. */
+/* Reads the namespace's settings. After a failed read, the share applies without exemptions. */
 static void load_share(struct tt_pass *pass, struct tenant *tenant, struct tt_str ns)
 {
     const struct tt_object_ref ref = {
         .resource = TT_STR("resourcequotas"), .ns = ns, .name = TT_STR(TT_DEFAULT_QUOTA_NAME)};
     struct tt_view quota;
+    tenant->has_share = true;
     tenant->has_default_limit =
-        default_quotas_check_enabled(pass, ns, &tenant->has_share, NULL) == TT_OK &&
-        tt_pass_get(pass, &ref, &quota, NULL) == TT_OK &&
+        default_quotas_check_enabled(pass, ns, &tenant->has_share, NULL) != TT_OK ||
+        tt_pass_get(pass, &ref, &quota, NULL) != TT_OK ||
         yyjson_obj_get(tt_json_get(quota.root, "spec.hard"), "requests.cpu") != NULL;
 }
 
-static int64_t count_held_members(const struct tenant *tenant, const struct pod_info *pod,
+static int64_t count_used_members(const struct tenant *tenant, const struct pod_info *pod,
                                   const struct samples *samples)
 {
     int64_t count = 0;
@@ -246,7 +247,7 @@ static int64_t count_held_members(const struct tenant *tenant, const struct pod_
         const struct pool_node *member = &samples->pool->nodes[i];
         count += pool_node_is_adopted(member) && !pool_node_is_retired(member) &&
                  member->node->is_ready && !member->node->is_cordoned &&
-                 is_held(tenant, pod, member->node, member->location == samples->location);
+                 counts_toward_share(tenant, pod, member->node, member->location == samples->location);
     }
     return count;
 }
@@ -265,13 +266,13 @@ bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
     }
     if (tenant->samples_id != samples->id) {
         tenant->samples_id = samples->id;
-        tenant->held_count = count_held_members(tenant, pod, samples);
+        tenant->used_count = count_used_members(tenant, pod, samples);
     }
-    int64_t count = tenant->held_count;
+    int64_t count = tenant->used_count;
     for (size_t i = 0; tenant->has_share && i + 1 < growth->node_count; i++) {
         const struct origin *origin = &growth->origins[i];
         count += origin->pool == pool &&
-                 is_held(tenant, pod, growth->nodes[i], origin->location == samples->location);
+                 counts_toward_share(tenant, pod, growth->nodes[i], origin->location == samples->location);
     }
     tenant_charge(growth, tenant);
     return !tenant->has_share || count < share;

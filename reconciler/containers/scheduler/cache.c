@@ -60,8 +60,8 @@ struct sched_cache *sched_cache_new(void)
     tt_list_init(&cache->waiting_for_others);
     tt_list_init(&cache->waiting_for_counts);
     cache->counts = selector_counts_new();
-    cache->eviction_debts = deadlines_new();
-    cache->survey_debts = deadlines_new();
+    cache->eviction_buckets = deadlines_new();
+    cache->simulation_buckets = deadlines_new();
     cache->joining_holds = deadlines_new();
     sched_shares_init(&cache->shares);
     for (size_t i = 0; i < SCHED_RUNS; i++) {
@@ -76,8 +76,8 @@ void sched_cache_free(struct sched_cache *cache)
         tt_map_free(cache->pods_by_key);
         tt_map_free(cache->nodes_by_name);
         selector_counts_free(cache->counts);
-        tt_map_free(cache->eviction_debts);
-        tt_map_free(cache->survey_debts);
+        tt_map_free(cache->eviction_buckets);
+        tt_map_free(cache->simulation_buckets);
         tt_map_free(cache->joining_holds);
         sched_shares_fini(&cache->shares);
         tt_free(cache->free_slots);

@@ -50,8 +50,8 @@ struct node_info {
     uint32_t slot;             /* its unique index in the selector counts */
     struct tt_list pods;       /* by on_node; the pods summed in `requested` */
     struct tt_list nominees;   /* by nomination; pods that preempted others here */
-    uint64_t held_until_ms;    /* monotonic; see reservation_hold */
-    int64_t held_priority;
+    uint64_t reserved_until_ms;    /* monotonic; see reservation_renew */
+    int64_t reserved_priority;
 };
 /* The attempts to preempt a pod. */
 struct evictions {
@@ -107,7 +107,7 @@ struct sched_cache {
     bool are_scores_current; /* no node has changed since price_score_update */
     bool has_deferred_retry; /* a change during the deferral may have unblocked them */
     /* Owned deadlines (deadlines.h) of the node autoscaler: */
-    struct tt_map *eviction_debts, *survey_debts; /* by namespace; see movable_charge */
+    struct tt_map *eviction_buckets, *simulation_buckets; /* by namespace; see movable_charge */
     struct tt_map *joining_holds;                 /* by node; see reservation_hold_joining */
 };
 

@@ -9,7 +9,7 @@
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
 
-enum { HOLD_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000, JOINING_HOLD_MS = 30000 };
+enum { TTL_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000, JOINING_HOLD_MS = 30000 };
 
 static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
 {
@@ -60,10 +60,10 @@ static int lower(struct tt_pass *pass, const struct sched_cache *cache, const st
     const struct pod_info *pod = node != NULL ? highest_nominee(pass, node) : NULL;
     int64_t priority = pod != NULL ? pod->priority : TT_NOT_RESERVED;
     int64_t stored = tt_reservation_priority(row->value.bytes);
-    bool is_held =
-        node != NULL && pass->monotonic_ms < node->held_until_ms && node->held_priority >= stored;
-    is_held |= deadlines_remaining_ms(cache->joining_holds, name, pass->monotonic_ms) > 0;
-    return is_held || priority >= stored ? TT_OK : write_row(pass, name, priority, err);
+    bool is_active =
+        node != NULL && pass->monotonic_ms < node->reserved_until_ms && node->reserved_priority >= stored;
+    is_active |= deadlines_remaining_ms(cache->joining_holds, name, pass->monotonic_ms) > 0;
+    return is_active || priority >= stored ? TT_OK : write_row(pass, name, priority, err);
 }
 
 int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache,
@@ -85,7 +85,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
             tt_pass_requeue_after(pass, RESERVATIONS_PERIOD_MS);
         }
         if (pod != NULL) {
-            reservation_hold(pass, cache->nodes[i], pod->priority);
+            reservation_renew(pass, cache->nodes[i], pod->priority);
             r = reservation_raise(pass, tt_str_c(cache->nodes[i]->name), pod->priority, err);
             r = r ? r : preempt_remove_overdue(pass, pod, err);
         }
@@ -93,11 +93,11 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
     return r;
 }
 
-void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority)
+void reservation_renew(const struct tt_pass *pass, struct node_info *node, int64_t priority)
 {
-    if (pass->monotonic_ms >= node->held_until_ms || priority >= node->held_priority) {
-        node->held_until_ms = pass->monotonic_ms + HOLD_MS;
-        node->held_priority = priority;
+    if (pass->monotonic_ms >= node->reserved_until_ms || priority >= node->reserved_priority) {
+        node->reserved_until_ms = pass->monotonic_ms + TTL_MS;
+        node->reserved_priority = priority;
     }
 }
 

@@ -24,7 +24,7 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
                            struct tt_err *err) TT_MUST_USE;
 /* Keeps the node's reservation for some seconds, so that it outlasts the binding. An agent admits
  * the pods that it receives together in any order. */
-void reservation_hold(const struct tt_pass *pass, struct node_info *node, int64_t priority);
+void reservation_renew(const struct tt_pass *pass, struct node_info *node, int64_t priority);
 /* Keeps the pods that tenants bind directly off the node `name`, which need not exist yet, unless
  * their priority is positive. The reservation expires 30 seconds after the last call. */
 int reservation_hold_joining(struct tt_pass *pass, const struct sched_cache *cache,

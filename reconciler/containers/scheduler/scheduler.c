@@ -402,7 +402,7 @@ static int evict_victims(struct schedule_pass *rec, struct preemption *choice, s
     size_t writes = rec->pass->write_count, events = rec->pass->event_count;
     int r = TT_OK;
     if (choice->has_untrusted && choice->node->arena != NULL) {
-        reservation_hold(rec->pass, choice->node, rec->self->priority);
+        reservation_renew(rec->pass, choice->node, rec->self->priority);
         r = reservation_raise(rec->pass, tt_str_c(choice->node->name), rec->self->priority, err);
     }
     if (choice->has_untrusted && rec->self->is_conflicted && rec->pass->write_count > writes) {

@@ -14,7 +14,7 @@ struct share {
     struct tt_list link; /* in `backlogged`; otherwise unlinked */
     struct sched_backlog backlog;
     uint64_t full_ns;
-    bool is_slow; /* its debt includes work longer than a slice */
+    bool is_slow; /* its deficit includes work longer than a slice */
 };
 
 void sched_shares_init(struct sched_shares *shares)
@@ -36,7 +36,7 @@ static bool has_backlog(const struct share *share)
 }
 
 /* Returns the time until the bucket is no longer empty. */
-static uint64_t debt_ns(const struct sched_shares *shares, const struct share *share)
+static uint64_t deficit_ns(const struct sched_shares *shares, const struct share *share)
 {
     uint64_t limit_ns = shares->now_ms * NS_PER_MS + REFILL_NS;
     return share->full_ns > limit_ns ? share->full_ns - limit_ns : 0;
@@ -86,10 +86,10 @@ void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t
     if (share == NULL) {
         return;
     }
-    uint64_t debt = debt_ns(shares, share);
-    share->is_slow = share->is_slow && debt > 0;
-    if (!share->is_slow) { /* time that no other namespace needed does not accumulate as debt */
-        share->full_ns -= debt;
+    uint64_t deficit = deficit_ns(shares, share);
+    share->is_slow = share->is_slow && deficit > 0;
+    if (!share->is_slow) { /* time that no other namespace needed adds no deficit */
+        share->full_ns -= deficit;
     }
     share->is_slow = share->is_slow || cpu_ns > SCHED_SLICE_MS * NS_PER_MS;
     share->full_ns = tt_u64_max(share->full_ns, shares->now_ms * NS_PER_MS) +
@@ -99,7 +99,7 @@ void sched_shares_charge(struct sched_shares *shares, struct tt_str ns, uint64_t
 struct sched_backlog *sched_shares_divert(struct sched_shares *shares, struct tt_str ns)
 {
     struct share *share = tt_map_get(shares->by_namespace, ns);
-    if (share == NULL || (debt_ns(shares, share) == 0 && !has_backlog(share))) {
+    if (share == NULL || (deficit_ns(shares, share) == 0 && !has_backlog(share))) {
         return NULL;
     }
     if (tt_list_empty(&share->link)) {
@@ -116,7 +116,7 @@ struct sched_backlog *sched_shares_next(struct sched_shares *shares, bool is_idl
         next = at->next;
         if (!has_backlog(share)) {
             tt_list_remove(at);
-        } else if (debt_ns(shares, share) == 0 || (is_idle && !share->is_slow)) {
+        } else if (deficit_ns(shares, share) == 0 || (is_idle && !share->is_slow)) {
             tt_list_remove(at);
             tt_list_push_back(list, at);
             return &share->backlog;
@@ -131,7 +131,7 @@ uint64_t sched_shares_wait_ms(const struct sched_shares *shares)
     for (struct tt_list *at = shares->backlogged.next; at != &shares->backlogged; at = at->next) {
         const struct share *share = TT_CONTAINER_OF(at, struct share, link);
         if (has_backlog(share)) {
-            wait_ms = tt_u64_min(wait_ms, debt_ns(shares, share) / NS_PER_MS + 1);
+            wait_ms = tt_u64_min(wait_ms, deficit_ns(shares, share) / NS_PER_MS + 1);
         }
     }
     return wait_ms < UINT64_MAX ? wait_ms : 0;

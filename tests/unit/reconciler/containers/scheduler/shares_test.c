@@ -25,7 +25,7 @@ static void slow_attempts_wait_for_the_refill(void **state)
     enqueue(cache, &slow[1], "slow");
     enqueue(cache, &other[0], "other");
     sched_shares_charge(&cache->shares, TT_STR("slow"), (SCHED_BURST_MS + 100) * NS_PER_MS, 0);
-    sched_shares_charge(&cache->shares, TT_STR("slow"), 1, 0); /* does not cancel the debt */
+    sched_shares_charge(&cache->shares, TT_STR("slow"), 1, 0); /* does not cancel the deficit */
     assert_ptr_equal(sched_cache_pop(cache), &other[0]);
     assert_null(sched_cache_pop(cache));
     assert_int_equal(sched_shares_wait_ms(&cache->shares), 401);
