@@ -177,6 +177,7 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     }
     if (pod != NULL) {
         sync_keep_sizes(sp, pod);
+        sync_close_gate(sp, pod);
         (void)snprintf(sp->namespace, sizeof sp->namespace, "%s", pod->namespace);
     }
     pod_unref(sp->pod);
@@ -683,7 +684,10 @@ static void sync_due_pods(struct sync *sync, bool all)
             drop_tokens(sp); /* a step may have requested one after the pod ended */
             (void)tt_map_remove(sync->pods, uid);
         } else if (sp->pod != NULL || sp->is_deleted || sync->is_complete) {
-            plan_one(sync, sp);
+            if (!sync_awaits_gate(sp)) {
+                plan_one(sync, sp);
+            }
+            sync_open_gate(sp);
         }
     }
     if (next_ms != 0) {

@@ -22,10 +22,9 @@ enum sync_check_kind { SYNC_CHECK_STARTUP, SYNC_CHECK_LIVENESS, SYNC_CHECK_READI
 enum { SYNC_CHECKS = 3 };
 struct step; /* defined in sync_step.c */
 struct sync_check {
-    bool running;       /* a probe of this kind is running */
-    uint64_t due_ms;    /* monotonic */
-    uint64_t successes; /* consecutive */
-    uint64_t failures;  /* consecutive */
+    bool running;                 /* a probe of this kind is running */
+    uint64_t due_ms;              /* monotonic */
+    uint64_t successes, failures; /* consecutive */
 };
 /* The state of a pod's sandbox or of one of its containers. */
 struct sync_slot {
@@ -81,6 +80,7 @@ struct sync_pod {
     bool is_refreshing;           /* a refresh is in sync->refreshes */
     uint64_t volumes_retry_ms;    /* monotonic; earliest refresh retry */
     uint64_t secret_size;         /* bytes of its volumes with secrets; 0 = unknown */
+    uint64_t gate_expiry_ms;      /* monotonic; of its allocation gate; 0 = not gated */
     bool is_admitted;             /* admission has run, with either result */
     char rejected_reason[128];    /* e.g. "OutOfcpu"; "" if admitted */
     char rejected_message[320];   /* detail for rejected_reason */

@@ -23,6 +23,13 @@ void sync_release_resources(struct sync_pod *sp);
  * a pod that has a sandbox. Leaves sp->is_admitted false while a new pod must wait for a pod that
  * the servers have not listed; call it again in the next pass. */
 void sync_admit(struct sync_pod *sp);
+/* Closes the allocation gate if `pod`, the new version of sp->pod, has new gated requests. */
+void sync_close_gate(struct sync_pod *sp, const struct pod *pod);
+/* Reports whether the pod is new and must not be synced until its allocation gate opens. */
+bool sync_awaits_gate(const struct sync_pod *sp);
+/* Opens an allocation gate that was removed or has expired, and requeues the pod. Call it after the
+ * pod's turn, so that the current pass first admits the other pods that the agent has received. */
+void sync_open_gate(struct sync_pod *sp);
 /* Rejects a new pod that needs more of an extended resource than is free. Returns true if so.
  * Checks only resources that were patched into the Node, not those of device plugins. */
 bool sync_reject_out_of_extended(struct sync_pod *sp);

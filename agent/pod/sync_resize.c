@@ -1,6 +1,6 @@
 /* Resizes containers in place. A size goes through three stages: desired (the spec), allocated (it
  * fits on the node; new instances start with it) and actual (the runtime enforces it). CPU and
- * memory are allocated independently, because the scheduler reuses a decrease at once.
+ * memory are allocated independently, so that a deferred increase does not delay a decrease.
  *
  * The allocation changes only while no step of the pod is running or unobserved, so an instance
  * that appears has the allocated size. After a restart, the agent reads the sizes from the status.
@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "agent/pod/sync_node.h"
+#include "model/kinds/workloads/node_reservation.h"
 
 enum { RETRY_MS = 5000 };
 
@@ -122,7 +123,8 @@ static void allocate(struct sync_pod *sp, enum tt_resource resource, struct stat
     }
     int64_t needed = requested(pod, resource);
     int64_t left = needed > held ? available(sp, resource) : needed;
-    if (needed <= left) {
+    bool is_gated = needed > held && sp->gate_expiry_ms != 0;
+    if (needed <= left && !is_gated) {
         sp->volumes_stale = sp->has_files; /* for the downward API */
         sp->pod_changes++;
         sync_requeue_all(sp->sync); /* a deferred resize may fit now */
@@ -130,6 +132,9 @@ static void allocate(struct sync_pod *sp, enum tt_resource resource, struct stat
     }
     for (size_t i = 0; i < pod->main_end; i++) {
         pod->containers[i].allocated = before[i];
+    }
+    if (is_gated) {
+        return;
     }
     state->is_deferred = true;
     (void)snprintf(state->shortage, sizeof state->shortage,
@@ -265,4 +270,50 @@ void sync_resize_pod(struct sync_pod *sp)
         state->error[0] = '\0';
     }
     sp->pod_changes += state->is_deferred != was_deferred;
+}
+
+/* ---- the allocation gate (ADR 0618) ---- */
+
+enum { GATE_TIMEOUT_MS = 5000 }; /* a leader of an earlier release never removes the gate */
+
+static bool has_gate(const struct pod *pod)
+{
+    return pod != NULL && yyjson_obj_get(tt_json_get(pod->root, "metadata.annotations"),
+                                         TT_ALLOCATION_GATE_ANNOTATION) != NULL;
+}
+
+static bool is_resized(const struct pod *pod, const struct pod *old)
+{
+    bool differs = pod->main_end != old->main_end;
+    for (size_t i = 0; !differs && i < pod->main_end; i++) {
+        differs = !tt_size_equal(&pod->containers[i].desired, &old->containers[i].desired);
+    }
+    return differs;
+}
+
+void sync_close_gate(struct sync_pod *sp, const struct pod *pod)
+{
+    if (has_gate(pod) && (!has_gate(sp->pod) || is_resized(pod, sp->pod))) {
+        sp->gate_expiry_ms = sync_mono_ms(sp->sync) + GATE_TIMEOUT_MS;
+    }
+}
+
+bool sync_awaits_gate(const struct sync_pod *sp)
+{
+    return sp->gate_expiry_ms != 0 && sp->pod != NULL && !sp->is_admitted &&
+           sync_observed(sp->sync, sp).sandbox_count == 0;
+}
+
+void sync_open_gate(struct sync_pod *sp)
+{
+    if (sp->gate_expiry_ms == 0) {
+        return;
+    }
+    uint64_t now_ms = sync_mono_ms(sp->sync);
+    if (has_gate(sp->pod) && now_ms < sp->gate_expiry_ms) {
+        sync_requeue(sp, sp->gate_expiry_ms - now_ms);
+    } else {
+        sp->gate_expiry_ms = 0;
+        sync_requeue(sp, 0);
+    }
 }

@@ -101,6 +101,22 @@ class PreemptionTest(unittest.TestCase):
         self.preempt()
         self.assert_preemptor_runs()
 
+    def test_allocation_gate(self):
+        def is_gated(method, path, body=None, headers=None):
+            response = self.api.call(method, path, body, headers)
+            self.assertLess(response.code, 300, response.text)
+            return "tutti.dev/allocation-gate" in response.json["metadata"].get("annotations", {})
+
+        manifest = self.manifest("gated", {"requests": {"cpu": "5m"}})
+        self.assertFalse(is_gated("POST", PROD + "?dryRun=All", manifest))
+        self.assertTrue(is_gated("POST", TENANT, manifest))
+        strategic = {"Content-Type": "application/strategic-merge-patch+json"}
+        for cpu, grows in ("9m", True), ("2m", False):
+            wait_for("the gate's removal", lambda: not is_gated("GET", TENANT + "/gated"))
+            container = {"name": "main", "resources": {"requests": {"cpu": cpu}}}
+            patch = {"spec": {"containers": [container]}}
+            self.assertEqual(is_gated("PATCH", TENANT + "/gated/resize", patch, strategic), grows)
+
     def test_continual_updates(self):
         def update(client, i):
             client.call("PATCH", TENANT + "/busy", {"metadata": {"labels": {"a": str(i)}}}, MERGE)

@@ -145,7 +145,9 @@ class Rightsizing(unittest.TestCase):
             self.cluster.call("GET", f"{ns}/pods/stuck")).get("resources"))  # fmt: skip
         body = {"spec": {"containers": [{"name": "main", "resources": SMALL}]}}
         self.cluster.call("PATCH", f"{ns}/pods/stuck/resize", body, PATCH)
-        self.create(PODS, pod("neighbour", container(IDLE, resources=large)))
+        neighbour = pod("neighbour", container(IDLE, resources=large))
+        neighbour["spec"]["nodeName"] = "n1"  # the scheduler still counts the previous size
+        self.create(PODS, neighbour)
         self.addCleanup(self.cluster.call, "DELETE", f"{PODS}/neighbour?gracePeriodSeconds=0")
         found = self.wait("neighbour", "is admitted or not",
                           lambda p: p["status"]["phase"] != "Pending")

@@ -11,6 +11,9 @@
 
 #define TT_RESERVATION_TABLE "node-reservations"
 #define TT_NOT_RESERVED      INT64_MIN
+/* The annotation of a tenant's bound pod whose requests the scheduler may not have observed. The
+ * agent postpones their allocation until a controller removes it (ADR 0618). */
+#define TT_ALLOCATION_GATE_ANNOTATION "tutti.dev/allocation-gate"
 
 /* Appends the JSON text of a reservation for pods of at least `priority`. */
 void tt_reservation_write(struct tt_buf *json, int64_t priority);

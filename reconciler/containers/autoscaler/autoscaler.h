@@ -2,7 +2,7 @@
  * runs in the scheduler's controller, because it simulates placements on the scheduler's cache
  * (ADR 0383). It writes a pool's status.nodeAutoscaling, on which the pool controller acts.
  *
- * Ownership: borrows the cache during a call, and leaves it unchanged.
+ * Ownership: borrows the cache during a call, and leaves its pods and nodes unchanged.
  * Thread: the engine's loop.
  * Errors: those of a pass. */
 #ifndef RECONCILER_CONTAINERS_AUTOSCALER_AUTOSCALER_H

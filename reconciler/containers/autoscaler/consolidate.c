@@ -70,7 +70,8 @@ static int load_pods(const struct node_pool *pool, struct candidate *candidate, 
         size_t used = movable_memory_used(pool->scaler->pass);
         r = movable_load(pool->scaler->pass, info, &candidate->pods[candidate->count++], err);
         if (!candidate->is_draining) {
-            movable_charge(pool->scaler->pass, pool->scaler->cache->simulation_buckets, info->ns, used);
+            movable_charge(pool->scaler->pass, pool->scaler->cache->simulation_buckets, info->ns,
+                           used);
         }
     }
     return r;

@@ -15,6 +15,7 @@
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/containers/autoscaler/growth.h"
 #include "reconciler/containers/scheduler/claims.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/ranking.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -268,21 +269,24 @@ static bool push_node(struct growth *growth, const struct node_pool *pool, int64
     return true;
 }
 
-/* Places an unplaced pod on one of the simulated nodes from index `first` on. */
-static bool place(struct growth *growth, const struct movable *pod, size_t first)
+/* Places an unplaced pod on one of the `count` simulated nodes from index `first` on. */
+static bool place_within(struct growth *growth, const struct movable *pod, size_t first,
+                         size_t count)
 {
     struct tenant *tenant = tenant_of(growth, pod->info->ns);
-    if (pod->info->node != NULL || tenant->is_done || tenant_is_spent(tenant) ||
-        first == growth->node_count ||
-        (growth->node_count - first == 1 &&
-         !tt_node_accepts(growth->nodes[first]->dedicated, pod->info->ns))) {
+    if (pod->info->node != NULL || tenant->is_done || tenant_is_spent(tenant) || count == 0 ||
+        (count == 1 && !tt_node_accepts(growth->nodes[first]->dedicated, pod->info->ns))) {
         return false;
     }
     tenant_charge(growth, NULL);
-    bool is_placed = simulation_place(growth->scaler->cache, pod, growth->nodes + first,
-                                      growth->node_count - first);
+    bool is_placed = simulation_place(growth->scaler->cache, pod, growth->nodes + first, count);
     tenant_charge(growth, tenant);
     return is_placed;
+}
+
+static bool place(struct growth *growth, const struct movable *pod, size_t first)
+{
+    return place_within(growth, pod, first, growth->node_count - first);
 }
 
 static void pop_nodes(struct growth *growth, size_t count)
@@ -355,6 +359,7 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
     option.cpu_milli = has_spare ? (int64_t)growth->nodes[first]->allocatable.cpu_milli : 0;
     for (size_t i = 0; i < growth->pod_count; i++) {
         const struct movable *pod = &growth->pods[i];
+        growth->is_packed[i] = false;
         if (!place(growth, pod, first)) {
             continue;
         }
@@ -372,6 +377,7 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
             continue;
         }
         option.pods++;
+        growth->is_packed[i] = true;
         if (is_first) {
             has_spare = ++option.nodes < headroom && push_node(growth, pool, location);
         }
@@ -409,6 +415,7 @@ static void evaluate(struct growth *growth, struct node_pool *pool, bool is_prob
             growth->best = option;
             growth->best_pool = pool;
             growth->best_location = i;
+            memcpy(growth->is_in_best, growth->is_packed, sizeof growth->is_in_best);
         }
     }
 }
@@ -480,6 +487,74 @@ static void explain(struct growth *growth)
     }
 }
 
+/* ---- nominations ---- */
+
+struct candidate {
+    const struct movable *pod;
+    struct nomination_state nomination;
+};
+
+static int compare_candidates(const void *left, const void *right)
+{
+    const struct candidate *a = left, *b = right;
+    if (a->nomination.sequence != b->nomination.sequence) {
+        return a->nomination.sequence < b->nomination.sequence ? -1 : 1;
+    }
+    return compare_pods(a->pod, b->pod);
+}
+
+/* Nominates the pod for its simulated node. Only a shared pool qualifies, because a tenant can give
+ * the members of its own pool any name. */
+static void nominate(struct growth *growth, const struct pod_info *pod)
+{
+    for (size_t i = 0; pod->node != NULL && i < growth->node_count; i++) {
+        const struct origin *origin = &growth->origins[i];
+        if (growth->nodes[i] == pod->node &&
+            tenant_of(growth, origin->pool->view.ref.ns)->is_trusted) {
+            nominations_set(growth->scaler->cache, pod, origin->member);
+            return;
+        }
+    }
+    nominations_cancel(growth->scaler->cache, pod);
+}
+
+/* Places pods on the upcoming nodes in the order of their nominations, and on their nominated nodes
+ * if possible. A pod that is not placed remains for the options. */
+static void place_and_nominate(struct growth *growth)
+{
+    TT_AUTO_FREE struct candidate *all = tt_xcalloc(growth->pod_count + 1, sizeof *all);
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        const struct movable *pod = &growth->pods[i];
+        all[i] = (struct candidate){pod, nominations_get(growth->scaler->cache, pod->info)};
+    }
+    qsort(all, growth->pod_count, sizeof *all, compare_candidates);
+    for (const struct candidate *at = all; at < all + growth->pod_count; at++) {
+        for (size_t i = 0; at->nomination.node.len > 0 && i < growth->node_count; i++) {
+            if (tt_str_eq(growth->origins[i].member, at->nomination.node) &&
+                place_within(growth, at->pod, i, 1)) {
+                break;
+            }
+        }
+        if (at->nomination.node.len == 0 && at->nomination.sequence != UINT64_MAX) {
+            (void)place(growth, at->pod, 0); /* a pool has grown for it */
+        }
+    }
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        (void)place(growth, all[i].pod, 0); /* `nominate` reads the result from the pod */
+        nominate(growth, all[i].pod->info);
+    }
+}
+
+/* Gives the pods of the best option precedence on the members that the pool is about to add. */
+static void nominate_best(struct growth *growth)
+{
+    for (size_t i = 0; i < growth->pod_count; i++) {
+        if (growth->is_in_best[i]) {
+            nominations_set(growth->scaler->cache, growth->pods[i].info, TT_STR(""));
+        }
+    }
+}
+
 /* ---- the pass ---- */
 
 /* Places pods on the nodes that are being created. Returns false if shared ones are missing, so
@@ -503,9 +578,7 @@ static bool place_on_upcoming(struct growth *growth)
             pop_nodes(growth, first);
         }
     }
-    for (size_t i = 0; i < growth->pod_count; i++) {
-        (void)place(growth, &growth->pods[i], 0); /* or it remains for the options */
-    }
+    place_and_nominate(growth);
     return true;
 }
 
@@ -602,6 +675,7 @@ static void grow_best(struct growth *growth)
         }
         struct tenant *tenant = tenant_of(growth, growth->best_pool->view.ref.ns);
         if (tenant->is_trusted) {
+            nominate_best(growth);
             break;
         }
         tenant->is_done = true;
@@ -622,6 +696,7 @@ static void grow_best(struct growth *growth)
 int grow_reconcile(const struct autoscaler *scaler, struct tt_err *err)
 {
     const struct sched_cache *cache = scaler->cache;
+    nominations_prune(scaler->cache);
     if (!tt_list_empty(&cache->active) || !tt_list_empty(&cache->retry) ||
         sched_shares_wait_ms(&cache->shares) > 0) {
         tt_pass_requeue_after(scaler->pass, NODE_POOL_PERIOD_MS);

@@ -86,8 +86,10 @@ struct growth {
     struct growth_option best;
     struct node_pool *best_pool; /* NULL: no location fits */
     int64_t best_location;
-    bool has_displaced; /* tenant_is_displaced has returned true */
-    bool may_reserve;   /* no location fits a pod without a reservation */
+    bool is_packed[PODS_MAX];  /* for each pod, whether the last evaluated option has room for it */
+    bool is_in_best[PODS_MAX]; /* the same for `best` */
+    bool has_displaced;        /* tenant_is_displaced has returned true */
+    bool may_reserve;          /* no location fits a pod without a reservation */
     uint64_t last_samples_id;
     struct tt_map *tenants; /* owned; namespace → struct tenant */
     struct tenant others;   /* shared by the namespaces beyond TENANTS_MAX */

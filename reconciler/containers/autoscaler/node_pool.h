@@ -107,7 +107,8 @@ size_t movable_memory_used(const struct tt_pass *pass);
 void movable_charge(const struct tt_pass *pass, struct tt_map *buckets, struct tt_str ns,
                     size_t used_before);
 /* Reports whether the token bucket of `ns` is empty, so that its pods are skipped. */
-bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets, struct tt_str ns);
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets,
+                          struct tt_str ns);
 /* Reports whether the pass has used so much memory, in its arena or to admit evictions, that it
  * should load no more pods. */
 bool movable_lacks_memory(const struct tt_pass *pass);

@@ -27,7 +27,8 @@ void movable_charge(const struct tt_pass *pass, struct tt_map *buckets, struct t
     }
 }
 
-bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets, struct tt_str ns)
+bool movable_is_throttled(const struct tt_pass *pass, const struct tt_map *buckets,
+                          struct tt_str ns)
 {
     return deadlines_remaining_ms(buckets, ns, pass->monotonic_ms) > BURST_MS;
 }

@@ -4,8 +4,8 @@
 #include "base/share.h"
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/containers/autoscaler/growth.h"
-#include "reconciler/containers/scheduler/deadlines.h"
 #include "reconciler/containers/scheduler/default_quota.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/reservation.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -152,7 +152,9 @@ static bool needs_reservation(struct growth *growth, const struct node_info *nod
 {
     for (const struct movable *pod = growth->pods; pod < growth->pods + growth->pod_count; pod++) {
         if (pod->info->node == node &&
-            count_unusable(growth, pod, samples, false) >= UNUSABLE_NODES_MAX &&
+            (count_unusable(growth, pod, samples, false) >= UNUSABLE_NODES_MAX ||
+             nominations_get(growth->scaler->cache, pod->info).failure_count >=
+                 UNUSABLE_NODES_MAX) &&
             can_reserve(growth, pod, samples)) {
             return true;
         }
@@ -175,12 +177,8 @@ int tenant_reserve_nodes(struct growth *growth, struct tt_err *err)
             samples_fini(&samples);
             samples = samples_collect(growth, origin->pool, origin->location);
         }
-        /* Renew a reservation even if the usable nodes that have joined since are the majority. */
-        bool is_renewed = drain_count(growth->nodes[i]) > 0 &&
-                          deadlines_remaining_ms(scaler->cache->joining_holds, origin->member,
-                                                 scaler->pass->monotonic_ms) > 0;
-        if (is_renewed || needs_reservation(growth, growth->nodes[i], &samples)) {
-            r = reservation_hold_joining(scaler->pass, scaler->cache, origin->member, err);
+        if (needs_reservation(growth, growth->nodes[i], &samples)) {
+            r = reservation_add_joining(scaler->pass, scaler->cache, origin->member, err);
         }
     }
     samples_fini(&samples);
@@ -207,7 +205,7 @@ static bool fits_beside_others(const struct node_info *node, const struct pod_in
 /* Reports whether the node counts toward the share of the pod's namespace. An empty node counts if
  * it has the requested location, because a tenant can delete its pods and occupy it later. */
 static bool counts_toward_share(const struct tenant *tenant, const struct pod_info *pod,
-                    const struct node_info *node, bool is_same_location)
+                                const struct node_info *node, bool is_same_location)
 {
     bool has_pod = false, has_daemon = false;
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
@@ -245,9 +243,10 @@ static int64_t count_used_members(const struct tenant *tenant, const struct pod_
     int64_t count = 0;
     for (size_t i = 0; tenant->has_share && i < samples->pool->count; i++) {
         const struct pool_node *member = &samples->pool->nodes[i];
-        count += pool_node_is_adopted(member) && !pool_node_is_retired(member) &&
-                 member->node->is_ready && !member->node->is_cordoned &&
-                 counts_toward_share(tenant, pod, member->node, member->location == samples->location);
+        count +=
+            pool_node_is_adopted(member) && !pool_node_is_retired(member) &&
+            member->node->is_ready && !member->node->is_cordoned &&
+            counts_toward_share(tenant, pod, member->node, member->location == samples->location);
     }
     return count;
 }
@@ -271,8 +270,8 @@ bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
     int64_t count = tenant->used_count;
     for (size_t i = 0; tenant->has_share && i + 1 < growth->node_count; i++) {
         const struct origin *origin = &growth->origins[i];
-        count += origin->pool == pool &&
-                 counts_toward_share(tenant, pod, growth->nodes[i], origin->location == samples->location);
+        count += origin->pool == pool && counts_toward_share(tenant, pod, growth->nodes[i],
+                                                             origin->location == samples->location);
     }
     tenant_charge(growth, tenant);
     return !tenant->has_share || count < share;

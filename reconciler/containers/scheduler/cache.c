@@ -12,6 +12,7 @@
 #include "model/object/keys.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/deadlines.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/engine/cost/resize.h"
 
@@ -62,7 +63,7 @@ struct sched_cache *sched_cache_new(void)
     cache->counts = selector_counts_new();
     cache->eviction_buckets = deadlines_new();
     cache->simulation_buckets = deadlines_new();
-    cache->joining_holds = deadlines_new();
+    cache->nominations = nominations_new();
     sched_shares_init(&cache->shares);
     for (size_t i = 0; i < SCHED_RUNS; i++) {
         tt_list_init(&cache->assumed[i]);
@@ -78,7 +79,7 @@ void sched_cache_free(struct sched_cache *cache)
         selector_counts_free(cache->counts);
         tt_map_free(cache->eviction_buckets);
         tt_map_free(cache->simulation_buckets);
-        tt_map_free(cache->joining_holds);
+        nominations_free(cache->nominations);
         sched_shares_fini(&cache->shares);
         tt_free(cache->free_slots);
         tt_free(cache->nodes);

@@ -45,19 +45,21 @@ struct node_info {
     /* By its unfinished bound and assumed pods. A namespace counts with at most its pod slots,
      * because the agent starts no further ones, and may not even reject them. */
     struct resources requested;
-    struct tt_map *pod_counts; /* owned; namespace to the number (uintptr_t) of its `pods` */
-    size_t index;              /* in `nodes`, while the Node exists */
-    uint32_t slot;             /* its unique index in the selector counts */
-    struct tt_list pods;       /* by on_node; the pods summed in `requested` */
-    struct tt_list nominees;   /* by nomination; pods that preempted others here */
-    uint64_t reserved_until_ms;    /* monotonic; see reservation_renew */
+    struct tt_map *pod_counts;  /* owned; namespace to the number (uintptr_t) of its `pods` */
+    size_t index;               /* in `nodes`, while the Node exists */
+    uint32_t slot;              /* its unique index in the selector counts */
+    struct tt_list pods;        /* by on_node; the pods summed in `requested` */
+    struct tt_list nominees;    /* by nomination; pods that preempted others here */
+    uint64_t reserved_until_ms; /* monotonic; see reservation_renew */
     int64_t reserved_priority;
+    const struct nominated_node *nominated; /* borrowed; see nominations.h; may be NULL */
 };
 /* The attempts to preempt a pod. */
 struct evictions {
-    uint64_t revision;   /* of the pod at the last attempt */
-    uint64_t count;      /* of its revisions that had an attempt */
-    uint64_t overdue_ms; /* monotonic; when it is force-deleted; 0: not scheduled */
+    uint64_t revision;       /* of the pod at the last attempt */
+    uint64_t count;          /* of its revisions that had an attempt */
+    uint64_t expired_ms;     /* monotonic; when its grace period was seen to be over; 0: not yet */
+    uint64_t lease_revision; /* of its node's Lease once the agent had to kill it; 0: not yet */
 };
 struct pod_info {
     struct tt_list link;         /* in a queue or assumed list; otherwise unlinked */
@@ -108,7 +110,7 @@ struct sched_cache {
     bool has_deferred_retry; /* a change during the deferral may have unblocked them */
     /* Owned deadlines (deadlines.h) of the node autoscaler: */
     struct tt_map *eviction_buckets, *simulation_buckets; /* by namespace; see movable_charge */
-    struct tt_map *joining_holds;                 /* by node; see reservation_hold_joining */
+    struct nominations *nominations;                      /* owned */
 };
 
 struct sched_cache *sched_cache_new(void);

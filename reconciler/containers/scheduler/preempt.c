@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/victim.h"
 
 enum { NAMESPACES_MAX = 1 << 22 }; /* as many as the cache has pods */
@@ -101,6 +102,7 @@ static size_t list_candidates(struct trial *trial, struct pod_info ***ret_pods)
     size_t count = 0, capacity = 0;
     struct pod_info **pods = NULL;
     resources_add_relevant(&trial->used, &node->requested, 1, demand->requests);
+    nominations_add_reserved(node, demand->self, &trial->used);
     for (struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         if (!is_preemptible(trial, pod)) {

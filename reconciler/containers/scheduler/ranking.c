@@ -5,6 +5,7 @@
 
 #include "model/kinds/workloads/node_pressure.h"
 #include "reconciler/containers/scheduler/affinity.h"
+#include "reconciler/containers/scheduler/nominations.h"
 
 enum {
     RANKINGS_MAX = 8,
@@ -45,6 +46,7 @@ static void sum_reserved(const struct ranking *ranking, const struct node_info *
 {
     *ret_taken = (struct resources){.cpu_milli = 0};
     resources_add_relevant(ret_taken, &node->requested, 1, &ranking->requests);
+    nominations_add_reserved(node, ranking->self, ret_taken);
     for (const struct tt_list *at = node->nominees.next; at != &node->nominees; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, nomination);
         if (pod != ranking->self && pod->priority >= ranking->priority) {
@@ -67,7 +69,7 @@ static enum filter_result filter_resources(struct ranking *ranking, const struct
         sched_cache_slots_left(node, ranking->self->ns) <= 0) {
         return NO_NAMESPACE_SLOT;
     }
-    if (tt_list_empty(&node->nominees)) {
+    if (tt_list_empty(&node->nominees) && node->nominated == NULL) {
         return lacks[resources_check(&node->allocatable, &node->requested, &ranking->requests,
                                      &ranking->extra)];
     }
@@ -306,7 +308,7 @@ struct node_info *rankings_choose(struct rankings *rankings, const struct sched_
 {
     const struct resources *requests = demand->requests;
     bool is_shared = demand->node.len == 0 && requests->extras == NULL && requests->ports == NULL &&
-                     demand->self->nominee == NULL;
+                     demand->self->nominee == NULL && !nominations_is_active(cache, demand->self);
     struct ranking *ranking = is_shared ? find(rankings, demand) : NULL;
     if (ranking == NULL) {
         const struct counted_pod *counted = &demand->self->counted;

@@ -3,13 +3,13 @@
 #include <stdio.h>
 
 #include "model/kinds/workloads/node_reservation.h"
-#include "reconciler/containers/scheduler/deadlines.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/victim.h"
 
 #define ROW_PREFIX "t/" TT_RESERVATION_TABLE "/"
 
-enum { TTL_MS = 2 * RESERVATIONS_PERIOD_MS, RESYNC_MS = 60000, JOINING_HOLD_MS = 30000 };
+enum { TTL_MS = 10000, RESYNC_MS = 60000 };
 
 static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority, struct tt_err *err)
 {
@@ -60,9 +60,9 @@ static int lower(struct tt_pass *pass, const struct sched_cache *cache, const st
     const struct pod_info *pod = node != NULL ? highest_nominee(pass, node) : NULL;
     int64_t priority = pod != NULL ? pod->priority : TT_NOT_RESERVED;
     int64_t stored = tt_reservation_priority(row->value.bytes);
-    bool is_active =
-        node != NULL && pass->monotonic_ms < node->reserved_until_ms && node->reserved_priority >= stored;
-    is_active |= deadlines_remaining_ms(cache->joining_holds, name, pass->monotonic_ms) > 0;
+    bool is_active = node != NULL && pass->monotonic_ms < node->reserved_until_ms &&
+                     node->reserved_priority >= stored;
+    is_active |= nominations_await(cache, name);
     return is_active || priority >= stored ? TT_OK : write_row(pass, name, priority, err);
 }
 
@@ -101,9 +101,8 @@ void reservation_renew(const struct tt_pass *pass, struct node_info *node, int64
     }
 }
 
-int reservation_hold_joining(struct tt_pass *pass, const struct sched_cache *cache,
-                             struct tt_str name, struct tt_err *err)
+int reservation_add_joining(struct tt_pass *pass, const struct sched_cache *cache,
+                            struct tt_str name, struct tt_err *err)
 {
-    deadlines_set(cache->joining_holds, name, pass->monotonic_ms, JOINING_HOLD_MS);
-    return reservation_raise(pass, name, 1, err);
+    return nominations_await(cache, name) ? reservation_raise(pass, name, 1, err) : TT_OK;
 }

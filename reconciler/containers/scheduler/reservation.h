@@ -12,7 +12,7 @@
 
 #define RESERVATIONS_KEY "*reservations" /* no object has this name */
 
-enum { RESERVATIONS_PERIOD_MS = 5000 };
+enum { RESERVATIONS_PERIOD_MS = 1000 };
 
 /* Adds a write that reserves the node for `priority`, unless it is reserved for at least that
  * priority or the pass already writes its reservation. */
@@ -26,8 +26,8 @@ int reservations_reconcile(struct tt_pass *pass, const struct sched_cache *cache
  * the pods that it receives together in any order. */
 void reservation_renew(const struct tt_pass *pass, struct node_info *node, int64_t priority);
 /* Keeps the pods that tenants bind directly off the node `name`, which need not exist yet, unless
- * their priority is positive. The reservation expires 30 seconds after the last call. */
-int reservation_hold_joining(struct tt_pass *pass, const struct sched_cache *cache,
-                             struct tt_str name, struct tt_err *err) TT_MUST_USE;
+ * their priority is positive. The reservation ends with the node's nominations (nominations.h). */
+int reservation_add_joining(struct tt_pass *pass, const struct sched_cache *cache,
+                            struct tt_str name, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/schema/quantity.h"
 
@@ -175,6 +176,29 @@ static void add_init_containers(yyjson_val *list, struct resources *res)
     resources_fini(&peak);
 }
 
+/* Raises `requests` to the sizes that the node may still have allocated after a decrease. */
+static void raise_to_allocated(const struct tt_view *pod, struct resources *requests)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    struct tt_str sizes = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(pod->root, "metadata.annotations"), TT_HELD_SIZES_ANNOTATION));
+    tt_i128 cpu_milli = 0, memory = 0;
+    yyjson_val *container;
+    size_t i, n;
+    for (size_t k = 0; sizes.len > 0 && k < 2; k++) {
+        yyjson_arr_foreach(tt_json_get(pod->root, lists[k]), i, n, container)
+        {
+            const struct tt_size size = tt_held_size_next(&sizes);
+            if (k == 0 || tt_pod_is_sidecar(container)) {
+                cpu_milli += size.requests[TT_CPU];
+                memory += size.requests[TT_MEMORY];
+            }
+        }
+    }
+    requests->cpu_milli = cpu_milli > requests->cpu_milli ? cpu_milli : requests->cpu_milli;
+    requests->memory = memory > requests->memory ? memory : requests->memory;
+}
+
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res)
 {
     size_t index;
@@ -190,6 +214,7 @@ void resources_of_pod(const struct tt_view *pod, struct resources *ret_res)
         resources_fini(&one);
     }
     add_init_containers(tt_json_get(pod->root, "spec.initContainers"), ret_res);
+    raise_to_allocated(pod, ret_res);
     struct resources overhead = {.cpu_milli = 0};
     read_resources(tt_json_get(pod->root, "spec.overhead"), &overhead);
     resources_add(ret_res, &overhead);

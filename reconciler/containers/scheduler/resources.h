@@ -23,8 +23,9 @@ struct resources {
 };
 /* Computes a pod's requests. Each resource is the sum over its containers and sidecars or, if
  * larger, the peak of an init container plus the sidecars started before it; the pod's overhead is
- * then added. Includes its host ports and a pod count of 1. Invalid and
- * negative amounts count as 0. The caller frees *ret_res with resources_fini. */
+ * then added. A decrease counts only once the node has applied it. Includes its host ports and a
+ * pod count of 1. Invalid and negative amounts count as 0. The caller frees *ret_res with
+ * resources_fini. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
 /* Reads a Node's status.allocatable into *ret_res, which the caller frees with resources_fini. A
  * missing or zero pod limit becomes 110. Missing ephemeral-storage, as in the template of a pool,

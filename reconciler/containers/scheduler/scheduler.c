@@ -27,6 +27,7 @@
 #include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/default_quota.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/containers/scheduler/preempt.h"
 #include "reconciler/containers/scheduler/price_score.h"
@@ -606,6 +607,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     uint64_t used_ns = 0;
     self->cache->shares.now_ms = pass->monotonic_ms;
     sched_cache_begin(self->cache, rec.run);
+    nominations_update(self->cache, pass);
     rankings_begin(self->rankings);
     update_price_scores(self, pass);
     while ((pod = sched_cache_pop(self->cache)) != NULL) {
@@ -666,6 +668,16 @@ static bool observe_pod(struct scheduler *self, const struct tt_change *change, 
     return has_work;
 }
 
+/* Applies a change of the Node `name`. Returns whether a pod is queued. */
+static bool observe_node(struct scheduler *self, const struct tt_change *change, struct tt_str name,
+                         struct tt_observer *observer)
+{
+    if (self->has_pools) { /* the node autoscaler may have reserved the node */
+        tt_observe_add(observer, TT_STR(RESERVATIONS_KEY), RESERVATIONS_PERIOD_MS);
+    }
+    return sched_cache_update_node(self->cache, observer, change, name);
+}
+
 static void observe_schedule(struct tt_controller *base, const struct tt_change *change,
                              const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -685,7 +697,7 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
         has_work = observe_pod(self, change, ref->ns, observer);
     } else if (tt_str_eq(ref->resource, TT_STR("nodes"))) {
-        has_work = sched_cache_update_node(self->cache, observer, change, ref->name);
+        has_work = observe_node(self, change, ref->name, observer);
     } else if (tt_str_eq(ref->resource, TT_STR("namespaces"))) {
         has_work = sched_cache_update_namespace(self->cache, observer, change, ref->name);
     } else if (tt_str_eq(ref->resource, TT_STR("resourcequotas"))) {

@@ -9,6 +9,7 @@
 
 enum {
     CONFLICTS_MAX = 10, /* more than the updates of a pod that is starting */
+    KILL_MS = 5000,     /* after the grace period, the agent stops the sandbox (ADR 0511) */
     OVERDUE_MS = 60000, /* an unreachable node is no longer ready by then */
 };
 
@@ -116,20 +117,34 @@ bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemp
     return false;
 }
 
+/* Reports whether the agent of the pod's node has renewed its Lease since the first call. */
+static bool has_heartbeat(const struct tt_pass *pass, struct pod_info *pod)
+{
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("o/coordination.k8s.io/leases/kube-node-lease/%s", pod->node->name);
+    const struct tt_item *lease = tt_version_get(pass->version, tt_str_c(key));
+    if (lease != NULL && pod->evictions.lease_revision == 0) {
+        pod->evictions.lease_revision = lease->mod_revision;
+    }
+    return lease != NULL && lease->mod_revision != pod->evictions.lease_revision;
+}
+
 /* Only the monotonic time on a ready node counts, so that the agent has had time to stop the pod
- * even after a clock jump or an outage. */
+ * even after a clock jump or an outage. A heartbeat shows that the agent was running when it had
+ * to kill the pod. */
 bool victim_update_overdue(const struct tt_pass *pass, struct pod_info *pod,
                            const struct pod_info *preemptor)
 {
     if (pod->node->arena == NULL || !pod->node->is_ready || pod->deletion_ms == 0 ||
         pod->deletion_ms > pass->now_ms || !is_awaited(pass, pod, preemptor)) {
-        pod->evictions.overdue_ms = 0;
+        pod->evictions.expired_ms = pod->evictions.lease_revision = 0;
         return false;
     }
-    if (pod->evictions.overdue_ms == 0) {
-        pod->evictions.overdue_ms = pass->monotonic_ms + OVERDUE_MS;
+    if (pod->evictions.expired_ms == 0) {
+        pod->evictions.expired_ms = pass->monotonic_ms;
     }
-    return pass->monotonic_ms >= pod->evictions.overdue_ms;
+    uint64_t late_ms = pass->monotonic_ms - pod->evictions.expired_ms;
+    return late_ms >= OVERDUE_MS || (late_ms >= KILL_MS && has_heartbeat(pass, pod));
 }
 
 /* All nodes share the pass, so only the first attempt has a precondition. */

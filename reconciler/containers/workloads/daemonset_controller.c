@@ -24,6 +24,7 @@ enum {
     CHANGES_MAX = 50, /* creations, and also deletions, per pass */
     COUNT_MAX = 1 << 17,
     RETRY_MS = 5000,
+    RESERVED_RETRY_MS = 2000,
 };
 
 struct member {
@@ -229,7 +230,7 @@ static int retry_later(struct daemonset_pass *rec, struct tt_str node, struct tt
     const struct tt_item *row = NULL;
     int r = tt_pass_row(rec->pass, TT_STR(TT_RESERVATION_TABLE), node, &row, NULL);
     rec->is_rejected = r != TT_OK || row == NULL || rec->created == CHANGES_MAX;
-    rec->pass->requeue_after_ms = RETRY_MS;
+    tt_pass_requeue_after(rec->pass, rec->is_rejected ? RETRY_MS : RESERVED_RETRY_MS);
     tt_err_init(err);
     return TT_OK;
 }

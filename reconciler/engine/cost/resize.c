@@ -1,6 +1,7 @@
 /* Recognizes resizes among the changes of pods. tt_pass_resize is in pass.c. */
 #include "reconciler/engine/cost/resize.h"
 
+#include "model/kinds/autoscaling/pod_size.h"
 #include "reconciler/engine/engine.h"
 
 /* Returns metadata.generation without parsing the pod, because most changes are status updates. A
@@ -24,10 +25,24 @@ bool tt_pod_may_be_resized(const struct tt_item *pod)
     return generation_of(pod) > 1;
 }
 
+static bool has_previous_sizes(struct tt_observer *observer, const struct tt_item *pod)
+{
+    struct tt_view view;
+    return tt_observe_contains(observer, pod, TT_HELD_SIZES_ANNOTATION) &&
+           tt_observe_view(observer, pod, &view) &&
+           yyjson_obj_get(tt_json_get(view.root, "metadata.annotations"),
+                          TT_HELD_SIZES_ANNOTATION) != NULL;
+}
+
 bool tt_observe_is_resized(struct tt_observer *observer, const struct tt_change *change)
 {
     struct tt_view before, now;
-    return generation_of(change->prev) != generation_of(change->item) &&
+    uint64_t generation = generation_of(change->prev);
+    if (generation > 1 && has_previous_sizes(observer, change->prev) &&
+        !has_previous_sizes(observer, change->item)) {
+        return true;
+    }
+    return generation != generation_of(change->item) &&
            tt_observe_view(observer, change->prev, &before) &&
            tt_observe_view(observer, change->item, &now) &&
            !(tt_view_has_same(&before, &now, "spec.containers") &&

@@ -8,8 +8,8 @@
 
 #include "reconciler/engine/controller.h"
 
-/* Reports whether an update of a pod changes its containers or init containers, as a resize does.
- * Both change->prev and change->item must be set. */
+/* Reports whether an update of a pod changes its containers or init containers, as a resize does,
+ * or confirms a decrease. Both change->prev and change->item must be set. */
 bool tt_observe_is_resized(struct tt_observer *observer, const struct tt_change *change);
 /* Reports whether the stored pod may already have been resized: its metadata.generation exceeds 1,
  * as after any change of its spec. It does not tell whether a resize is allowed. */

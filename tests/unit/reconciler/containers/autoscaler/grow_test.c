@@ -151,7 +151,8 @@ static void incomplete_matching_does_not_add_a_second_node(void **state)
     world_free(world);
 }
 
-#define TENANTS "\"tutti.dev/tenants\":\"true\""
+#define CPU(amount) "\"cpu\":\"" amount "\""
+#define TENANTS     "\"tutti.dev/tenants\":\"true\""
 #define WHOLE_NODE                                                                                 \
     "\"containers\":[{\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"1\"}}" \
     "}]"
@@ -304,7 +305,7 @@ static void pod_that_a_tenant_displaces_gets_a_reserved_node(void **state)
 
 /* Asserts the Event of a pool in `pool_ns` for nine pods in "b" that each need their own node.
  * `setting` is the default quota's annotation, and `quota` the name of a quota on CPU. */
-static void check_share(const char *setting, const char *quota, const char *cpu,
+static void check_share(const char *setting, const char *quota, const char *requests,
                         const char *pool_ns, const char *event)
 {
     struct world *world = world_new();
@@ -318,10 +319,10 @@ static void check_share(const char *setting, const char *quota, const char *cpu,
     for (int i = 0; i < 9; i++) {
         TT_AUTO_FREE char *pod = tt_xasprintf(
             "{\"metadata\":{\"name\":\"p%d\"},\"spec\":{\"containers\":[{\"name\":\"c\","
-            "\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"%s\"}}}],\"affinity\":{"
+            "\"image\":\"i\",\"resources\":{\"requests\":{%s}}}],\"affinity\":{"
             "\"podAntiAffinity\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{"
             "\"topologyKey\":\"kubernetes.io/hostname\",\"labelSelector\":{}}]}}}}",
-            i, cpu);
+            i, requests);
         world_create(world, "v1", "Pod", "b", pod);
     }
     world_run(world);
@@ -335,11 +336,11 @@ static void check_share(const char *setting, const char *quota, const char *cpu,
 static void tenant_gets_three_quarters_of_a_shared_pool(void **state)
 {
     (void)state;
-    check_share("enabled", "tutti-default", "600m", "kube-system", "from 0 to 7");
-    check_share("enabled", "explicit", "1m", "kube-system", "from 0 to 7");
-    check_share("enabled", "explicit", "600m", "kube-system", "from 0 to 9");
-    check_share("disabled", "explicit", "1m", "kube-system", "from 0 to 9");
-    check_share("enabled", "explicit", "1m", "b", "from 0 to 9");
+    check_share("enabled", "tutti-default", CPU("600m"), "kube-system", "from 0 to 7");
+    check_share("enabled", "explicit", CPU("1m"), "kube-system", "from 0 to 7");
+    check_share("enabled", "explicit", CPU("600m"), "kube-system", "from 0 to 9");
+    check_share("disabled", "explicit", CPU("1m"), "kube-system", "from 0 to 9");
+    check_share("enabled", "explicit", CPU("1m"), "b", "from 0 to 9");
 }
 
 static void pool_that_cannot_be_updated_does_not_fail_the_pass(void **state)
@@ -351,9 +352,136 @@ static void pool_that_cannot_be_updated_does_not_fail_the_pass(void **state)
     assert_false(grows(world));
 }
 
+static void memory_requests_do_not_exempt_nodes_from_the_share(void **state)
+{
+    (void)state;
+    check_share("enabled", "explicit", CPU("1m") ",\"memory\":\"5Gi\"", "kube-system",
+                "from 0 to 7");
+}
+
+#define DAEMON                                                                                     \
+    ",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"DaemonSet\","                    \
+    "\"name\":\"d\",\"uid\":\"u\",\"controller\":true}]"
+
+static void add_pod_to(struct world *world, const char *ns, const char *metadata, const char *node,
+                       const char *cpu)
+{
+    TT_AUTO_FREE char *pod = tt_xasprintf(
+        "{\"metadata\":{\"generateName\":\"p\"%s},\"spec\":{\"nodeName\":\"%s\",\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\",\"resources\":{\"requests\":{\"cpu\":\"%s\"}}}]}}",
+        metadata, node, cpu);
+    world_create(world, "v1", "Pod", ns, pod);
+}
+
+static void append_member(struct tt_object *pool)
+{
+    yyjson_mut_val *members = tt_json_mut_get(pool->root, "status.members");
+    if (members == NULL) {
+        members = yyjson_mut_arr(pool->doc);
+        assert_true(tt_json_set(pool->doc, pool->root, "status.members", members));
+    }
+    size_t count = yyjson_mut_arr_size(members);
+    const char *name = tt_arena_printf(pool->arena, "n%zu", count);
+    assert_true(yyjson_mut_arr_append(members, TT_JSON_BUILD(pool->doc, "{name: %}", TT_IN(name))));
+    assert_true(tt_json_set(pool->doc, pool->root, "status.nodeAutoscaling.replicas",
+                            yyjson_mut_uint(pool->doc, count + 1)));
+}
+
+/* Adds the next member to the shared pool, and runs the autoscaler before its node joins. */
+static void create_member(struct world *world)
+{
+    world_edit(world, world_ref(INFRA, "serverpools", "kube-system", "p"), append_member);
+    reconcile_growth(world);
+}
+
+static void join(struct world *world, const char *name)
+{
+    add_node(world, name, "");
+    world_edit(world, world_ref("", "nodes", "", name), adopt);
+}
+
+static void nodes_that_other_daemon_sets_fill_do_not_count_toward_the_share(void **state)
+{
+    struct world *world = daemon_world(TENANTS ",\"tutti.dev/default-quota\":\"enabled\"");
+    (void)state;
+    force_delete_pod(world, "web");
+    for (char name[] = "n0"; name[1] < '7'; name[1]++) {
+        create_member(world);
+        join(world, name);
+        add_pod_to(world, "b", DAEMON, name, "1m");
+        add_pod_to(world, "default", DAEMON, name, "600m");
+    }
+    add_pod_to(world, "b", "", "", "500m");
+    schedule(world);
+    assert_true(grows(world));
+}
+
+/* Returns a world in which "n0" was added for the pod "web". Two larger pods are also pending. */
+static struct world *contested_world(void)
+{
+    struct world *world = daemon_world(TENANTS);
+    reconcile_growth(world);
+    add_pod_to(world, "b", "", "", "900m");
+    schedule(world);
+    create_member(world);
+    add_pod_to(world, "b", DAEMON, "", "900m");
+    return world;
+}
+
+static void new_node_goes_to_the_pod_for_which_it_was_added(void **state)
+{
+    struct world *world = contested_world();
+    (void)state;
+    add_pod(world, "small", CPU("400m"), "");
+    join(world, "n0");
+    schedule(world);
+    assert_string_equal(node_of(world, "web"), "n0");
+    assert_string_equal(node_of(world, "small"), "n0");
+    world_free(world);
+}
+
+static void unused_nomination_expires(void **state)
+{
+    struct world *world = contested_world();
+    (void)state;
+    force_delete_pod(world, "web");
+    add_pod(world, "web", CPU("500m"), "\"nodeSelector\":{\"a\":\"b\"},");
+    join(world, "n0");
+    schedule(world);
+    assert_false(world_has_event(world, "Successfully assigned"));
+    world->now_ms += 5000;
+    schedule(world);
+    assert_true(world_has_event(world, "Successfully assigned"));
+    world_free(world);
+}
+
+static void node_is_reserved_against_bound_pods_until_the_binding(void **state)
+{
+    struct world *world = daemon_world(TENANTS);
+    (void)state;
+    for (char name[] = "n0"; name[1] < '2'; name[1]++) {
+        create_member(world);
+        join(world, name);
+        add_pod_to(world, "b", "", name, "900m");
+        schedule(world);
+    }
+    create_member(world);
+    join(world, "n2");
+    assert_true(is_third_member_reserved(world));
+    schedule(world);
+    assert_string_equal(node_of(world, "web"), "n2");
+    assert_false(is_third_member_reserved(world));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(memory_requests_do_not_exempt_nodes_from_the_share),
+        cmocka_unit_test(nodes_that_other_daemon_sets_fill_do_not_count_toward_the_share),
+        cmocka_unit_test(new_node_goes_to_the_pod_for_which_it_was_added),
+        cmocka_unit_test(unused_nomination_expires),
+        cmocka_unit_test(node_is_reserved_against_bound_pods_until_the_binding),
         cmocka_unit_test(template_of_a_tenants_daemon_set_does_not_prevent_growth),
         cmocka_unit_test(daemon_set_counts_only_on_the_nodes_of_its_namespace),
         cmocka_unit_test(daemon_pods_that_fill_each_new_node_cause_limited_growth),

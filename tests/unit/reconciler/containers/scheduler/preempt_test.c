@@ -2,6 +2,7 @@
  * its pods on a node with one CPU. */
 #include "tests/unit/reconciler/containers/nodes.h"
 
+#include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/storable.h"
 #include "reconciler/containers/containers.h"
@@ -332,9 +333,56 @@ static void later_deletion_does_not_spare_an_overdue_pod(void **state)
     assert_true(is_bound(*state));
 }
 
+static void heartbeat_after_the_kill_deadline_ends_the_wait(void **state)
+{
+    const struct tt_object_ref lease =
+        world_ref("coordination.k8s.io", "leases", "kube-node-lease", "n0");
+    world_create(*state, "coordination.k8s.io/v1", "Lease", "kube-node-lease",
+                 "{\"metadata\":{\"name\":\"n0\"}}");
+    add_pod(*state, "a", HALF, BOUND);
+    preempt_from(*state, "prod");
+    advance(*state, 30);
+    world_edit(*state, lease, toggle_label);
+    advance(*state, 3);
+    assert_false(is_bound(*state));
+    world_edit(*state, lease, toggle_label);
+    assert_true(is_bound(*state));
+}
+
+static void record_decrease(struct tt_object *pod)
+{
+    assert_true(
+        tt_json_set(pod->doc, pod->root, "metadata.generation", yyjson_mut_int(pod->doc, 2)));
+    assert_int_equal(
+        tt_object_annotate(pod, TT_STR(TT_HELD_SIZES_ANNOTATION), TT_STR("c=1/1/0/0"), NULL), 0);
+}
+
+static void confirm_decrease(struct tt_object *pod)
+{
+    assert_int_equal(tt_object_annotate(pod, TT_STR(TT_HELD_SIZES_ANNOTATION), TT_STR(""), NULL),
+                     0);
+}
+
+static void decrease_is_reused_only_after_the_node_confirms_it(void **state)
+{
+    add_pod(*state, "a", HALF, BOUND);
+    world_edit(*state, pod_ref("a"), record_decrease);
+    world_edit(*state, pod_ref("a"), toggle_label); /* the cache reads the pod again */
+    add_pod(*state, "b", HALF, "");
+    advance(*state, 1);
+    assert_string_equal(node_of(*state, "b"), "");
+    world_edit(*state, pod_ref("a"), confirm_decrease);
+    advance(*state, 1);
+    assert_string_equal(node_of(*state, "b"), "n0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(heartbeat_after_the_kill_deadline_ends_the_wait, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(decrease_is_reused_only_after_the_node_confirms_it, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(later_deletion_does_not_spare_an_overdue_pod, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(overdue_pod_that_is_not_in_the_way_is_kept, setup,

@@ -10,6 +10,7 @@
 
 #include "base/rng.h"
 #include "lib/json/json.h"
+#include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/ranking.h"
 
 enum { NODES = 40, KINDS_OF_PODS = 12, STEPS = 3000 };
@@ -66,6 +67,7 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
     }
     scene->cache.nodes = scene->order;
     scene->cache.node_count = NODES;
+    scene->cache.nominations = nominations_new();
     for (size_t i = 0; i < KINDS_OF_PODS; i++) {
         char json[256];
         (void)snprintf(json, sizeof json,
@@ -119,6 +121,7 @@ static void shared_ranking_matches_a_fresh_ranking(void **state)
     }
     assert_in_range(placed, 100, STEPS - 100); /* both outcomes occurred */
     rankings_free(shared);
+    nominations_free(scene.cache.nominations);
     tt_map_free(scene.pod_counts);
     tt_arena_free(scene.arena);
 }
@@ -142,6 +145,7 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     }
     assert_in_range(evaluated, NODES, 3 * NODES);
     rankings_free(shared);
+    nominations_free(scene.cache.nominations);
     tt_map_free(scene.pod_counts);
     tt_arena_free(scene.arena);
 }
