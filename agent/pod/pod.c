@@ -243,7 +243,7 @@ struct pod_resources pod_requests(const struct pod *pod)
         int64_t memory = 0;
         (void)pod_quantity(&pod->containers[i], "requests", "cpu", &cpu); /* 0 if absent */
         (void)pod_quantity(&pod->containers[i], "requests", "memory", &memory);
-        /* The scheduler reuses a decrease at once, even if a hook delays its allocation. */
+        /* A decrease counts at once, even if a hook delays its allocation. */
         const int64_t *desired = pod->containers[i].desired.requests;
         cpu = cpu < desired[TT_CPU] ? cpu : desired[TT_CPU];
         memory = memory < desired[TT_MEMORY] ? memory : desired[TT_MEMORY];
