@@ -29,7 +29,7 @@ struct resource_pass {
     struct tt_str secret_problem;        /* why the connection Secret cannot be written, or "" */
     struct resource_state state;
     int64_t applies;          /* of this spec since the last refresh that found no difference */
-    bool is_provider_changed; /* the resource is missing since its Provider changed */
+    bool is_provider_changed; /* a change of its Provider blocks the next action */
     bool is_waiting;          /* waiting for a repair slot */
 };
 
@@ -65,9 +65,14 @@ yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val
  * one, and the one with which a run last found the resource. Requires res->pass. Returns false if
  * the arena is full. */
 bool resource_record_provider(struct resource_pass *res) TT_MUST_USE;
-/* Reports whether the Provider's settings or Secrets have changed since a run last found the
- * resource. Returns false if no run has recorded them. Requires res->pass. */
-bool resource_has_provider_changed(const struct resource_pass *res);
+/* Reports whether the last run used the Provider's current settings and Secrets. Requires
+ * res->pass. */
+bool resource_has_same_provider(const struct resource_pass *res);
+/* Sets res->is_provider_changed, and adjusts res->state to block the next action, if the resource
+ * is missing or would be replaced since its Provider changed. Requires res->pass. */
+void resource_check_provider(struct resource_pass *res);
+/* Returns the explanation for res->is_provider_changed. */
+struct tt_str resource_provider_message(const struct resource_pass *res);
 
 /* Returns the parsed annotation TT_PLAN_REQUEST, in which a Stack requests a provider's plan.
  * Returns NULL if it is absent or malformed, the annotation TT_PLAN_RESPONSE has the same ID, or
@@ -78,7 +83,7 @@ yyjson_val *resource_plan_request(const struct resource_pass *res);
 bool resource_propose(struct resource_pass *res, yyjson_val *request) TT_MUST_USE;
 /* Adds the update of the object's annotation TT_PLAN_RESPONSE to the pass. The response to
  * `request` has `error`, unless it is "", and the plan of the last run, if that served the
- * request. */
+ * request. A replacement that res->is_provider_changed blocks becomes an error. */
 int resource_respond(struct resource_pass *res, yyjson_val *request, struct tt_str error,
                      struct tt_err *err) TT_MUST_USE;
 /* Reports whether the object belongs to an existing Stack, which then performs its replacements. */

@@ -16,7 +16,6 @@
  */
 #include "api/admission/plugins/infra/retention.h"
 #include "lib/json/build.h"
-#include "model/object/repair.h"
 #include "model/stack/provider/plan.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
@@ -76,7 +75,8 @@ static bool is_same_request(const struct resource_pass *res)
 {
     static const char *const parts[] = {"provider", "arguments", "argumentSecrets", "import",
                                         "importSecret"};
-    if (yyjson_obj_get(res->run.request, "proposal") != NULL) {
+    if (yyjson_obj_get(res->run.request, "proposal") != NULL ||
+        (res->state.must_find && !resource_has_same_provider(res))) {
         return false;
     }
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
@@ -227,14 +227,7 @@ static void evaluate(struct resource_pass *res)
         .pending = res->taint.len > 0 ? PENDING_REPLACE : pending(res),
         .is_applied = tt_drift_is_applied(res->pass, &res->view, configuration_of(res)),
         .drift = tt_drift_policy_of(res->view.root)};
-    /* The resource may still exist in the previous account or region, and a creation would
-     * overwrite its state. Only a repair request allows that (ADR 0600). */
-    res->is_provider_changed = res->state.existed && resource_has_provider_changed(res) &&
-                               !tt_repair_is_requested(res->view.root);
-    if (res->is_provider_changed) {
-        res->state.is_applied = true;
-        res->state.drift = TT_DRIFT_REPORT;
-    }
+    resource_check_provider(res);
 }
 
 /* ---- actions ---- */
@@ -431,11 +424,8 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
                                      .message = res->run.message};
     }
     if (res->is_provider_changed) {
-        return (struct tt_condition){
-            "Ready", "False", "ProviderChanged",
-            TT_STR("the resource was not found after its Provider's configuration or credentials "
-                   "changed: revert that change, or run \"tuttictl drift --repair\" to create a "
-                   "new resource")};
+        return (struct tt_condition){"Ready", "False", "ProviderChanged",
+                                     resource_provider_message(res)};
     }
     if (drift == TT_DRIFT_ACTION_REPORT || drift == TT_DRIFT_ACTION_IGNORE || res->is_waiting) {
         return drifted(res);

@@ -1,22 +1,27 @@
 /* An unknown outcome never causes a deletion or a second create; it waits for the user. */
 #include "reconciler/terraform/resource_decide.h"
 
+static bool has_delete_failed(const struct resource_state *state)
+{
+    return state->last == RUN_DELETE && !state->has_succeeded && state->is_recent;
+}
+
 static enum resource_action decide_deletion(const struct resource_state *state)
 {
-    bool has_failed = !state->has_succeeded && state->is_recent;
+    bool is_refreshed = state->last == RUN_REFRESH && state->is_recent && state->is_same_request;
     if (state->is_retained) {
         return RESOURCE_RELEASE;
     }
+    if (state->must_find) {
+        return is_refreshed ? RESOURCE_REPORT : RESOURCE_REFRESH;
+    }
     if (state->exists || state->existed) {
-        return state->last == RUN_DELETE && has_failed ? RESOURCE_REPORT : RESOURCE_DELETE;
+        return has_delete_failed(state) ? RESOURCE_REPORT : RESOURCE_DELETE;
     }
     if (!state->is_unconfirmed || state->may_repeat) {
         return RESOURCE_RELEASE;
     }
-    return state->has_import &&
-                   !(state->last == RUN_REFRESH && state->is_recent && state->is_same_request)
-               ? RESOURCE_REFRESH
-               : RESOURCE_REPORT;
+    return state->has_import && !is_refreshed ? RESOURCE_REFRESH : RESOURCE_REPORT;
 }
 
 enum tt_drift_action resource_drift_action(const struct resource_state *state)

@@ -17,6 +17,7 @@ struct resource_state {
     bool is_retained;              /* a data source, or deletionPolicy is Retain */
     bool exists;                   /* the provider has returned a state */
     bool existed;                  /* it existed until a refresh, which may be wrong */
+    bool must_find;                /* its Provider changed, so a deletion waits for a refresh */
     bool is_unconfirmed;           /* the outcome of a create is unknown */
     bool has_import;               /* an import is pending */
     bool may_repeat;               /* an unconfirmed create may be repeated */

@@ -1,7 +1,6 @@
 /* Derives a provider's request from the object, its Provider and the last run. */
 #include "reconciler/terraform/resource.h"
 
-#include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/object/renames.h"
 #include "model/stack/provider/plan.h"
@@ -99,56 +98,4 @@ yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val
     }
     tt_renames_convert_spec(TF_GROUP "/v1", "", request, TT_SPELLING_STORED);
     return request;
-}
-
-static uint64_t secret_revision(const struct resource_pass *res, yyjson_val *entry)
-{
-    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
-                                      tt_json_get_str(entry, "namespace"),
-                                      tt_json_get_str(entry, "secret")};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(res->pass->version, tt_buf_view(&key))
-                                     : NULL;
-    return item != NULL ? item->mod_revision : 0;
-}
-
-/* Hashes the parts of the Provider that can select an account or a region. Never returns 0. */
-static int64_t provider_hash(const struct resource_pass *res)
-{
-    static const char *const fields[] = {"spec.configuration", "spec.secrets",
-                                         "spec.workloadIdentity", "spec.hostIdentity"};
-    uint64_t hash = TT_FNV_OFFSET_BASIS;
-    size_t i, count;
-    yyjson_val *entry;
-    for (i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        yyjson_val *value = tt_json_get(res->provider.root, fields[i]);
-        hash = tt_fnv1a_str(hash, tt_drift_text(res->pass, value));
-    }
-    yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.secrets"), i, count, entry)
-    {
-        hash += secret_revision(res, entry);
-    }
-    return (int64_t)(hash % INT64_MAX) + 1;
-}
-
-/* Returns the provider_hash of the last run that found the resource, or 0. A failed run can return
- * the previous state without having read the resource. */
-static int64_t found_hash(const struct resource_pass *res)
-{
-    bool is_found = res->state.has_succeeded && res->state.exists;
-    return tt_json_get_i64(res->run.request, is_found ? "providerHash" : "foundProviderHash", 0);
-}
-
-bool resource_record_provider(struct resource_pass *res)
-{
-    yyjson_mut_doc *doc = res->object.doc;
-    return tt_json_put_i64(doc, res->request, TT_STR("providerHash"), provider_hash(res)) &&
-           tt_json_put_i64(doc, res->request, TT_STR("foundProviderHash"), found_hash(res));
-}
-
-bool resource_has_provider_changed(const struct resource_pass *res)
-{
-    return found_hash(res) != 0 && found_hash(res) != provider_hash(res);
 }

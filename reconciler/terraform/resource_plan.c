@@ -43,6 +43,10 @@ int resource_respond(struct resource_pass *res, yyjson_val *request, struct tt_s
     yyjson_mut_doc *doc = res->object.doc;
     struct tt_str id = tt_json_get_str(request, "id");
     bool is_served = tt_str_eq(id, tt_json_get_str(res->run.request, "proposal"));
+    if (is_served && res->is_provider_changed && res->state.exists) {
+        is_served = false;
+        error = resource_provider_message(res);
+    }
     yyjson_mut_val *response = TT_JSON_BUILD(
         doc, "{id: %, time: %, applies: %, plan: %?, error: %?}", TT_IN(id),
         TT_IN(yyjson_mut_uint(doc, res->pass->now_ms)), TT_IN(yyjson_mut_sint(doc, res->applies)),

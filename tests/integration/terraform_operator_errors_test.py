@@ -6,7 +6,12 @@ Usage: terraform_operator_errors_test.py [--seed N] [unittest arguments]
 import os
 
 from cluster import wait_for
+from deputy import MERGE, stack
 from terraform import TOKEN, ProvidersTest, run
+
+SECRETS = "/api/v1/namespaces/default/secrets"
+STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+CHANGED = ("False", "ProviderChanged")
 
 
 class OperatorErrors(ProvidersTest):
@@ -39,6 +44,69 @@ class OperatorErrors(ProvidersTest):
             self.assertEqual(self.read(f"other/{name}"), "data")
             self.remove(path)
             self.cluster.call("DELETE", f"{providers}/{name}")
+
+    def provide_account(self, name):
+        """Creates a Provider whose Secret selects the folder, and an unused folder `name`."""
+        os.mkdir(f"{self.files}/{name}")
+        os.chmod(f"{self.files}/{name}", 0o777)
+        self.cluster.call("POST", SECRETS, {"metadata": {"name": name},
+                                            "stringData": {"token": self.files}}, codes=(201,))
+        self.provide("fixture", [], name,
+                     secrets=[TOKEN, {**TOKEN, "argument": "folder", "secret": name}])
+
+    def select_folder(self, provider, folder):
+        self.cluster.call("PATCH", f"{SECRETS}/{provider}",
+                          {"stringData": {"token": f"{self.files}/{folder}"}}, MERGE)
+
+    def test_a_changed_provider_replaces_resources_only_on_request(self):
+        def manifest(content):
+            spec = {"provider": "west", "replace": "WhenNeeded",
+                    "arguments": {"name": "member", "content": content}}  # fmt: skip
+            return stack("db", {"name": "member", "object": {
+                "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile", "spec": spec}})
+
+        def is_held(name, generation):
+            self.assertEqual(self.read(f"west/{name}"), "data")
+            path = f"fixturefiles/{name}"
+            is_observed = self.status(path)["observedGeneration"] == generation
+            return is_observed and self.ready(path) == CHANGED
+
+        names = ("single", "member")
+        self.provide_account("west")
+        self.cluster.call("POST", STACKS, manifest("data"), codes=(201,))
+        self.make("FixtureFile", "single", {"name": "single", "content": "data"}, provider="west",
+                  replace="WhenNeeded")
+        wait_for("the Stack's resource", lambda: self.read("member"))
+        for name in names:
+            self.wait_ready(f"fixturefiles/{name}")
+            self.write(f"west/{name}", "data")
+            self.write(f"west/{name}.outdated", "")
+        self.select_folder("west", "west")
+        wait_for("the report", lambda: all(is_held(name, 1) for name in names))
+        self.change("fixturefiles/single", arguments={"content": "edited"})
+        self.cluster.call("PATCH", f"{STACKS}/db", manifest("edited"), MERGE)
+        wait_for("the unrelated edit", lambda: all(is_held(name, 2) for name in names))
+        self.cluster.ctl("drift", "--repair")
+        wait_for("the repair", lambda: all(self.read(f"west/{name}") == "edited" for name in names))
+
+    def test_deletion_waits_for_the_previous_provider(self):
+        self.provide_account("east")
+        paths = [self.make("FixtureFile", name, {"name": name, "content": "data"}, provider="east")
+                 for name in ("early", "late", "kept")]  # fmt: skip
+        for path in paths:
+            self.wait_ready(path)
+        self.select_folder("east", "east")
+        for path in paths:
+            if path != paths[0]:
+                self.wait_ready(path, CHANGED)
+            self.call("DELETE", path)
+            wait_for("the report", lambda path=path: "Retain" in str(self.status(path)))
+        self.change(paths[2], deletionPolicy="Retain")
+        self.remove(paths[2])
+        self.select_folder("east", "")
+        for path in paths:
+            self.remove(path)
+        self.assertEqual([name for name in ("early", "late", "kept") if self.read(name)], ["kept"])
 
     def test_reverting_a_move_to_a_wrong_provider_finds_the_resource(self):
         def provide(name, folder):

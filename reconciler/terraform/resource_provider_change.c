@@ -1,0 +1,131 @@
+/* Keeps an edit of a Provider from recreating, replacing or orphaning its resources (ADRs 0600 and
+ * 0613). Each request records:
+ *
+ *   providerHash        the hash of the Provider for this run
+ *   foundProviderHash   that of the last run that found the resource and planned no replacement
+ *   missing             the last successful refresh did not find the resource */
+#include "base/hash.h"
+#include "model/object/repair.h"
+#include "reconciler/terraform/resource.h"
+
+static uint64_t secret_revision(const struct resource_pass *res, yyjson_val *entry)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
+                                      tt_json_get_str(entry, "namespace"),
+                                      tt_json_get_str(entry, "secret")};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(res->pass->version, tt_buf_view(&key))
+                                     : NULL;
+    return item != NULL ? item->mod_revision : 0;
+}
+
+/* Hashes the parts of the Provider that can select an account, a region or a version. For a
+ * deleted Provider, returns the hash of the last run, whose settings a deletion uses. */
+static int64_t provider_hash(const struct resource_pass *res)
+{
+    static const char *const fields[] = {
+        "spec.configuration", "spec.secrets", "spec.workloadIdentity", "spec.hostIdentity",
+        "spec.source",        "spec.sha256",  "spec.version",          "status.lock.version"};
+    uint64_t hash = TT_FNV_OFFSET_BASIS;
+    size_t i, count;
+    yyjson_val *entry;
+    if (res->provider.item == NULL) {
+        return tt_json_get_i64(res->run.request, "providerHash", 0);
+    }
+    for (i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        yyjson_val *value = tt_json_get(res->provider.root, fields[i]);
+        hash = tt_fnv1a_str(hash, tt_drift_text(res->pass, value));
+    }
+    yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.secrets"), i, count, entry)
+    {
+        hash += secret_revision(res, entry);
+    }
+    return (int64_t)(hash % INT64_MAX) + 1;
+}
+
+/* Reports whether the provider plans to replace a resource that is not tainted. */
+static bool plans_replacement(const struct resource_pass *res)
+{
+    return res->state.pending == PENDING_REPLACE && res->taint.len == 0;
+}
+
+/* Returns foundProviderHash after the last run, or 0. A failed run can return the previous state
+ * without having read the resource, and a proposal does not plan the stored spec. */
+static int64_t found_hash(const struct resource_pass *res)
+{
+    bool is_found = res->state.has_succeeded && res->state.exists && !plans_replacement(res) &&
+                    yyjson_obj_get(res->run.request, "proposal") == NULL;
+    return tt_json_get_i64(res->run.request, is_found ? "providerHash" : "foundProviderHash", 0);
+}
+
+static bool is_missing(const struct resource_pass *res)
+{
+    return res->state.existed || (res->state.exists && !res->state.has_succeeded &&
+                                  yyjson_is_true(yyjson_obj_get(res->run.request, "missing")));
+}
+
+bool resource_has_same_provider(const struct resource_pass *res)
+{
+    return tt_json_get_i64(res->run.request, "providerHash", 0) == provider_hash(res);
+}
+
+/* Reports whether the Provider differs from that of foundProviderHash, now or in the last run. */
+static bool has_changed(const struct resource_pass *res)
+{
+    int64_t found = found_hash(res);
+    return found != 0 && (found != provider_hash(res) || !resource_has_same_provider(res));
+}
+
+bool resource_record_provider(struct resource_pass *res)
+{
+    yyjson_mut_doc *doc = res->object.doc;
+    /* No later change of the Provider is the cause of an external deletion. */
+    bool is_deleted = res->state.existed && res->state.has_succeeded && !has_changed(res);
+    return tt_json_put_i64(doc, res->request, TT_STR("providerHash"), provider_hash(res)) &&
+           tt_json_put_i64(doc, res->request, TT_STR("foundProviderHash"),
+                           is_deleted ? 0 : found_hash(res)) &&
+           (!is_missing(res) || tt_json_set(doc, res->request, "missing", yyjson_mut_true(doc)));
+}
+
+/* Reports whether a deletion needs a refresh first. In a wrong account, it would succeed without
+ * effect. A resource that cannot be refreshed is deleted anyway, unless it was missing before. */
+static bool must_find(const struct resource_pass *res)
+{
+    return is_missing(res) || (res->state.exists && !res->state.has_import &&
+                               !resource_has_same_provider(res) && resource_is_allowed(res) &&
+                               resource_is_exposed(res, tt_view_str(&res->view, "spec.type")));
+}
+
+void resource_check_provider(struct resource_pass *res)
+{
+    struct resource_state *state = &res->state;
+    bool may_replace =
+        state->may_replace || yyjson_is_true(yyjson_obj_get(res->run.request, "mayReplace"));
+    if (state->is_deleting) {
+        state->must_find = has_changed(res) && must_find(res);
+        res->is_provider_changed = state->must_find;
+    } else if ((state->existed || (may_replace && plans_replacement(res))) && has_changed(res)) {
+        /* The change counts as drift until it is complete, so a repair request stays valid. */
+        res->is_provider_changed = !tt_repair_is_requested(res->view.root);
+        state->is_applied = true;
+        state->drift = res->is_provider_changed ? TT_DRIFT_REPORT : TT_DRIFT_REPAIR;
+    }
+}
+
+struct tt_str resource_provider_message(const struct resource_pass *res)
+{
+    if (res->state.is_deleting) {
+        return TT_STR("the resource was not found after its Provider changed, and may still exist: "
+                      "revert that change to delete it, or set spec.deletionPolicy: Retain to "
+                      "delete only the object");
+    }
+    if (res->state.exists) {
+        return TT_STR(
+            "the resource requires a replacement after its Provider changed: revert that change, "
+            "or run \"tuttictl drift --repair\" to delete and recreate the resource");
+    }
+    return TT_STR("the resource was not found after its Provider changed: revert that change, or "
+                  "run \"tuttictl drift --repair\" to create a new resource");
+}
