@@ -35,4 +35,10 @@ static inline bool deletion_is_restriction(struct tt_str group, struct tt_str re
     return false;
 }
 
+/* Reports whether the namespace has pods, including terminating ones. */
+bool deletion_has_pods(const struct tt_version *version, struct tt_str ns);
+/* Reports whether the object's kind is the paramKind of an admission policy, and its namespace
+ * still has pods that the policy may restrict. */
+bool deletion_awaits_pods(struct tt_pass *pass, const struct tt_object_ref *ref);
+
 #endif

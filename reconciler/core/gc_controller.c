@@ -28,6 +28,7 @@
 #include "reconciler/core/deletion.h"
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/admission/round.h"
+#include "reconciler/engine/admission/terminating.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/fanout/fanout.h"
@@ -157,11 +158,9 @@ static enum owner classify_existing(const struct tt_view *owner, yyjson_val *ref
  * controller deletes it after the objects that it restricts. */
 static bool outlives_owner(struct tt_pass *pass, const struct tt_view *dependent)
 {
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = dependent->ref.ns};
-    struct tt_view ns;
-    return deletion_is_restriction(dependent->ref.group, dependent->ref.resource) &&
-           tt_pass_get(pass, &ref, &ns, NULL) == TT_OK && ns.item != NULL &&
-           tt_view_is_deleting(&ns);
+    const struct tt_object_ref *ref = &dependent->ref;
+    return tt_pass_in_terminating_namespace(pass, dependent) &&
+           (deletion_is_restriction(ref->group, ref->resource) || deletion_awaits_pods(pass, ref));
 }
 
 static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,

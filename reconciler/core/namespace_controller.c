@@ -8,7 +8,8 @@
  * a deletion that admission denies, which NamespaceDeletionContentFailure reports.
  *
  * Restrictions such as NetworkPolicies and ResourceQuotas are deleted with the Secrets, after the
- * last pod. A terminating pod still has traffic (CVE-2024-7598) and can be resized.
+ * last pod. A terminating pod still has traffic (CVE-2024-7598) and can be resized. The parameters
+ * of admission policies also wait for the pods, but not for finalizers, which may wait for them.
  *
  * A user who keeps updating one object makes every transaction that deletes it fail. Once the
  * deletion is overdue, each pass therefore deletes objects of only one random kind, which
@@ -40,7 +41,9 @@ struct namespace_pass {
     const char *denial;                    /* the first by admission; in the pass's arena */
     struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
     size_t holder_count;
-    bool is_overdue; /* the deletion began more than OVERDUE_MS ago */
+    size_t left_before; /* `left` before the current kind */
+    bool awaits_pods;   /* the current kind is not deleted yet */
+    bool is_overdue;    /* the deletion began more than OVERDUE_MS ago */
 };
 
 static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
@@ -126,7 +129,9 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     size_t index;
     size_t count;
     yyjson_val *finalizer;
-    rec->left++;
+    if (rec->left++ == rec->left_before) {
+        rec->awaits_pods = deletion_awaits_pods(rec->pass, &view->ref);
+    }
     yyjson_arr_foreach(tt_json_get(view->root, "metadata.finalizers"), index, count, finalizer)
     {
         count_finalizer(rec, tt_json_str_of(finalizer));
@@ -134,28 +139,21 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     if (rec->pass->write_count >= DELETE_MAX) {
         return TT_FAIL(err, TT_EBUSY, "more objects will be deleted in the next pass");
     }
-    return review_and_delete(rec, view, err);
+    return rec->awaits_pods ? TT_OK : review_and_delete(rec, view, err);
 }
 
 static int empty_kind(struct namespace_pass *rec, const struct tt_kind *kind, struct tt_err *err)
 {
     const struct tt_object_ref prefix = {
         .group = kind->group, .resource = kind->plural, .ns = rec->name};
-    size_t before = rec->left;
+    rec->left_before = rec->left;
     int r = tt_pass_each(rec->pass, &prefix, delete_one, rec, err);
-    if (rec->left > before) {
+    if (rec->left > rec->left_before) {
         tt_buf_printf(&rec->kinds, "%s%.*s.%.*s has %zu resource instances",
                       rec->kinds.len > 0 ? ", " : "", TT_STR_ARG(kind->plural),
-                      TT_STR_ARG(kind->group), rec->left - before);
+                      TT_STR_ARG(kind->group), rec->left - rec->left_before);
     }
     return r;
-}
-
-static bool has_pods(const struct tt_version *version, struct tt_str ns)
-{
-    TT_AUTO_FREE char *from = tt_xasprintf("o/core/pods/%.*s/", TT_STR_ARG(ns));
-    TT_AUTO_FREE char *to = tt_xasprintf("o/core/pods/%.*s0", TT_STR_ARG(ns));
-    return tt_version_count_range(version, tt_str_c(from), tt_str_c(to)) > 0;
 }
 
 /* Reports whether `kind` is deleted in the last phase. The encrypted kinds include Secrets, which
@@ -195,7 +193,7 @@ static int empty_kinds(struct namespace_pass *rec, bool is_last_phase, struct tt
 static int empty(struct namespace_pass *rec, struct tt_err *err)
 {
     int r = empty_kinds(rec, false, err);
-    bool is_blocked = has_pods(rec->pass->version, rec->name) || rec->holder_count > 0 ||
+    bool is_blocked = deletion_has_pods(rec->pass->version, rec->name) || rec->holder_count > 0 ||
                       rec->rejection != NULL || awaits_admission(rec);
     return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "reconciler/engine/admission/terminating.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/gitops/repository.h"
@@ -423,21 +424,13 @@ static int reconcile_active(struct sync *sync, struct tt_err *err)
     return gitops_write_status(sync, NULL, TT_STR(""), err);
 }
 
-static bool is_namespace_terminating(const struct sync *sync)
-{
-    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""),
-                                      sync->view->ref.ns};
-    struct tt_view view;
-    return tt_pass_get(sync->pass, &ref, &view, NULL) == TT_OK && tt_view_is_deleting(&view);
-}
-
 /* Deletes the Stacks one by one if the deletion policy demands it, and then the finalizer. */
 static int reconcile_deletion(struct sync *sync, struct tt_err *err)
 {
     const struct repository *repository = sync->repository;
     /* The namespace controller deletes the Stacks itself, and the ServiceAccount before them. */
     bool deletes = tt_str_eq_c(tt_view_str(sync->view, "spec.deletionPolicy"), "Delete") &&
-                   !is_namespace_terminating(sync);
+                   !tt_pass_in_terminating_namespace(sync->pass, sync->view);
     bool is_done = true;
     struct tt_object object;
     struct tt_err cause;

@@ -3,6 +3,7 @@
 #include "api/admission/capacity.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
+#include "api/admission/terminating.h"
 #include "lib/json/find.h"
 #include "model/object/deletion.h"
 
@@ -20,14 +21,6 @@ static int visit_quota(void *ctx, const struct tt_item *item, struct tt_err *err
     return TT_OK;
 }
 
-/* Reports whether the namespace is being deleted. Its quotas then wait for its other objects. */
-static bool is_terminating(const struct tt_version *version, struct tt_str ns)
-{
-    TT_AUTO_FREE char *key = tt_xasprintf("o/core/namespaces//%.*s", TT_STR_ARG(ns));
-    const struct tt_item *item = tt_version_get(version, tt_str_c(key));
-    return item != NULL && tt_capacity_is_deleting(item->value.bytes, item->value.splice);
-}
-
 bool tt_retention_is_counted(struct tt_version *version, const struct tt_object_ref *ref)
 {
     const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"), .ns = ref->ns};
@@ -35,7 +28,9 @@ bool tt_retention_is_counted(struct tt_version *version, const struct tt_object_
     TT_AUTO_FREE char *name =
         tt_xasprintf("count/%.*s.%.*s", TT_STR_ARG(ref->resource), TT_STR_ARG(ref->group));
     struct search search = {.name = tt_str_c(name)};
-    return tt_capacity_has_tenants(version, ref->ns) && !is_terminating(version, ref->ns) &&
+    /* The quotas of a terminating namespace wait for its other objects. */
+    return tt_capacity_has_tenants(version, ref->ns) &&
+           !tt_namespace_is_terminating(version, ref->ns) &&
            (admission_each(&reader, &quotas, visit_quota, &search, NULL) != TT_OK ||
             search.is_found);
 }

@@ -1,0 +1,37 @@
+#include "reconciler/core/deletion.h"
+
+#include "lib/json/find.h"
+
+/* Reports whether one of the admission policies of the resource `policies` has this paramKind. */
+static bool has_policy(struct tt_pass *pass, const char *policies, const struct tt_object_ref *ref)
+{
+    TT_AUTO_FREE char *from = tt_xasprintf("o/admissionregistration.k8s.io/%s/", policies);
+    TT_AUTO_FREE char *to = tt_xasprintf("o/admissionregistration.k8s.io/%s0", policies);
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(pass->version, tt_str_c(from), tt_str_c(to), 0, &scan, NULL);
+    for (const struct tt_item *item; r == TT_OK && (item = tt_scan_next(scan)) != NULL;) {
+        struct tt_str spec = tt_json_find_value(item->value.bytes, TT_STR("spec"));
+        const struct tt_kind *kind = tt_kinds_kind(
+            pass->kinds, tt_json_find_str(spec, TT_STR("paramKind"), TT_STR("apiVersion")),
+            tt_json_find_str(spec, TT_STR("paramKind"), TT_STR("kind")));
+        if (kind != NULL && tt_str_eq(kind->group, ref->group) &&
+            tt_str_eq(kind->plural, ref->resource)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool deletion_has_pods(const struct tt_version *version, struct tt_str ns)
+{
+    TT_AUTO_FREE char *from = tt_xasprintf("o/core/pods/%.*s/", TT_STR_ARG(ns));
+    TT_AUTO_FREE char *to = tt_xasprintf("o/core/pods/%.*s0", TT_STR_ARG(ns));
+    return tt_version_count_range(version, tt_str_c(from), tt_str_c(to)) > 0;
+}
+
+bool deletion_awaits_pods(struct tt_pass *pass, const struct tt_object_ref *ref)
+{
+    return !tt_str_eq_c(ref->resource, "pods") && deletion_has_pods(pass->version, ref->ns) &&
+           (has_policy(pass, "validatingadmissionpolicies", ref) ||
+            has_policy(pass, "mutatingadmissionpolicies", ref));
+}
