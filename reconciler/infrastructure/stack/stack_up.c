@@ -4,8 +4,10 @@
  * Failure: a rejected write becomes the resource's state. */
 #include "reconciler/infrastructure/stack/stack_up.h"
 
+#include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "model/object/repair.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
@@ -659,6 +661,14 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
     return act(stack, change, state, err);
 }
 
+/* Reports whether repairing the drift would delete data, which no user has requested (ADR 0614). */
+static bool needs_repair_request(const struct stack_pass *stack,
+                                 const struct tt_stack_change *change)
+{
+    return change->kind == TT_STACK_REPLACE && !tt_repair_is_requested(stack->view.root) &&
+           tt_object_is_stateful(change->resource->kind, change->stored);
+}
+
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
 static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
@@ -675,6 +685,14 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
                  exists
                      ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
+        return sync_row(stack, change, err);
+    }
+    if (needs_repair_request(stack, change)) {
+        set_step(state, STACK_DRIFTED,
+                 stack_printf(stack,
+                              "restoring %s would delete the object and its data: update the "
+                              "manifest, or run \"tuttictl drift --repair\"",
+                              change->why));
         return sync_row(stack, change, err);
     }
     const struct tt_contested contested = tt_pass_contested(stack->pass, &state->ref);
@@ -721,7 +739,7 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
         return r;
     }
     state->is_stale = !change->is_drift;
-    if (change->is_drift && !may_repair) {
+    if (change->is_drift && (!may_repair || needs_repair_request(stack, change))) {
         return handle_drift(stack, change, state, err);
     }
     return act_in_order(stack, change, state, err);
