@@ -179,11 +179,12 @@ const struct ctl_command ctl_site_commands[] = {
     {
         .name = "site confirm",
         .usage = "NAME NAMESPACE=HASH",
-        .summary = "Confirm a large change that is on hold at a site.",
+        .summary = "Confirm a change that is on hold at a site.",
         .help = "A change needs confirmation if it disrupts more than 10 workloads and more than\n"
                 "a quarter of those that a namespace has at a site. A workload is disrupted if it\n"
                 "is deleted or scaled to 0, its pods are replaced or, for a Stack, it loses\n"
-                "resources.\n\n"
+                "resources. A change also needs confirmation if it may delete data because the\n"
+                "Site's labels no longer match a Placement.\n\n"
                 "The Placement's Ready condition shows the change and the command to run.\n\n"
                 "Examples:\n"
                 "  tuttictl site confirm shop-7 shop=5be1c0d9",

@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "base/map.h"
+#include "model/kinds/storage/stateful.h"
 #include "model/object/strategy.h"
 
 enum { DISRUPTED_MAX = 10, SHARE = 4 };
@@ -50,6 +51,22 @@ bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now)
     bool had_pods = tt_json_get_i64(before, "spec.replicas", 1) > 0; /* defaults to 1 */
     return (had_pods && tt_json_mut_get_i64(now, "spec.replicas", 1) == 0) ||
            may_remove_instances(yyjson_obj_get(before, "spec"), yyjson_mut_obj_get(now, "spec"));
+}
+
+bool hold_deletes_data(yyjson_val *manifest)
+{
+    struct tt_str kind = tt_json_get_str(manifest, "kind");
+    yyjson_val *policy =
+        yyjson_obj_get(tt_json_get(manifest, "metadata.annotations"), TT_PLACED_DELETION_POLICY);
+    if (yyjson_equals_str(policy, "Retain")) {
+        return false;
+    }
+    if (tt_str_eq_c(kind, "PersistentVolumeClaim")) {
+        return yyjson_equals_str(policy, "Delete");
+    }
+    return tt_placed_kind(tt_json_get_str(manifest, "apiVersion"), kind) == NULL ||
+           tt_str_eq_c(kind, "Stack") || tt_str_eq_c(kind, "StateMachine") ||
+           tt_object_deletes_claims(manifest);
 }
 
 bool hold_is_mass(const struct hold *hold)
@@ -105,5 +122,6 @@ bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
 void hold_evaluate(struct hold *hold, struct tt_str confirmed)
 {
     (void)snprintf(hold->code, sizeof hold->code, "%08" PRIx32, hold->checksum);
-    hold->is_held = !tt_str_eq_c(confirmed, hold->code);
+    hold->is_withdrawal_held = !tt_str_eq_c(confirmed, hold->code);
+    hold->is_held = hold->is_withdrawal_held && hold_is_mass(hold);
 }

@@ -1,4 +1,5 @@
-/* Holds a mass change at a site until a user confirms it.
+/* Holds a mass change at a site, or the deletion of data at a site that its labels exclude
+ * (excluded.h), until a user confirms it.
  *
  * The count covers the workloads of one namespace at one site that would be deleted, stopped or
  * have their pods replaced. The user confirms a checksum of the site's whole desired state for the
@@ -16,6 +17,9 @@
 
 #include "reconciler/sites/placement_decide.h"
 
+/* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
+#define HOLD_CONFIRM "confirm.site.tutti.dev/"
+
 enum { HOLD_CODE_SIZE = 9 };
 struct hold {
     struct tt_str site;        /* the site's name; borrowed */
@@ -24,12 +28,16 @@ struct hold {
     uint32_t checksum;         /* of the desired state; computed only if needed */
     char code[HOLD_CODE_SIZE]; /* the checksum as text */
     bool is_held;              /* nothing is changed in this pass */
+    bool is_withdrawal_held;   /* only permissions are withdrawn in this pass */
+    const char *excluded;      /* a Delivery whose withdrawal needs confirmation, or NULL */
     bool keeps_dependencies;   /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
  * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove
  * instances of its loops and conditions. */
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
+/* Reports whether withdrawing the manifest may delete data that the hub cannot restore. */
+bool hold_deletes_data(yyjson_val *manifest);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
  * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of
  * them. */
@@ -46,9 +54,9 @@ void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
  * binding's Placement. Returns false if the object is too large. */
 bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
                      yyjson_val *placement);
-/* Formats hold->checksum in hold->code and sets hold->is_held, which blocks the change, unless the
- * code equals `confirmed`, the code that the user confirmed. Does not check the size of the change;
- * call it only if hold_is_mass is true. */
+/* Formats hold->checksum in hold->code. Unless the code equals `confirmed`, the code that the user
+ * confirmed, sets hold->is_withdrawal_held and, for a mass change, hold->is_held. Call it only for
+ * a change that needs confirmation. */
 void hold_evaluate(struct hold *hold, struct tt_str confirmed);
 
 #endif

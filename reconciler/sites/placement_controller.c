@@ -9,6 +9,7 @@
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
+#include "reconciler/sites/hold.h"
 #include "reconciler/sites/placement_reconcile.h"
 #include "reconciler/sites/sites.h"
 
@@ -73,6 +74,24 @@ static bool has_site_changed(const struct tt_change *change, struct tt_observer 
     write_signature(observer, change->item, &now);
     write_signature(observer, change->prev, &before);
     return !tt_str_eq(tt_buf_view(&now), tt_buf_view(&before));
+}
+
+/* Enqueues the namespaces that a Site has confirmations for. They may have no Placement left. */
+static void observe_confirmations(const struct tt_item *site, struct tt_observer *observer)
+{
+    struct tt_view view;
+    yyjson_val *key, *value;
+    size_t index, count;
+    if (!tt_observe_view(observer, site, &view)) {
+        return;
+    }
+    yyjson_obj_foreach(tt_json_get(view.root, "metadata.annotations"), index, count, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key);
+        if (tt_str_starts(name, TT_STR(HOLD_CONFIRM))) {
+            tt_observe_namespace(observer, tt_str_skip(name, strlen(HOLD_CONFIRM)), 0);
+        }
+    }
 }
 
 /* Reports whether the spec or the deletion state has changed. Status changes come from this
@@ -146,10 +165,12 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
         observe_placement(self, change, ref, observer);
     } else if (is_site_group && tt_str_eq_c(ref->resource, "deliveries")) {
         observe_delivery(self, change, ref, observer);
-    } else if ((is_site_group && tt_str_eq_c(ref->resource, "sites") &&
-                has_site_changed(change, observer)) ||
-               (tt_str_eq_c(ref->resource, "namespaces") &&
-                tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE)))) {
+    } else if (is_site_group && tt_str_eq_c(ref->resource, "sites") &&
+               has_site_changed(change, observer)) {
+        tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
+        observe_confirmations(change->item, observer);
+    } else if (tt_str_eq_c(ref->resource, "namespaces") &&
+               tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE))) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
     } else if (tt_predicate_revokes(change, ref, observer) ||
                tt_str_eq_c(ref->resource, "customresourcedefinitions")) {

@@ -17,6 +17,7 @@ struct orphan {
     struct orphan *next;
     const struct hold *hold;    /* of its site */
     const struct tt_item *item; /* the Delivery */
+    bool is_permission;         /* a Role or RoleBinding */
 };
 /* Identifies a binding's Delivery. */
 struct location {
@@ -63,9 +64,10 @@ struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, st
 /* Finds the Deliveries that are no longer desired. Deletes withdrawn ones whose object the site has
  * removed, and withdraws failover substitutes whose original site is back. Keeps those of paused
  * Placements, and dependencies at a site where an update waits for its wave. Adds the others to
- * run->orphans. Then decides whether each site's change is held for confirmation (hold.h). */
+ * run->orphans. Then decides whether each site's change is held for confirmation (hold.h), and
+ * removes the held ones from run->orphans. */
 int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
-/* Sets spec.remove in the Deliveries of run->orphans whose site is not held. */
+/* Sets spec.remove in the Deliveries of run->orphans. */
 int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 /* Removes the namespace's confirmation from each Site at which no disruption is left, so that it
  * cannot approve a later change. Call it after placement_sweep. */

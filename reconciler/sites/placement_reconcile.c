@@ -595,9 +595,6 @@ static int write_changes(struct placement_pass *run, struct tt_err *err)
     int r = run->cursor >= end ? placement_withdraw_all(run, err) : TT_OK;
     if (r == TT_OK && !run->pass->is_essential) {
         r = deliver_all(run, err);
-        while (run->orphans != NULL && run->orphans->hold->is_held) {
-            run->orphans = run->orphans->next;
-        }
         if (r == TT_OK && run->orphans != NULL && run->pass->write_count > before) {
             run->cursor = end;
             return TT_FAIL(err, TT_EBUSY, "withdrawals continue in the next pass");

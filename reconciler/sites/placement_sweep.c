@@ -1,10 +1,8 @@
 /* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
 #include "model/object/strategy.h"
+#include "reconciler/sites/excluded.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
-
-/* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
-#define CONFIRM "confirm.site.tutti.dev/"
 
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name)
@@ -58,21 +56,37 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
     int r = TT_OK;
     for (; r == TT_OK && run->orphans != NULL; run->orphans = run->orphans->next) {
         struct tt_view view;
-        if (!run->orphans->hold->is_held) {
-            r = tt_pass_peek(run->pass, run->orphans->item, &view, err);
-            if (r == TT_OK) {
-                r = withdraw(run, &view, err);
-            }
+        r = tt_pass_peek(run->pass, run->orphans->item, &view, err);
+        if (r == TT_OK) {
+            r = withdraw(run, &view, err);
         }
     }
     return r;
+}
+
+/* Sets hold->excluded if the site's labels cause the withdrawal, and either data would be deleted
+ * or the Site was recreated without labels, as by a repeated invitation. */
+static int check_excluded(struct excluded *excluded, const struct tt_view *view, struct hold *hold,
+                          struct tt_err *err)
+{
+    const struct placement_pass *run = excluded->run;
+    const struct tt_view *site = &run->rows.sites.views[hold - run->holds];
+    bool is_recreated = site->item->create_revision > view->item->create_revision &&
+                        yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0;
+    if (hold->excluded != NULL ||
+        !(is_recreated || hold_deletes_data(tt_json_get(view->root, "spec.object"))) ||
+        !excluded_by_labels(excluded, site, view)) {
+        return TT_OK;
+    }
+    hold->excluded = tt_arena_strndup(run->pass->arena, view->ref.name.ptr, view->ref.name.len);
+    return hold->excluded != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
  * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
  * Delivery loses spec.moved; that disrupts nothing. */
 static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
-                           struct hold *hold, struct tt_err *err)
+                           struct hold *hold, struct excluded *excluded, struct tt_err *err)
 {
     bool is_done = tt_str_eq_c(tt_view_str(view, "status.state"), "Removed") &&
                    tt_view_i64(view, "status.observedGeneration", 0) ==
@@ -95,15 +109,19 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     if (orphan == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    *orphan = (struct orphan){.next = run->orphans, .hold = hold, .item = view->item};
+    *orphan =
+        (struct orphan){.next = run->orphans,
+                        .hold = hold,
+                        .item = view->item,
+                        .is_permission = !is_workload(run, view) && !may_be_dependency(run, view)};
     run->orphans = orphan;
     hold->disrupted += is_workload(run, view);
-    return TT_OK;
+    return check_excluded(excluded, view, hold, err);
 }
 
 /* Scans this namespace's Deliveries for one site, whose names share the namespace as a prefix. */
 static int sweep_site(struct placement_pass *run, struct hold *hold, const struct tt_map *desired,
-                      struct tt_err *err)
+                      struct excluded *excluded, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
@@ -126,7 +144,7 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
         if (tt_map_get(desired, item->key) == NULL) {
             r = tt_pass_peek(run->pass, item, &view, err); /* all may not fit in a pass */
             if (r == TT_OK && view.root != NULL) {
-                r = handle_obsolete(run, &view, hold, err);
+                r = handle_obsolete(run, &view, hold, excluded, err);
             }
         }
     }
@@ -136,19 +154,21 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
 static int sweep(struct placement_pass *run, struct tt_err *err)
 {
     struct tt_map *desired = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
+    struct excluded excluded = {.run = run};
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
         r = run->locations[i].is_taken ? TT_OK
                                        : tt_map_set(desired, run->locations[i].key, run, err);
     }
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        r = sweep_site(run, &run->holds[i], desired, err);
+        r = sweep_site(run, &run->holds[i], desired, &excluded, err);
     }
+    excluded_fini(&excluded);
     tt_map_free(desired);
     return r;
 }
 
-/* ---- mass changes ---- */
+/* ---- confirmation ---- */
 
 /* Computes the checksum of a site's desired state. */
 static int compute_checksum(const struct placement_pass *run, struct hold *hold, struct tt_err *err)
@@ -163,26 +183,41 @@ static int compute_checksum(const struct placement_pass *run, struct hold *hold,
     return TT_OK;
 }
 
+/* Returns the effect of a held change, or NULL if the arena is full. */
+static const char *describe_hold(struct tt_arena *arena, const struct hold *hold)
+{
+    return hold_is_mass(hold)
+               ? tt_arena_printf(
+                     arena, "%u of %u workloads at %.*s would be deleted, stopped or restarted",
+                     hold->disrupted, hold->total, TT_STR_ARG(hold->site))
+               : tt_arena_printf(arena,
+                                 "the labels of %.*s do not match a Placement's spec.sites, so "
+                                 "objects such as %s would be deleted there with their data",
+                                 TT_STR_ARG(hold->site), hold->excluded);
+}
+
 static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *err)
 {
     struct hold *hold = &run->holds[at];
     const struct tt_view *site = &run->rows.sites.views[at];
-    const char *key = tt_arena_printf(run->pass->arena, CONFIRM "%.*s", TT_STR_ARG(run->ns));
-    int r = key == NULL          ? TT_TOO_LARGE(err, "the namespace's placement data")
-            : hold_is_mass(hold) ? compute_checksum(run, hold, err)
-                                 : TT_OK;
-    if (r != TT_OK || !hold_is_mass(hold)) {
+    if (!hold_is_mass(hold) && hold->excluded == NULL) {
+        return TT_OK;
+    }
+    const char *key = tt_arena_printf(run->pass->arena, HOLD_CONFIRM "%.*s", TT_STR_ARG(run->ns));
+    const char *effect = describe_hold(run->pass->arena, hold);
+    if (key == NULL || effect == NULL) {
+        return TT_TOO_LARGE(err, "the namespace's placement data");
+    }
+    int r = compute_checksum(run, hold, err);
+    if (r != TT_OK) {
         return r;
     }
     yyjson_val *annotations = tt_json_get(site->root, "metadata.annotations");
     hold_evaluate(hold, tt_json_str_of(yyjson_obj_get(annotations, key)));
-    if (hold->is_held) {
-        run->held =
-            tt_arena_printf(run->pass->arena,
-                            "%u of %u workloads at %.*s would be deleted, stopped or restarted. To "
-                            "confirm, run: tuttictl site confirm %.*s %.*s=%s",
-                            hold->disrupted, hold->total, TT_STR_ARG(hold->site),
-                            TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
+    if (hold->is_withdrawal_held) {
+        run->held = tt_arena_printf(
+            run->pass->arena, "%s. To confirm, run: tuttictl site confirm %.*s %.*s=%s", effect,
+            TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
         tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
     }
     return TT_OK;
@@ -205,10 +240,10 @@ static int remove_confirmation(struct placement_pass *run, const struct tt_view 
 
 int placement_remove_confirmations(struct placement_pass *run, struct tt_err *err)
 {
-    const char *key = tt_arena_printf(run->pass->arena, CONFIRM "%.*s", TT_STR_ARG(run->ns));
+    const char *key = tt_arena_printf(run->pass->arena, HOLD_CONFIRM "%.*s", TT_STR_ARG(run->ns));
     int r = key != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        if (run->holds[i].disrupted == 0) {
+        if (run->holds[i].disrupted == 0 && run->holds[i].excluded == NULL) {
             r = remove_confirmation(run, &run->rows.sites.views[i], key, err);
         }
     }
@@ -220,6 +255,13 @@ int placement_sweep(struct placement_pass *run, struct tt_err *err)
     int r = sweep(run, err);
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
         r = evaluate_hold(run, i, err);
+    }
+    for (struct orphan **link = &run->orphans, *orphan; (orphan = *link) != NULL;) {
+        if (orphan->is_permission ? orphan->hold->is_held : orphan->hold->is_withdrawal_held) {
+            *link = orphan->next;
+        } else {
+            link = &orphan->next;
+        }
     }
     return r;
 }

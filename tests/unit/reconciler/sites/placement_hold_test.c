@@ -1,4 +1,4 @@
-/* Tests that the confirmation of a mass change approves no other change. */
+/* Tests which changes need confirmation, and that a confirmation approves no other change. */
 #include "lib/json/build.h"
 #include "tests/unit/reconciler/sites/hub.h"
 
@@ -117,12 +117,46 @@ static void repeated_removal_needs_a_new_confirmation(void **state)
     }
 }
 
+static void remove_labels(struct tt_object *site)
+{
+    assert_true(tt_json_remove_path(site->root, "metadata.labels"));
+}
+
+static void stateless_workloads_follow_the_labels(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, NORTH, remove_labels);
+    settle(world);
+    check(world, delivery("shop.deployments.web"), "spec.remove", "true");
+}
+
+static void held_withdrawal_allows_deliveries_and_deletion(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, ALL, include_stacks);
+    world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"resources\":[]}}");
+    settle(world);
+    world_edit(world, NORTH, remove_labels);
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"selector\":{},\"sites\":{}}}");
+    settle(world);
+    read_token(world);
+    check(world, delivery("shop.stacks.db"), "spec.remove", "");
+    check(world, delivery("shop.deployments.web"), "spec.remove", "");
+    world_delete(world, world_ref("infra.tutti.dev", "stacks", "shop", "db"));
+    settle(world);
+    check(world, delivery("shop.stacks.db"), "spec.remove", "true");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(confirmation_does_not_cover_other_parameters),
         TEST(confirmation_does_not_cover_other_overrides),
         TEST(repeated_removal_needs_a_new_confirmation),
+        TEST(stateless_workloads_follow_the_labels),
+        TEST(held_withdrawal_allows_deliveries_and_deletion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
