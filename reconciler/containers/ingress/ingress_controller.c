@@ -5,7 +5,7 @@
  * The namespace in an existing VirtualHost keeps the host for as long as one of its Ingresses has
  * it. Age decides only among claims to a free host, because a user can add a host to an old
  * Ingress. A VirtualHost is deleted before it changes its namespace, so that nodes discard its
- * certificate.
+ * certificate. While its IngressClass is missing, it keeps its namespace but selects no node.
  *
  * The index maps these terms to claims, which have the form "NAMESPACE/NAME HOST":
  *   all                  every claim
@@ -36,6 +36,7 @@ enum {
     ACCEPTED_SIZE_MAX = 8 << 20,  /* of the Ingresses that provide the routes of one host */
     UNDECIDED_RETRY_MS = 5000
 };
+#define NO_NODES "ingress.tutti.dev/no-class,!ingress.tutti.dev/no-class" /* a label selector */
 
 struct ingress_controller {
     struct tt_controller base; /* first member */
@@ -58,6 +59,7 @@ struct host_pass {
     struct tt_str wildcard_owner; /* namespace that owns the covering wildcard; "": none */
     struct claim *claims;         /* in order of precedence after read_claims */
     size_t count;
+    bool has_class; /* the VirtualHost's IngressClass exists */
     size_t accepted_size, refused_size;
     struct ingress_usage used; /* by the namespace's VirtualHosts */
 };
@@ -139,6 +141,9 @@ static int read_claims(struct host_pass *rec, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && i < rec->count; i++) {
         r = read_claim(rec, classes, &rec->claims[i], err);
     }
+    for (; classes != NULL; classes = classes->next) {
+        rec->has_class |= tt_str_eq(classes->name, tt_view_str(&rec->present, "spec.className"));
+    }
     qsort(rec->claims, rec->count, sizeof *rec->claims, compare_claims);
     return r;
 }
@@ -183,6 +188,12 @@ static int write_virtual_host(struct host_pass *rec, const struct claim *owner,
 {
     static const char *const members[2] = {"spec", NULL};
     char name[TT_VIRTUAL_HOST_NAME_SIZE];
+    const struct ingress_class missing = {.name = tt_view_str(&rec->present, "spec.className"),
+                                          .node_selector = TT_STR(NO_NODES)};
+    const struct claim reservation = {.ns = rec->ns, .class = &missing, .rank = 1};
+    if (owner == NULL && rec->present.item != NULL && rec->count > 0 && !rec->has_class) {
+        owner = &reservation;
+    }
     if (rec->present.item != NULL && (owner == NULL || owner->rank == 0)) {
         return tt_pass_delete(rec->pass, &rec->present, -1, err); /* enqueues the host again */
     }
