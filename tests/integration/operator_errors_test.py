@@ -9,7 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import run_tests, wait_for
 from deputy import CRDS, SITE, DeputyTest, config_map, named, stack
 
+HOSTS = "/apis/network.tutti.dev/v1/virtualhosts"
 POOLS = "/apis/network.tutti.dev/v1/addresspools"
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 CONTAINERS = [{"name": "c", "image": "none"}]
 
 
@@ -138,10 +140,18 @@ class OperatorErrors(DeputyTest):
         for path, spec in specs.items():
             self.call("POST", path, {"metadata": metadata, "spec": spec})
         self.call("POST", f"{self.core}/secrets", {"metadata": metadata})
+        parameters = self.path("coordination.k8s.io", "leases")
+        self.call("POST", parameters, {"metadata": metadata})
+        rules = [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["UPDATE"],
+                  "resources": ["pods"]}]  # fmt: skip
+        self.call("POST", f"{ADMISSION}/validatingadmissionpolicies", named("images", spec={
+            "paramKind": {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"},
+            "matchConstraints": {"resourceRules": rules},
+            "validations": [{"expression": "true"}]}))  # fmt: skip
         self.call("DELETE", self.core)
         wait_for("garbage collection", lambda: not self.items(f"{self.core}/secrets"))
         self.wait_reason(self.core, "NamespaceContentRemaining")
-        self.assertEqual([path for path in specs if not self.items(path)], [])
+        self.assertEqual([path for path in (*specs, parameters) if not self.items(path)], [])
         self.call("DELETE", f"{self.core}/pods/web?gracePeriodSeconds=0")
         wait_for("the deletion", lambda: not self.exists(self.core))
 
@@ -195,19 +205,110 @@ class OperatorErrors(DeputyTest):
             wait_for("the deletion", lambda: not self.items(self.stacks))
             self.assertFalse(self.exists(f"{POOLS}/pool"))
 
-    def test_recreated_site_needs_labels(self):
-        deliveries = f"/apis/{SITE}/v1/namespaces/site-shop/deliveries"
-        self.cluster.ctl("site", "invite", "shop", "--labels", "kind=shop")
+    def place(self, count, **spec):
+        """Creates a Site and a Placement, and waits for `count` Deliveries."""
+        self.cluster.ctl("site", "invite", self.ns, "--labels", f"kind={self.ns},region=north")
+        self.call("POST", self.path(SITE, "placements"), named("all", spec={
+            "selector": {}, "sites": {"matchLabels": {"kind": self.ns}}, **spec}))  # fmt: skip
+        wait_for("the Deliveries", lambda: len(self.placed()) == count)
+        return f"/apis/{SITE}/v1/sites/{self.ns}"
+
+    def placed(self):
+        deliveries = self.items(f"/apis/{SITE}/v1/namespaces/site-{self.ns}/deliveries")
+        return [each for each in deliveries if not each["spec"].get("remove")]
+
+    def confirm(self, site):
+        """Waits for a held withdrawal and confirms it."""
+        def messages():
+            self.assertTrue(self.placed())
+            return [event["message"] for event in self.items("/api/v1/events")
+                    if event["reason"] == "Held" and f" {self.ns}=" in event["message"]]
+
+        self.cluster.ctl(*wait_for("the hold", messages)[0].split("tuttictl")[1].split())
+        wait_for("the withdrawal", lambda: not self.placed())
+        wait_for("the cleanup", lambda: not self.call("GET", site)["metadata"].get("annotations"))
+
+    def test_recreated_site_keeps_workloads(self):
         self.call("POST", self.path("apps", "deployments"), named("web", spec=workload()))
-        self.call("POST", self.path(SITE, "placements"),
-                  named("web", spec={"selector": {}, "sites": {"matchLabels": {"kind": "shop"}}}))
-        wait_for("the Delivery", lambda: self.items(deliveries))
-        self.cluster.ctl("site", "invite", "shop")
-        self.call("DELETE", f"/apis/{SITE}/v1/sites/shop")
-        with self.assertRaisesRegex(RuntimeError, "set its previous labels"):
-            self.cluster.ctl("site", "invite", "shop")
-        self.cluster.ctl("site", "invite", "shop", "--labels", "kind=shop")
-        self.assertFalse(any(each["spec"].get("remove") for each in self.items(deliveries)))
+        site = self.place(1)
+        self.call("DELETE", site)
+        self.cluster.ctl("site", "invite", self.ns)
+        self.confirm(site)
+
+    def test_relabeled_site_keeps_data(self):
+        self.call("POST", self.stacks, stack("db", config_map("a"), suspend=True))
+        site = self.place(1, kinds=["Stack"])
+        self.call("PATCH", site, {"metadata": {"labels": {"kind": None}}})
+        self.confirm(site)
+
+    def test_expanded_stack_keeps_data(self):
+        spec = {**workload(), "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}
+        database = resource("db", "apps/v1", "StatefulSet", spec=spec)
+        self.call("POST", self.stacks, stack("db", database, suspend=True))
+        site = self.place(1, kinds=["Stack"], expandStacks=True)
+        self.call("PATCH", site, {"metadata": {"labels": None}})
+        self.confirm(site)
+
+    def test_confirmation_needs_no_placement(self):
+        for i in range(11):
+            self.call("POST", self.path("apps", "deployments"),
+                      named(f"w{i}", spec={**workload(), "replicas": 0}))
+        site = self.place(11)
+        self.call("DELETE", f"{self.path(SITE, 'placements')}/all")
+        self.confirm(site)
+
+    def test_deleted_policy_keeps_claim(self):
+        policies = f"{ADMISSION}/mutatingadmissionpolicies"
+        rules = [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE", "UPDATE"],
+                  "resources": ["persistentvolumeclaims"]}]  # fmt: skip
+        patch = {"expression": "[JSONPatch{op: 'add', path: '/spec/storageClassName', value: 'b'}]"}
+        self.call("POST", policies, named("class", spec={
+            "matchConstraints": {"resourceRules": rules}, "reinvocationPolicy": "Never",
+            "mutations": [{"patchType": "JSONPatch", "jsonPatch": patch}]}))  # fmt: skip
+        self.call("POST", f"{ADMISSION}/mutatingadmissionpolicybindings",
+                  named("class", spec={"policyName": "class"}))
+        spec = {"storageClassName": "a", "accessModes": ["ReadWriteOnce"],
+                "resources": {"requests": {"storage": "1Gi"}}}  # fmt: skip
+        self.call("POST", self.stacks,
+                  stack("db", resource("data", "v1", "PersistentVolumeClaim", spec=spec)))
+
+        def classes():
+            claims = self.items(f"{self.core}/persistentvolumeclaims")
+            return [claim["spec"]["storageClassName"] for claim in claims]
+
+        wait_for("the claim", classes)
+        self.call("DELETE", f"{policies}/class")
+        self.call("PATCH", f"{self.core}/persistentvolumeclaims/data",
+                  {"metadata": {"labels": {"starts": "a-pass"}}})
+        wait_for("the report", lambda: classes() != ["b"] or "and its data" in str(
+            self.status(f"{self.stacks}/db")))  # fmt: skip
+        self.assertEqual(classes(), ["b"])
+        self.cluster.ctl("drift", "--repair", "-n", self.ns)
+        wait_for("the replacement", lambda: classes() == ["a"])
+
+    def test_recreated_class_keeps_hosts(self):
+        classes = "/apis/networking.k8s.io/v1/ingressclasses"
+        ingresses = self.path("networking.k8s.io", "ingresses")
+        others = ingresses.replace(self.ns, "default")
+        edge = named("edge", spec={"controller": "tutti.dev/ingress"})
+        spec = {"ingressClassName": "edge", "rules": [{"host": "shop.test"}]}
+
+        def served():
+            hosts = self.items(HOSTS)
+            return [h["spec"]["namespace"] for h in hosts if not h["spec"].get("nodeSelector")]
+
+        self.call("POST", classes, edge)
+        self.call("POST", others, named("older", spec={**spec, "ingressClassName": "none"}))
+        self.call("POST", ingresses, named("web", spec=spec))
+        wait_for("the host", served)
+        self.call("PATCH", f"{others}/older", {"spec": spec})
+        self.call("DELETE", f"{classes}/edge")
+        wait_for("the withdrawal", lambda: not served())
+        self.call("POST", classes, edge)
+        self.assertEqual(wait_for("the host", served), [self.ns])
+        self.assertEqual(self.send("DELETE", f"{HOSTS}/shop.test").code, 409)
+        self.send("DELETE", HOSTS)
+        self.assertEqual(served(), [self.ns])
 
     def test_placement_cannot_orphan(self):
         placements = self.path(SITE, "placements")
