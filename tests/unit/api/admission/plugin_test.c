@@ -112,7 +112,7 @@ static const struct {
     {"Delivery", NULL},
     {"PolicyException", NULL},
     {"PriceBook", NULL},
-    {"Site", NULL},
+    {"VirtualHost", NULL},
     {"StateMachineAlias", NULL},
 };
 
