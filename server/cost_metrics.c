@@ -219,7 +219,8 @@ static void read_pool(struct update *update, yyjson_val *root)
     add(update, POOL_NODES, TT_STR("Desired"), tt_scaling_decide(root, size).count);
     add(update, POOL_NODES, TT_STR("Underused"),
         (int64_t)yyjson_arr_size(tt_json_get(state, "underused")));
-    add(update, POOL_NODES, TT_STR("Draining"), tt_json_get(state, "draining") != NULL);
+    add(update, POOL_NODES, TT_STR("Draining"),
+        (tt_json_get(state, "draining") != NULL) + (tt_json_get(state, "drainingEmpty") != NULL));
     add_details(update, POOL, root);
 }
 

@@ -443,6 +443,8 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
         ok = status == NULL || tt_json_put(object->doc, object->root, TT_STR("status"),
                                            tt_json_copy(object->doc, status));
     }
+    const struct tt_strategy *strategy = tt_kind_strategy(object->kind);
+    ok = ok && (strategy->default_update == NULL || strategy->default_update(object, old));
     if (!ok || !kinds_fill_defaults(object->doc, object->kind->type, object->root, false) ||
         !normalize_stored(old, false)) {
         return no_memory(err);

@@ -59,6 +59,9 @@ struct tt_strategy {
     /* Converts deprecated fields to their replacements, so that merges match. Returns false if the
      * arena is full. NULL: only a pod template, if any, is normalized. */
     bool (*normalize)(yyjson_mut_doc *doc, yyjson_mut_val *root);
+    /* Sets the defaults of an update that depend on the stored object, before the schema's defaults
+     * apply. Returns false if the arena is full. May be NULL. */
+    bool (*default_update)(struct tt_object *object, const struct tt_object *old);
 };
 
 /* Returns the strategy (rules for authorization, deletion and encryption) of an API group's plural

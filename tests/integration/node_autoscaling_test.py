@@ -49,6 +49,8 @@ class PoolTest(unittest.TestCase):
         cls.dir = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         (cls.dir / "cloud").write_text(PROVIDER)
         (cls.dir / "cloud").chmod(0o755)
+        (cls.dir / "metal").write_text(PROVIDER.replace('"stops": true', '"stops": false'))
+        (cls.dir / "metal").chmod(0o755)
         cls.cluster = cls.enterClassContext(Cluster(1, options=["--providers", str(cls.dir)]))
         cls.cluster.call("POST", "/apis/cost.tutti.dev/v1/pricebooks", {
             "metadata": {"name": "cloud"}, "spec": {"prices": PRICES}}, codes=(201,))  # fmt: skip
@@ -140,7 +142,8 @@ class Kubelets(PoolTest):
     def step(self):
         known = self.items(NODES)
         for name, server in self.servers().items():
-            is_up = server.get("status", {}).get("address")
+            is_up = (server.get("status", {}).get("address")
+                     and server["spec"].get("powerState") != "Stopped")
             if is_up and name not in known:
                 self.register(name, CORES[server["spec"]["settings"]["size"]], self.ns)
         for name, pod in self.items(self.pods_path).items():
@@ -325,21 +328,89 @@ class Kubelets(PoolTest):
         self.until("its node accepts pods again", lambda: not any(
             self.items(NODES)[name]["spec"].get("unschedulable") for name in self.servers()))
 
-    def test_volumes_survive_scale_in(self):
-        def members(step):
-            return [one["name"] for one in self.status().get("members", []) if one["step"] == step]
+    def members(self, field, value=True):
+        return [one["name"] for one in self.status().get("members", []) if one.get(field) == value]
 
-        self.create_pool(replicas=2, failureSeconds=1)
-        self.until("two members serve", lambda: len(members("Serving")) == 2)
-        name = max(members("Serving"))
+    def report_volumes(self, name, ready="True"):
         self.patch(f"{NODES}/{name}/status", status={"conditions": [
-            {"type": "Ready", "status": "True"},
+            {"type": "Ready", "status": ready},
             {"type": "LocalVolumesPresent", "status": "True"}]})  # fmt: skip
+
+    def test_volumes_survive_scale_in_and_deletion(self):
+        self.create_pool(replicas=2, nodeDrainTimeoutSeconds=0)
+        self.until("two members serve", lambda: self.status().get("serving") == 2)
+        name = max(self.servers())
+        self.report_volumes(name)
         self.patch(self.pool_path, spec={"replicas": 1})
         self.until("one member is left", lambda: len(self.servers()) == 1)
-        self.assertIn(name, self.servers())
+        self.patch(self.pool_path, spec={"replicas": 0})
+        self.until("its Node is deleted", lambda: name not in self.items(NODES))
+        self.assertEqual(self.members("retained"), [name])
+        self.until("the Event", lambda: self.events("Retained"))
+        self.assertIn("n1 retains 1 server", self.cluster.ctl("doctor", code=None))
+        for path in (self.pool_path, f"/api/v1/namespaces/{self.ns}"):
+            status = self.cluster.call("DELETE", path, codes=(409,))
+            self.assertIn("volumeRetentionPolicy to Delete", status["message"])
+        self.cluster.call("DELETE", f"{self.pool_path}?propagationPolicy=Orphan&dryRun=All")
+        self.patch(self.pool_path, spec={"replicas": 1})
+        self.until("the server is reused", lambda: self.members("step", "Serving") == [name])
+        self.report_volumes(name)
+        self.patch(self.pool_path, spec={"volumeRetentionPolicy": "Delete"})
         self.cluster.call("DELETE", self.pool_path)
         self.until("the servers are deleted", lambda: not self.servers())
+
+    def test_retained_machine_that_cannot_stop(self):
+        def is_cordoned():
+            return self.items(NODES)[name]["spec"].get("unschedulable")
+
+        self.create_pool(replicas=1, nodeDrainTimeoutSeconds=0,
+                         server=location("small", provider="metal"))
+        self.until("a member serves", lambda: self.status().get("serving"))
+        (name,) = self.servers()
+        path = f"{self.infra}/servers/{name}"
+        self.report_volumes(name)
+        self.patch(self.pool_path, spec={"server": location("large")})
+        self.until("it is retained", lambda: self.members("step", "Stopped") and is_cordoned())
+        self.patch(path, spec={"powerState": "Running"})
+        self.until("its node accepts pods", lambda: not is_cordoned())
+        self.patch(path, spec={"powerState": "Stopped"})
+        self.until("its node is drained again", is_cordoned)
+        self.report_volumes(name, ready="Unknown")
+        self.until("its Node is deleted", lambda: name not in self.items(NODES))
+        self.cluster.call("DELETE", path)
+        self.until("it is released", lambda: name not in self.servers())
+
+    def test_omitted_replicas_keep_the_size(self):
+        def send(method, query, headers, **spec):
+            body = {"apiVersion": "infra.tutti.dev/v1", "kind": "ServerPool",
+                    "metadata": {"name": "n1"},
+                    "spec": {"server": location("small"), "healthCheck": {"agent": True}, **spec}}
+            return self.cluster.call(method, f"{self.pool_path}?fieldManager=test{query}", body,
+                                     headers, codes=(200, 201))["spec"]["replicas"]
+
+        apply, dry = {"Content-Type": "application/apply-patch+yaml"}, "&dryRun=All"
+        scaling = {"nodeAutoscaling": {"maxReplicas": 5}}
+        send("PATCH", "", apply, replicas=3, **scaling)
+        self.until("the size is recorded", lambda: "nodeAutoscaling" in self.status())
+        self.assertEqual(send("PATCH", "", apply, replicas=2, **scaling), 2)
+        self.assertEqual(send("PATCH", dry, apply, **scaling), 2)
+        self.assertEqual(send("PATCH", dry, apply), 3)
+        self.assertEqual(send("PATCH", dry, MERGE, replicas=None, nodeAutoscaling=None), 3)
+        self.assertEqual(send("PUT", dry, None), 3)
+        self.assertEqual(send("PATCH", dry, apply, replicas=1), 1)
+        send("PATCH", "", apply, replicas=1, **scaling)
+        self.assertEqual(send("PATCH", "", MERGE, nodeAutoscaling=None), 3)
+        self.assertEqual(send("PATCH", "", MERGE, replicas=None), 3)
+
+    def test_empty_draining_node_is_reported(self):
+        with Cluster(1, options=["--controllers", "*,-scheduler"]) as self.cluster:
+            self.create("/api/v1/namespaces", self.ns)
+            self.create_pool({"maxReplicas": 1})
+            self.patch(f"{self.pool_path}/status",
+                       status={"nodeAutoscaling": {"drainingEmpty": {"name": "idle"}}})
+            self.why("serverpool/n1", "idle has been draining")
+            self.until("the metric", lambda: 'tutti_node_autoscaler_nodes{state="Draining"} 1'
+                       in self.cluster.client().call("GET", "/metrics").text)
 
     def test_invalid_pools_are_rejected(self):
         for spec, field in (

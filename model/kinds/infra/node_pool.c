@@ -12,6 +12,11 @@ uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool)
     return (uint64_t)tt_json_get_i64(pool, "spec.nodeDrainTimeoutSeconds", 900) * 1000;
 }
 
+bool tt_pool_retains_volumes(yyjson_val *pool)
+{
+    return !tt_str_eq_c(tt_json_get_str(pool, "spec.volumeRetentionPolicy"), "Delete");
+}
+
 int64_t tt_pool_size(yyjson_val *pool)
 {
     int64_t least = tt_json_get_i64(pool, "spec.replicas", 0);

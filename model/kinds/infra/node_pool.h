@@ -24,6 +24,9 @@ struct tt_str tt_node_annotation(yyjson_val *node, const char *name);
 /* Returns the pool's spec.nodeDrainTimeoutSeconds (default: 900) in milliseconds. */
 uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool);
 
+/* Reports whether the pool's spec.volumeRetentionPolicy is Retain, the default. */
+bool tt_pool_retains_volumes(yyjson_val *pool);
+
 /* Returns the desired size of a pool before its ScalingBounds apply: the autoscaler's
  * status.nodeAutoscaling.replicas (status.serving if that is unset), at most
  * spec.nodeAutoscaling.maxReplicas and at least spec.replicas. Returns spec.replicas if the pool

@@ -21,6 +21,7 @@ enum {
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
     TEXT_SIZE_MAX = 64 << 10,
+    POOLS_MAX = 100, /* tenants can create pools */
     CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
@@ -32,6 +33,7 @@ struct findings {
     yyjson_val *lease; /* the first that is not before the current node; NULL at the end */
     bool is_outage;    /* the next finding is a failure instead of a warning */
     bool is_store_checked;
+    size_t pool_count; /* pools with retained servers */
 };
 
 static void TT_PRINTF(3, 0)
@@ -410,6 +412,29 @@ static void check_node(struct findings *findings, yyjson_val *node)
     }
 }
 
+/* Reports a ServerPool's retained servers, in one finding. */
+static int check_pool(void *ctx, yyjson_val *pool, struct tt_err *err)
+{
+    struct findings *findings = ctx;
+    struct tt_str ns = tt_json_get_str(pool, "metadata.namespace");
+    struct tt_str name = tt_json_get_str(pool, "metadata.name");
+    yyjson_val *member;
+    size_t i, n, count = 0;
+    (void)err; /* cannot fail */
+    yyjson_arr_foreach(tt_json_get(pool, "status.members"), i, n, member)
+    {
+        count += yyjson_is_true(yyjson_obj_get(member, "retained")) &&
+                 yyjson_is_true(yyjson_obj_get(member, "hasVolumes"));
+    }
+    if (count > 0 && findings->pool_count++ < POOLS_MAX) {
+        add_finding(findings, "serverpool %.*s/%.*s retains %zu server%s with persistent volumes",
+                    TT_STR_ARG(ns), TT_STR_ARG(name), count, count == 1 ? "" : "s");
+        add_hint(findings, "copy the data, then delete each Server: "
+                           "docs/guides/infrastructure/server-pool-volumes.md");
+    }
+    return TT_OK;
+}
+
 /* ---- controllers ---- */
 
 static void check_controllers(struct findings *findings, yyjson_val *member, struct tt_str metrics)
@@ -468,6 +493,12 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
     yyjson_arr_foreach(input->nodes, i, n, value)
     {
         check_node(&findings, value);
+    }
+    if (input->reader != NULL && input->nodes != NULL) {
+        const struct tt_view_list pools = {TT_STR("infra.tutti.dev/v1"), TT_STR("serverpools"),
+                                           .mentions = TT_STR("retained")};
+        /* The caller may lack the permission. */
+        TT_IGNORE(input->reader->each(input->reader->ctx, &pools, check_pool, &findings, NULL));
     }
 }
 

@@ -20,11 +20,11 @@ struct tt_doctor_input {
     uint64_t leases_age_s;               /* time from requesting `status` to reading `leases` */
     uint64_t now_s;                      /* Unix time */
     const char *incomplete;              /* why the nodes were not checked; may be NULL */
-    const struct tt_view_reader *reader; /* for RoleBindings and quotas; may be NULL */
+    const struct tt_view_reader *reader; /* for RoleBindings, quotas and pools; may be NULL */
 };
 /* Appends the diagnosis as JSON (docs/reference/views.md): the servers, the findings and the
  * recommendations. The findings are in the order quorum, pause after a restore, servers, versions,
- * quarantines, nodes. */
+ * quarantines, nodes, pools. */
 void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out);
 
 #endif

@@ -109,6 +109,9 @@ bool tt_node_autoscaling_write(yyjson_val *object, struct tt_buf *text)
     if ((entry = tt_json_get(state, "draining")) != NULL) {
         write_member(entry, "draining", "it is removed once its pods have left", text);
     }
+    if ((entry = tt_json_get(state, "drainingEmpty")) != NULL) {
+        write_member(entry, "draining", "it is empty and is removed next", text);
+    }
     yyjson_arr_foreach(tt_json_get(state, "underused"), i, count, entry)
     {
         write_member(entry, "underused",

@@ -2,7 +2,7 @@
  *
  *   "*grow/all"       adds nodes for unschedulable pods, across all pools
  *   "NAMESPACE/NAME"  labels, drains and consolidates the nodes of one pool
- *   "node:NAME"       deletes the Node of a deleted member */
+ *   "node:NAME"       deletes the Node of a deleted or retained member */
 #include "reconciler/containers/autoscaler/autoscaler.h"
 
 #include "reconciler/containers/autoscaler/node_pool.h"

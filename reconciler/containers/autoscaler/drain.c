@@ -1,11 +1,12 @@
 /* Keeps each member's Node in the state that the pool's status requires:
  *
- *   joined → labelled → cordoned → pods evicted → Drained → Server deleted → Node deleted
+ *   joined → labelled → cordoned → pods evicted → Drained → Server deleted or retained → Node deleted
  *
  * A member is drained when it is Leaving, is chosen for consolidation, or stops while others run.
  * An interrupted member is only cordoned until it is Leaving or the interruption is imminent.
  * Evictions that a PodDisruptionBudget forbids are retried; the pool controller bounds the wait. */
 #include "base/siphash.h"
+#include "model/kinds/infra/power.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
@@ -30,6 +31,10 @@ static enum drain_goal goal_of(const struct node_pool *pool, const struct pool_n
     uint64_t interruption_ms;
     bool is_drained = member->node != NULL &&
                       tt_node_annotation(member->node->view.root, TT_NODE_DRAIN_ANNOTATION).len > 0;
+    if (yyjson_is_true(yyjson_obj_get(member->member, "retained"))) {
+        return yyjson_is_true(yyjson_obj_get(member->member, "started")) ? GOAL_SCHEDULABLE
+                                                                         : GOAL_DRAINED;
+    }
     if (pool_node_is(member, "Leaving") || (pool_node_is(member, "Stopping") && pool->size > 0) ||
         (pool_node_is(member, "Stopped") && is_drained) ||
         tt_str_eq(tt_json_mut_get_str(pool->next, "draining.name"), member->name) ||
@@ -161,6 +166,63 @@ static int update_node(const struct node_pool *pool, const struct pool_node *mem
               : TT_TOO_LARGE(err, "the Node");
 }
 
+static bool is_stopped_and_retained(yyjson_val *member)
+{
+    return yyjson_is_true(yyjson_obj_get(member, "retained")) &&
+           tt_str_eq_c(tt_json_get_str(member, "step"), "Stopped");
+}
+
+/* Deletes the Node of a retained member that no longer runs pods. Those would otherwise never
+ * terminate, and block their StatefulSets and DaemonSets. A running agent registers again, so a
+ * newer Node is deleted only after its lease has expired. */
+static int collect_retained(struct tt_pass *pass, const struct tt_view *pool, yyjson_val *member,
+                            struct tt_err *err)
+{
+    struct tt_str name = tt_json_get_str(member, "name");
+    const struct tt_object_ref node_ref = {.resource = TT_STR("nodes"), .name = name};
+    const struct tt_object_ref server_ref = {TT_STR(NODE_POOL_GROUP), TT_STR("servers"),
+                                             pool->ref.ns, name};
+    struct tt_view node, server;
+    int r = tt_pass_get(pass, &node_ref, &node, err);
+    if (r != TT_OK || node.item == NULL || tt_pass_has_written(pass, node.item->key)) {
+        return r;
+    }
+    r = tt_pass_get(pass, &server_ref, &server, err);
+    if (r != TT_OK || server.item == NULL || !tt_server_is_off(server.root)) {
+        return r;
+    }
+    struct tt_str ready = tt_json_get_str(tt_view_condition(&node, "Ready"), "status");
+    bool is_down = tt_server_is_stopped(server.root) || !tt_str_eq_c(ready, "True");
+    bool is_older = autoscaler_age_ms(pass, tt_view_str(&node, "metadata.creationTimestamp")) >
+                    autoscaler_age_ms(pass, tt_json_get_str(member, "since"));
+    return (is_down && is_older) || tt_str_eq_c(ready, "Unknown")
+               ? tt_pass_delete(pass, &node, -1, err)
+               : TT_OK;
+}
+
+/* Calls collect_retained if the Server is a stopped, retained member of a pool. */
+static int collect_if_retained(struct tt_pass *pass, const struct tt_view *server,
+                               struct tt_err *err)
+{
+    struct tt_object_ref ref = {TT_STR(NODE_POOL_GROUP), TT_STR("serverpools"), server->ref.ns,
+                                TT_STR("")};
+    struct tt_view pool = {.root = NULL};
+    struct tt_str uid;
+    if (!tt_server_is_off(server->root) || !tt_server_claimed_pool(server->root, &ref.name, &uid) ||
+        !tt_object_name_is_possible(ref.name)) {
+        return TT_OK;
+    }
+    int r = tt_pass_get(pass, &ref, &pool, err);
+    yyjson_arr_iter members = yyjson_arr_iter_with(tt_json_get(pool.root, "status.members"));
+    for (yyjson_val *member; r == TT_OK && (member = yyjson_arr_iter_next(&members)) != NULL;) {
+        if (tt_str_eq(tt_json_get_str(member, "name"), server->ref.name) &&
+            is_stopped_and_retained(member)) {
+            return collect_retained(pass, &pool, member, err);
+        }
+    }
+    return r;
+}
+
 int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
                     struct tt_err *err)
 {
@@ -178,6 +240,9 @@ int drain_reconcile(const struct node_pool *pool, const struct pool_node *member
         tt_str_eq_c(tt_node_annotation(node->view.root, TT_NODE_DRAIN_ANNOTATION), state);
     if (!is_current || (goal != GOAL_SCHEDULABLE && !is_empty)) {
         tt_pass_requeue_after(pool->scaler->pass, DRAIN_PERIOD_MS);
+    }
+    if (is_current && is_stopped_and_retained(member->member)) {
+        return collect_retained(pool->scaler->pass, &pool->view, member->member, err);
     }
     return is_current ? TT_OK : update_node(pool, member, state, err);
 }
@@ -222,6 +287,8 @@ int drain_collect(const struct autoscaler *scaler, struct tt_str name, struct tt
     bool is_in_use = tt_view_condition_true(&node, "Ready", NULL) &&
                      tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION).len == 0;
     r = tt_pass_get(pass, &server_ref, &server, err);
-    return r != TT_OK || server.item != NULL || is_in_use ? r
-                                                          : tt_pass_delete(pass, &node, -1, err);
+    if (r == TT_OK && server.item != NULL) {
+        return collect_if_retained(pass, &server, err);
+    }
+    return r != TT_OK || is_in_use ? r : tt_pass_delete(pass, &node, -1, err);
 }

@@ -138,7 +138,8 @@ size_t drain_count(const struct node_info *node);
 /* Labels the member's Node, if any, and cordons and drains it if the member is Leaving, is being
  * consolidated, or is Stopping in a pool whose size is not 0. A member with an interruptionTime is
  * cordoned, and drained from 45 s before it. Otherwise reverts its own cordon, unless the member is
- * Stopped. Performs one step and requeues the key; DaemonSet pods stay. */
+ * Stopped. Performs one step and requeues the key; DaemonSet pods stay. A retained member is
+ * drained unless a user has started it, and its Node is deleted once it is down. */
 int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
                     struct tt_err *err) TT_MUST_USE;
 /* Evicts pods of one random namespace from one of the nodes that drain_reconcile is draining, and
@@ -146,7 +147,7 @@ int drain_reconcile(const struct node_pool *pool, const struct pool_node *member
  * changing fails only its own evictions. */
 int drain_evict(const struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Deletes the Node `name` if it belonged to a pool member whose Server has been deleted. Keeps a
- * Node that is Ready and has no drain annotation. */
+ * Node that is Ready and has no drain annotation. Also deletes a retained member's Node that is down. */
 int drain_collect(const struct autoscaler *scaler, struct tt_str name,
                   struct tt_err *err) TT_MUST_USE;
 

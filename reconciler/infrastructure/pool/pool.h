@@ -27,6 +27,7 @@ struct member {
     struct tt_view server;   /* always exists */
     struct tt_view software; /* item is NULL if there is no Software */
     struct tt_view backend;  /* item is NULL if there is no LoadBalancerBackend */
+    struct tt_view node;     /* item is NULL if there is no Node */
     struct tt_str name;
     struct tt_str address;      /* "" until known */
     struct tt_str message;      /* progress or error; may be empty */
@@ -35,10 +36,13 @@ struct member {
     struct tt_str failure;      /* why its health check fails; may be empty */
     struct tt_str interruption; /* when its machine will be reclaimed; may be empty */
     bool has_undrained_node;    /* its pods must be evicted before it is deleted */
+    bool is_node_ready;         /* its Node exists and is Ready */
     bool is_healthy;            /* passes its health checks, if any */
     bool is_health_known;       /* is_healthy is certain */
     bool is_new_step;           /* the step changed in this pass */
-    bool is_retained;           /* replaced, and kept stopped until a user deletes its Server */
+    bool is_retained;           /* removed, but kept stopped with its disk */
+    bool is_reusable;           /* had not failed when it was removed, and has not served since */
+    uint64_t drained_ms;        /* if it is leaving with volumes: Unix time of the drain's end */
     size_t stopped_size;        /* if it is protected: the pool's size when it stopped; else 0 */
     uint64_t unpublished_ms;    /* Unix time of its removal from DNS; 0: not yet */
     int64_t location;           /* index of its template, or POOL_NO_LOCATION */
@@ -113,8 +117,12 @@ void pool_protect(struct pool *pool);
  * scale-up, and otherwise to POOL_LEAVING. A protected member is stopped and retained instead of
  * leaving, with a warning Event. */
 void pool_dismiss(const struct pool *pool, struct member *member);
+/* Marks the member as retained, moves it to POOL_STOPPING and records a warning Event. */
+void pool_retain(const struct pool *pool, struct member *member);
 /* Returns the status message of a retained member. */
-struct tt_str pool_retained_message(void);
+struct tt_str pool_retained_message(const struct member *member);
+/* Reports whether a user has started the machine of a retained member. */
+bool pool_is_started(const struct member *member);
 /* Moves at most one suspended member that is not retained. Starts it, and clears choice->needs_new,
  * if the pool lacks replicas or it can replace the new member that `choice` requests. Otherwise, if
  * too many are suspended, removes one, or starts one if protection prevents that. */
@@ -124,14 +132,28 @@ void pool_resume(struct pool *pool, struct pool_decision *choice);
  * no replicas. Leaves a stopped, retained member unchanged. */
 int pool_sync_power(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
 
+/* Sets state.has_volumes, is_reusable and drained_ms from member->node and `known`, the member's
+ * entry in the pool's last status, or NULL. */
+void pool_load_volumes(const struct pool *pool, struct member *member, yyjson_val *known);
+/* Reports whether the member stores volumes that the pool's policy retains. */
+bool pool_keeps_volumes(const struct pool *pool, const struct member *member);
+/* Retains a leaving, drained member that stores volumes. Sets *ret_is_kept to false if its Server
+ * may be deleted now. */
+int pool_retain_volumes(struct pool *pool, struct member *member, bool *ret_is_kept,
+                        struct tt_err *err) TT_MUST_USE;
+/* Starts a reusable, up-to-date member with volumes instead of the new member that `choice`
+ * requests, and then clears choice->needs_new. */
+void pool_reuse(struct pool *pool, struct pool_decision *choice);
+/* Marks a reused member that does not serve in time as outdated, so that the pool replaces it. */
+void pool_check_rejoin(const struct pool *pool, struct member *member);
+
 /* Sets pool->checked to the per-server results of the last health check, or to NULL unless that
  * check has completed successfully. */
 int pool_load_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Determines a pool member's health from its last port check and, for an agent check, its Node's
  * Ready condition, and stores it in `member`. `known` is the member's entry in the pool's last
  * status, or NULL. An agent check also requeues the pool for the next check period. */
-int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
-                     struct tt_err *err) TT_MUST_USE;
+void pool_load_health(struct pool *pool, struct member *member, yyjson_val *known);
 /* Keeps a health check running for the pool's members that have an address and a port check and are
  * in a step from POOL_JOINING to POOL_FAILED. Cancels the check if no such member remains or the
  * pool is being deleted. If the request has changed, cancels the check and requeues the pool to

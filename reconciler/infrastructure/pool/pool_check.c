@@ -6,8 +6,6 @@
  * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
 #include "model/kinds/infra/node_pool.h"
-#include "model/kinds/storage/volume.h"
-#include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
@@ -56,22 +54,15 @@ static bool is_drain_overdue(const struct pool *pool, yyjson_val *known)
            since_ms + tt_pool_drain_timeout_ms(pool->view.root) <= pool->pass->now_ms;
 }
 
-/* Reads the member's Node. The node autoscaler drains only the Nodes that it has annotated. */
-static int check_agent(struct pool *pool, struct member *member, yyjson_val *known,
-                       bool *ret_is_good, struct tt_err *err)
+/* Checks the member's Node. The node autoscaler drains only the Nodes that it has annotated. */
+static void check_agent(struct pool *pool, struct member *member, yyjson_val *known)
 {
-    const struct tt_object_ref ref = {TT_STR(""), TT_STR("nodes"), TT_STR(""), member->name};
-    struct tt_view node;
-    int r = tt_pass_get(pool->pass, &ref, &node, err);
-    *ret_is_good = r == TT_OK && node.item != NULL && tt_view_condition_true(&node, "Ready", NULL);
-    member->state.has_volumes = r == TT_OK && node.item != NULL &&
-                                tt_view_condition(&node, TT_NODE_VOLUMES_PRESENT) != NULL;
+    yyjson_val *node = member->node.root;
     member->has_undrained_node =
-        *ret_is_good && tt_node_annotation(node.root, TT_NODE_SERVER_ANNOTATION).len > 0 &&
-        !tt_str_eq_c(tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION), TT_NODE_DRAINED) &&
+        member->is_node_ready && tt_node_annotation(node, TT_NODE_SERVER_ANNOTATION).len > 0 &&
+        !tt_str_eq_c(tt_node_annotation(node, TT_NODE_DRAIN_ANNOTATION), TT_NODE_DRAINED) &&
         !is_drain_overdue(pool, known);
     pool_requeue(pool, (uint64_t)tt_json_get_i64(check_spec(pool), "periodSeconds", 1) * 1000);
-    return r;
 }
 
 /* Returns the member's health check. An outdated member keeps its previous check, because the new
@@ -94,21 +85,20 @@ static struct member_check check_of(const struct pool *pool, const struct member
     return check;
 }
 
-int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known,
-                     struct tt_err *err)
+void pool_load_health(struct pool *pool, struct member *member, yyjson_val *known)
 {
+    struct tt_str step = tt_json_get_str(known, "step");
+    bool is_off = tt_str_starts(step, TT_STR("St")); /* Stopping, Stopped or Starting */
     member->check = check_of(pool, member, known);
-    if (tt_str_starts(tt_json_get_str(known, "step"), TT_STR("St"))) {
-        member->is_health_known =
-            true; /* Stopping, Stopped or Starting: earlier results are void */
-        bool is_ready, is_stopping = tt_str_eq_c(tt_json_get_str(known, "step"),
-                                                 pool_step_names[POOL_STOPPING]);
-        return is_stopping && member->check.has_agent
-                   ? check_agent(pool, member, known, &is_ready, err)
-                   : TT_OK;
+    if (member->check.has_agent && (!is_off || tt_str_eq_c(step, pool_step_names[POOL_STOPPING]))) {
+        check_agent(pool, member, known);
     }
-    bool has_port = member->check.port > 0, is_good = true;
-    int r = member->check.has_agent ? check_agent(pool, member, known, &is_good, err) : TT_OK;
+    if (is_off) {
+        member->is_health_known = true; /* earlier results are void */
+        return;
+    }
+    bool has_port = member->check.port > 0;
+    bool is_good = !member->check.has_agent || member->is_node_ready;
     if (has_port) {
         load_result(pool, member, known);
     }
@@ -117,7 +107,6 @@ int pool_load_health(struct pool *pool, struct member *member, yyjson_val *known
     if (!is_good) {
         member->failure = TT_STR("its agent does not report that the node is ready");
     }
-    return r;
 }
 
 /* ---- probing ---- */

@@ -35,8 +35,8 @@ static int delete_object(struct pool *pool, const struct tt_view *view, struct t
 }
 
 /* Drains the member by deleting its backend and waits for its node to be drained. Then deletes its
- * Software and Server. */
-static int remove_member(struct pool *pool, const struct member *member, struct tt_err *err)
+ * Software and Server, unless it stores volumes. */
+static int remove_member(struct pool *pool, struct member *member, struct tt_err *err)
 {
     if (member->backend.item != NULL) {
         return delete_object(pool, &member->backend, err);
@@ -44,7 +44,12 @@ static int remove_member(struct pool *pool, const struct member *member, struct 
     if (member->has_undrained_node) {
         return TT_OK; /* the agent check requeues the pool */
     }
-    int r = delete_object(pool, &member->software, err);
+    bool is_kept = false;
+    int r = pool_retain_volumes(pool, member, &is_kept, err);
+    if (r != TT_OK || is_kept) {
+        return r;
+    }
+    r = delete_object(pool, &member->software, err);
     return r == TT_OK ? delete_object(pool, &member->server, err) : r;
 }
 
@@ -64,6 +69,16 @@ static struct pool_decision choose(const struct pool *pool)
 
 /* ---- status ---- */
 
+static bool report_retention(struct pool *pool, const struct member *member, yyjson_mut_val *entry)
+{
+    yyjson_mut_doc *doc = pool->object.doc;
+    return (!member->state.has_volumes || yyjson_mut_obj_add_true(doc, entry, "hasVolumes")) &&
+           (!member->is_reusable || yyjson_mut_obj_add_true(doc, entry, "reusable")) &&
+           (!pool_is_started(member) || yyjson_mut_obj_add_true(doc, entry, "started")) &&
+           (member->drained_ms == 0 ||
+            tt_json_set_str(doc, entry, "drainedTime", pool_time(pool, member->drained_ms)));
+}
+
 static bool report_member(struct pool *pool, const struct member *member, yyjson_mut_val *list)
 {
     const char *step = pool_step_names[member->state.step];
@@ -73,8 +88,7 @@ static bool report_member(struct pool *pool, const struct member *member, yyjson
                       "%.*s%s%.*s", TT_STR_ARG(member->name), member->message.len > 0 ? ": " : "",
                       TT_STR_ARG(member->message));
     }
-    return yyjson_mut_arr_append(
-        list,
+    yyjson_mut_val *entry =
         TT_JSON_BUILD(pool->object.doc,
                       "{name: %, address: %?, step: %, since: %, message: %?, served: %?,"
                       " failedTime: %?, dnsRemovalTime: %?, health: %?, failure: %?,"
@@ -87,7 +101,9 @@ static bool report_member(struct pool *pool, const struct member *member, yyjson
                       TT_IN(member->failure), TT_IN(member->check.port), TT_IN(member->check.path),
                       TT_IN(member->check.has_agent), TT_IN(member->location),
                       TT_IN(member->state.is_stuck), TT_IN(member->interruption),
-                      TT_IN((int64_t)member->stopped_size), TT_IN(member->is_retained)));
+                      TT_IN((int64_t)member->stopped_size), TT_IN(member->is_retained));
+    return entry != NULL && report_retention(pool, member, entry) &&
+           yyjson_mut_arr_append(list, entry);
 }
 
 /* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
@@ -209,6 +225,10 @@ static void start_leaving(struct pool *pool, int64_t leaving)
  * it cannot commit. */
 static int add_member(struct pool *pool, struct tt_err *err)
 {
+    if (pool->count == POOL_MEMBERS_MAX) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "a pool has at most %d servers, including retained ones",
+                       POOL_MEMBERS_MAX);
+    }
     int64_t location = 0;
     yyjson_val *best = pool_best_location(pool);
     while (pool_location(pool, (size_t)location) != best) {
@@ -246,19 +266,19 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
     pool_rank_members(pool);
     struct pool_decision choice = choose(pool);
     pool_resume(pool, &choice);
+    pool_reuse(pool, &choice);
     size_t write_count = pool->pass->write_count;
     int r = pool_sync_records(pool, choice.leaving, err);
     pool->are_records_stale = r != TT_OK || pool->pass->write_count != write_count;
     r = handle_rejection(pool, r, err);
     start_leaving(pool, choice.leaving);
     for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
-        const struct member *member = &pool->members[i];
+        struct member *member = &pool->members[i];
         r = member->state.step == POOL_LEAVING ? remove_member(pool, member, err)
                                                : pool_advance(pool, member, err);
         r = handle_rejection(pool, r, err);
     }
-    if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL &&
-        pool->count < POOL_MEMBERS_MAX) {
+    if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL) {
         r = handle_rejection(pool, add_member(pool, err), err);
     }
     if (r == TT_OK) {

@@ -23,7 +23,7 @@ enum pool_step {
     POOL_SERVING,
     POOL_FAILING, /* stopped serving; may recover */
     POOL_FAILED,  /* past the grace period; may recover until replaced */
-    POOL_LEAVING, /* irreversible */
+    POOL_LEAVING, /* irreversible, unless it has volumes */
     /* The steps of a member that is kept while the pool is scaled down; see pool_power.c. */
     POOL_STOPPING, /* draining, or its machine is being stopped */
     POOL_STOPPED,

@@ -222,7 +222,7 @@ static struct tt_str message_of(const struct member *member)
     case POOL_LEAVING:
         return pool_leaving_message(member);
     case POOL_STOPPED:
-        return member->is_retained ? pool_retained_message() : TT_STR("");
+        return member->is_retained ? pool_retained_message(member) : TT_STR("");
     case POOL_SERVING:
         break;
     }
@@ -282,6 +282,14 @@ static bool awaits_balancer(const struct pool *pool, const struct member *member
            tt_str_eq_c(reason, "Joining") || tt_str_eq_c(reason, "Starting");
 }
 
+/* Reports whether the provider lacks the stop operation that the Server needs, or it has failed. */
+static bool cannot_stop(const struct member *member)
+{
+    return tt_server_is_off(member->server.root) && member->backend.item == NULL &&
+           (tt_view_condition(&member->server, "Stopped") != NULL ||
+            tt_str_eq_c(ready_field(&member->server, "reason"), "StopFailed"));
+}
+
 /* Determines the member's step, from its observed state and how long it has been failing. */
 static void evaluate(struct pool *pool, struct member *member, yyjson_val *known)
 {
@@ -298,7 +306,9 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
     observed.is_grace_over =
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
-    observed.is_stopped |= member->is_retained && was_at(known, POOL_STOPPED);
+    observed.is_stopped |=
+        member->is_retained &&
+        (was_at(known, POOL_STOPPED) || (member->state.has_volumes && cannot_stop(member)));
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
     member->state.has_served =
@@ -338,6 +348,11 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
         r = get_dependent(pool, member->server.ref.name, "loadbalancerbackends", &member->backend,
                           err);
     }
+    if (r == TT_OK) {
+        const struct tt_object_ref node = {.resource = TT_STR("nodes"),
+                                           .name = member->server.ref.name};
+        r = tt_pass_get(pool->pass, &node, &member->node, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -347,18 +362,18 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
     member->location = location_of(pool, member);
     member->state.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
     member->stopped_size = (size_t)tt_json_get_i64(known, "stoppedAtReplicas", 0);
+    member->is_node_ready =
+        member->node.item != NULL && tt_view_condition_true(&member->node, "Ready", NULL);
+    pool_load_volumes(pool, member, known);
     /* The pool cannot start a member that a Safety bound stops, and must not delete its disk. */
     member->is_retained = (yyjson_is_true(yyjson_obj_get(known, "retained")) ||
                            tt_scaling_is_safety_stop(member->server.root)) &&
-                          !tt_view_is_deleting(&pool->view);
+                          (!tt_view_is_deleting(&pool->view) || pool_keeps_volumes(pool, member));
     member->interruption = tt_view_str(&member->server, "status.interruptionTime");
     member->state.is_outdated =
         is_outdated(pool, member) || member->interruption.len > 0 ||
         tt_str_eq(member->name, tt_view_str(&pool->view, "status.nodeAutoscaling.removing"));
-    r = pool_load_health(pool, member, known, err);
-    if (r != TT_OK) {
-        return r;
-    }
+    pool_load_health(pool, member, known);
     evaluate(pool, member, known);
     member->message = message_of(member);
     member->is_new_step = !was_at(known, member->state.step);
@@ -366,6 +381,7 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
     if (member->is_new_step) {
         member->since = pool_time(pool, pool->pass->now_ms);
     }
+    pool_check_rejoin(pool, member);
     return member->since.ptr != NULL ? TT_OK : TT_TOO_LARGE(err, "the member list");
 }
 

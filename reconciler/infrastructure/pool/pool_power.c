@@ -6,7 +6,7 @@
  *
  * pool_decide sees only the other members, so a stopped one is never failed or replaced. It then
  * stays protected until it serves with the current template. A protected member that the pool
- * replaces is retained: stopped for good, but not deleted. See ADR 0387. */
+ * replaces is retained: stopped, but not deleted. See ADR 0387. */
 #include "model/cost/scaling.h"
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/infra/power.h"
@@ -29,8 +29,20 @@ bool pool_is_suspended(const struct member *member)
     return member->state.step == POOL_STOPPING || member->state.step == POOL_STOPPED;
 }
 
+/* Reports whether a member that is about to be removed is likely to serve if it starts again. */
+static bool is_reusable(const struct member *member)
+{
+    const struct pool_member *state = &member->state;
+    return state->step == POOL_SERVING || pool_is_suspended(member) ||
+           (state->step != POOL_FAILED && !state->is_outdated && !state->is_stuck);
+}
+
 void pool_move(const struct pool *pool, struct member *member, enum pool_step step)
 {
+    if (step == POOL_LEAVING) {
+        member->is_reusable = is_reusable(member);
+    }
+    member->drained_ms = 0;
     member->state.step = step;
     member->is_new_step = true;
     member->message = step == POOL_LEAVING ? pool_leaving_message(member) : TT_STR("");
@@ -87,9 +99,31 @@ static bool may_delete(const struct pool *pool, const struct member *member)
     return member->stopped_size == 0 || pool->size < member->stopped_size;
 }
 
-struct tt_str pool_retained_message(void)
+bool pool_is_started(const struct member *member)
 {
-    return TT_STR("replaced, and retained with its disk; delete its Server to release the disk");
+    return member->is_retained && member->state.step == POOL_STOPPED &&
+           !tt_server_is_off(member->server.root);
+}
+
+struct tt_str pool_retained_message(const struct member *member)
+{
+    if (member->state.step == POOL_STOPPED && !tt_server_is_stopped(member->server.root)) {
+        return TT_STR(
+            "retained, but its machine is not stopped; copy the data, then delete its Server");
+    }
+    return member->state.has_volumes
+               ? TT_STR(
+                     "retained with its persistent volumes; copy the data, then delete its Server")
+               : TT_STR(
+                     "replaced, and retained with its disk; delete its Server to release the disk");
+}
+
+void pool_retain(const struct pool *pool, struct member *member)
+{
+    pool_move(pool, member, POOL_STOPPING);
+    member->is_retained = true;
+    tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Retained", "%.*s: %.*s",
+                  TT_STR_ARG(member->name), TT_STR_ARG(pool_retained_message(member)));
 }
 
 void pool_dismiss(const struct pool *pool, struct member *member)
@@ -104,10 +138,8 @@ void pool_dismiss(const struct pool *pool, struct member *member)
     } else if (may_delete(pool, member)) {
         pool_move(pool, member, POOL_LEAVING);
     } else {
-        pool_move(pool, member, POOL_STOPPING);
-        member->is_retained = true;
-        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Retained", "%.*s: %.*s",
-                      TT_STR_ARG(member->name), TT_STR_ARG(pool_retained_message()));
+        member->is_reusable = is_reusable(member);
+        pool_retain(pool, member);
     }
 }
 
@@ -118,7 +150,8 @@ void pool_resume(struct pool *pool, struct pool_decision *choice)
     for (struct member *member = pool->members; member < pool->members + pool->count; member++) {
         if (pool_is_suspended(member) && !member->is_retained) {
             first = first == NULL || first->state.is_outdated ? member : first;
-            last = member;
+            last = last == NULL || last->state.has_volumes || !member->state.has_volumes ? member
+                                                                                         : last;
             suspended++;
         }
     }
