@@ -409,8 +409,10 @@ class Kubelets(PoolTest):
             self.patch(f"{self.pool_path}/status",
                        status={"nodeAutoscaling": {"drainingEmpty": {"name": "idle"}}})
             self.why("serverpool/n1", "idle has been draining")
+            client = self.cluster.client()
+            self.addCleanup(client.close)
             self.until("the metric", lambda: 'tutti_node_autoscaler_nodes{state="Draining"} 1'
-                       in self.cluster.client().call("GET", "/metrics").text)
+                       in client.call("GET", "/metrics").text)
 
     def test_invalid_pools_are_rejected(self):
         for spec, field in (

@@ -1,6 +1,6 @@
 /* Keeps each member's Node in the state that the pool's status requires:
  *
- *   joined → labelled → cordoned → pods evicted → Drained → Server deleted or retained → Node deleted
+ *   joined → labelled → cordoned → evicted → Drained → Server deleted or retained → Node deleted
  *
  * A member is drained when it is Leaving, is chosen for consolidation, or stops while others run.
  * An interrupted member is only cordoned until it is Leaving or the interruption is imminent.

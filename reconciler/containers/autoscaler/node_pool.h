@@ -147,7 +147,8 @@ int drain_reconcile(const struct node_pool *pool, const struct pool_node *member
  * changing fails only its own evictions. */
 int drain_evict(const struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Deletes the Node `name` if it belonged to a pool member whose Server has been deleted. Keeps a
- * Node that is Ready and has no drain annotation. Also deletes a retained member's Node that is down. */
+ * Node that is Ready and has no drain annotation. Also deletes a retained member's Node that is
+ * down. */
 int drain_collect(const struct autoscaler *scaler, struct tt_str name,
                   struct tt_err *err) TT_MUST_USE;
 

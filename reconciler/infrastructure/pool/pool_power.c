@@ -143,6 +143,14 @@ void pool_dismiss(const struct pool *pool, struct member *member)
     }
 }
 
+/* Returns the suspended member to remove first: `later`, unless only it has volumes. `earlier` may
+ * be NULL. */
+static struct member *choose_surplus(struct member *earlier, struct member *later)
+{
+    bool keeps_later = earlier != NULL && later->state.has_volumes && !earlier->state.has_volumes;
+    return keeps_later ? earlier : later;
+}
+
 void pool_resume(struct pool *pool, struct pool_decision *choice)
 {
     struct member *first = NULL, *last = NULL;
@@ -150,8 +158,7 @@ void pool_resume(struct pool *pool, struct pool_decision *choice)
     for (struct member *member = pool->members; member < pool->members + pool->count; member++) {
         if (pool_is_suspended(member) && !member->is_retained) {
             first = first == NULL || first->state.is_outdated ? member : first;
-            last = last == NULL || last->state.has_volumes || !member->state.has_volumes ? member
-                                                                                         : last;
+            last = choose_surplus(last, member);
             suspended++;
         }
     }
