@@ -193,7 +193,7 @@ static void add_joining_members(struct plan *plan, yyjson_val *pool)
                 tt_xasprintf("server/%.*s", TT_STR_ARG(tt_json_get_str(member, "name")));
             add_row(plan->tables[OTHERS], tt_json_get_str(pool, "metadata.namespace"),
                     tt_str_c(label),
-                    TT_STR("had not joined at the backup; the node autoscaler deletes it unless it "
+                    TT_STR("had not joined at the backup; the node autoscaler removes it unless it "
                            "joins"));
         }
     }

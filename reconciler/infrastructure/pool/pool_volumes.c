@@ -12,6 +12,7 @@
 #include "model/kinds/storage/volume.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
+#include "store/pause.h"
 
 enum {
     RECLAIM_MS = 30000, /* for an agent to delete ephemeral volumes and to report that */
@@ -65,6 +66,18 @@ static bool awaits_reclaim(const struct pool *pool, struct member *member)
     return true;
 }
 
+/* Reports whether the member predates a restore, and its agent has sent no heartbeat since the
+ * resume. It may then store volumes that were created after the backup. */
+static bool has_unknown_volumes(const struct pool *pool, const struct member *member)
+{
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("o/coordination.k8s.io/leases/kube-node-lease/%.*s", TT_STR_ARG(member->name));
+    const struct tt_item *lease = tt_version_get(pool->pass->version, tt_str_c(key));
+    const struct tt_item *resumed = tt_version_get(pool->pass->version, TT_STR(TT_RESUMED_KEY));
+    return resumed != NULL && member->server.item->create_revision < resumed->mod_revision &&
+           (lease == NULL || lease->mod_revision < resumed->mod_revision);
+}
+
 int pool_retain_volumes(struct pool *pool, struct member *member, bool *ret_is_kept,
                         struct tt_err *err)
 {
@@ -73,6 +86,7 @@ int pool_retain_volumes(struct pool *pool, struct member *member, bool *ret_is_k
     const struct tt_pass_search search = {&volumes, member->name, match_volume, member};
     bool is_lost = tt_view_is_deleting(&member->server) || member->interruption.len > 0;
     bool is_node = member->node.item != NULL || member->check.has_agent;
+    member->state.has_volumes |= is_node && !is_lost && has_unknown_volumes(pool, member);
     int r = is_node && !is_lost && !member->state.has_volumes
                 ? tt_pass_search(pool->pass, &search, err)
                 : TT_OK;

@@ -144,12 +144,45 @@ static void a_reused_member_that_does_not_rejoin_is_replaced(void **state)
     assert_string_equal(steps(world), "Creating Serving Stopping");
 }
 
+/* Resumes a restored cluster in which the member has no known volumes, and scales down. */
+static void resume_and_remove(struct world *world)
+{
+    TT_AUTO_BUF struct tt_buf time;
+    tt_buf_init(&time, 32);
+    tt_buf_c(&time, "1");
+    world_edit(world, world_ref("", "nodes", "", first), set_empty);
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_put_row(pass, TT_STR("cluster"), TT_STR("resumed"), &time, NULL), 0);
+    world_commit(world, pass);
+    scale(world, 0);
+}
+
+static void a_member_without_a_heartbeat_after_a_restore_is_retained(void **state)
+{
+    struct world *world = *state;
+    resume_and_remove(world);
+    advance(world, 30000);
+    assert_string_equal(steps(world), "Stopping");
+}
+
+static void a_heartbeat_after_a_restore_confirms_an_empty_disk(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *json = tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{}}", first);
+    resume_and_remove(world);
+    world_create(world, "coordination.k8s.io/v1", "Lease", "kube-node-lease", json);
+    advance(world, 30000);
+    assert_int_equal(count(world, "servers"), 0);
+}
+
 #define NODE_TEST(name) cmocka_unit_test_setup_teardown(name, setup_nodes, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         NODE_TEST(a_member_whose_node_is_deleted_is_retained_and_not_reused),
+        NODE_TEST(a_member_without_a_heartbeat_after_a_restore_is_retained),
+        NODE_TEST(a_heartbeat_after_a_restore_confirms_an_empty_disk),
         NODE_TEST(ephemeral_volumes_do_not_retain_a_member),
         NODE_TEST(a_static_volume_delays_the_deletion_of_the_pool),
         NODE_TEST(repeated_scaling_reuses_the_member),
