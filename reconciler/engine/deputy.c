@@ -412,13 +412,21 @@ yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
                             const struct tt_err *cause)
 {
+    return tt_pass_pause_with_advice(
+        pass, identity, cause,
+        "take over by changing the spec or the annotation " TT_REAUTHORIZE_ANNOTATION);
+}
+
+struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_identity *identity,
+                                        const struct tt_err *cause, const char *advice)
+{
     struct tt_str user = identity->deputy != NULL ? identity->deputy->subject.user : TT_STR("");
     struct tt_str why = tt_str_c(tt_err_cause(cause));
     const char *message = tt_arena_printf(
         pass->arena,
         "paused because it runs as \"%.*s\", who is not authorized: %.*s; grant the permission, "
-        "or take over by changing the spec or the annotation " TT_REAUTHORIZE_ANNOTATION,
-        TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)));
+        "or %s",
+        TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)), advice);
     tt_pass_requeue_after(pass, TT_PAUSED_POLL_MS);
     return tt_str_c(message != NULL ? message : "paused because its identity is not authorized");
 }

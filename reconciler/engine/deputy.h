@@ -41,6 +41,10 @@ yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_
  * (`cause`), and requeues the key after TT_PAUSED_POLL_MS. The caller sets the condition. */
 struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *identity,
                             const struct tt_err *cause);
+/* Acts like tt_pass_pause for an object that cannot be taken over. `advice` is the alternative to
+ * granting the permission. */
+struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_identity *identity,
+                                        const struct tt_err *cause, const char *advice);
 
 /* Filters watched changes: returns true for every update or deletion of a ClusterRole or a
  * ClusterRoleBinding, because it may revoke a permission. */

@@ -86,7 +86,9 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
                                      : aws_grant_accounts(step, task, &identity, &cause);
     }
     if (r != TT_OK) {
-        step->paused = tt_pass_pause(step->pass, &identity, &cause);
+        step->paused = tt_pass_pause_with_advice(
+            step->pass, &identity, &cause,
+            "stop this execution, take over its StateMachine and start a new execution");
     }
     *ret_deputy = identity.deputy;
     return r == TT_OK;

@@ -121,7 +121,7 @@ class Deputies(DeputyTest):
         self.wait_reason(f"{self.machines}/flow", "Paused")
         execution = self.start("run", "flow")
         self.assertIn("get configmaps", self.wait_reason(execution, "Paused"))
-        self.assertIn("paused", self.why("execution", "run"))
+        self.assertRegex(self.why("execution", "run"), "paused .* start a new execution")
         self.assertFalse(self.exists(f"{self.maps}/made"))
         self.grant("maps")
         self.assertEqual(self.finish(execution)["phase"], "Succeeded")
