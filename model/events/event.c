@@ -190,8 +190,8 @@ static uint64_t record_id(yyjson_mut_val *event)
     return tt_siphash(key, tt_json_mut_str_of(member(event, "id"))) | 1;
 }
 
-int tt_event_encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
-                    struct tt_err *err)
+static int encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
+                  bool is_derived, struct tt_err *err)
 {
     if (!yyjson_mut_is_obj(event)) {
         return MALFORMED(err, "an event must be a JSON object");
@@ -224,11 +224,29 @@ int tt_event_encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str
     tt_buf_c(&text, "\"" TT_EVENT_PUBLISHER "\":");
     tt_json_quote(&text, tt_utf8_head(publisher, PUBLISHER_SIZE_MAX));
     tt_buf_char(&text, '}');
-    tt_stream_encode(records, record_id(event), tt_buf_view(&text));
+    uint64_t id = record_id(event);
+    tt_stream_encode(records, is_derived ? tt_event_derived_id(id) : id, tt_buf_view(&text));
     return tt_buf_ok(records) ? TT_OK
                               : TT_FAIL(err, TT_ETOOLARGE,
                                         "the batch exceeds %zu KiB; publish fewer events at once",
                                         records->size_max >> 10);
+}
+
+int tt_event_encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
+                    struct tt_err *err)
+{
+    return encode(records, event, publisher, false, err);
+}
+
+int tt_event_encode_derived(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
+                            struct tt_err *err)
+{
+    return encode(records, event, publisher, true, err);
+}
+
+uint64_t tt_event_derived_id(uint64_t hash)
+{
+    return hash > 1 ? hash & ~UINT64_C(1) : 2;
 }
 
 int tt_event_decode(struct tt_arena *arena, const struct tt_stream_record *record,

@@ -36,6 +36,13 @@ enum {
  * full. */
 int tt_event_encode(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
                     struct tt_err *err) TT_MUST_USE;
+/* Acts like tt_event_encode, but gives the record a derived ID (ADR 0627). The caller must publish
+ * `source` and `id` only once, and must choose them again if it repeats that after a restore. */
+int tt_event_encode_derived(struct tt_buf *records, yyjson_mut_val *event, struct tt_str publisher,
+                            struct tt_err *err) TT_MUST_USE;
+/* Converts a hash to a derived record ID, which is even and not 0. A client's records have odd
+ * IDs, so it can neither imitate nor suppress a derived one. */
+uint64_t tt_event_derived_id(uint64_t hash);
 /* Parses a stored event into a document. */
 int tt_event_decode(struct tt_arena *arena, const struct tt_stream_record *record,
                     yyjson_mut_doc **ret_doc, struct tt_err *err) TT_MUST_USE;

@@ -23,7 +23,7 @@ struct tt_put_events {
     struct tt_arena *arena; /* borrowed */
     yyjson_mut_doc *doc;    /* borrowed */
     uint64_t now_ms;        /* the default Time */
-    uint64_t seed;          /* random; for the IDs */
+    uint64_t seed;          /* for the IDs; unique to the request */
     int64_t hops;
     yyjson_val *resources; /* added to the Resources of each entry; may be NULL */
     bool accepts_values;   /* Detail may be a JSON value instead of its text */

@@ -92,16 +92,16 @@ static int examine(struct delivery *delivery, struct tt_candidate *candidate, bo
     return r;
 }
 
-/* Appends the event to `records` without an ID, because a duplicate must not vanish in a loop.
- * Returns false and blocks the Subscription if `topic` has no room for it. */
+/* Appends the event to `records` with `id` instead of its own record ID, because a duplicate must
+ * not vanish in a loop. Returns false and blocks the Subscription if `topic` has no room. */
 static bool append_event(struct delivery *delivery, const struct tt_topic *topic,
-                         struct tt_buf *records, struct tt_str text)
+                         struct tt_buf *records, uint64_t id, struct tt_str text)
 {
     struct tt_topic_write write;
     struct tt_err err;
     tt_err_init(&err);
     size_t before = records->len;
-    tt_stream_encode(records, 0, text);
+    tt_stream_encode(records, id, text);
     if (tt_topic_plan_append(delivery->pass->version, topic, tt_buf_view(records), &write, &err) ==
         TT_OK) {
         return true;
@@ -134,7 +134,7 @@ static bool bury(struct delivery *delivery, const struct tt_candidate *candidate
         tt_json_mut_write(&text, letter.event);
     }
     if (!append_event(
-            delivery, &delivery->subscription.lanes[TT_LANE_REDRIVE], &delivery->dead_letters,
+            delivery, &delivery->subscription.lanes[TT_LANE_REDRIVE], &delivery->dead_letters, 0,
             is_annotated && tt_buf_ok(&text) ? tt_buf_view(&text) : candidate->record.bytes)) {
         return false;
     }
@@ -149,7 +149,8 @@ static bool forward(struct delivery *delivery, const struct tt_candidate *candid
     (void)tt_json_remove(candidate->event, TT_STR(TT_EVENT_OFFSET));
     (void)tt_json_remove(candidate->event, TT_STR(TT_EVENT_REPLAY));
     tt_json_mut_write(&text, candidate->event);
-    return append_event(delivery, &delivery->next_topic, &delivery->forwarded, tt_buf_view(&text));
+    return append_event(delivery, &delivery->next_topic, &delivery->forwarded,
+                        delivery_id(delivery, candidate), tt_buf_view(&text));
 }
 
 /* ---- results ---- */

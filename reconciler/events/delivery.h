@@ -58,6 +58,9 @@ struct delivery {
  * Topic, the target or a usable Secret is missing, or `egress_hosts` does not allow the URL. */
 int delivery_resolve(struct delivery *delivery, struct tt_rbac **rbac, const char *egress_hosts,
                      struct tt_err *err) TT_MUST_USE;
+/* Returns a derived record ID that identifies this delivery of an opened candidate. A restore
+ * preserves it, and a replay or a redrive changes it (ADR 0627). */
+uint64_t delivery_id(const struct delivery *delivery, const struct tt_candidate *candidate);
 /* Adds the creation of an Execution of the target StateMachine to the pass. Its input is
  * candidate->envelope, so call tt_candidate_open first. Returns TT_EBUSY if the pass is full. */
 int delivery_start_execution(struct delivery *delivery, const struct tt_candidate *candidate,

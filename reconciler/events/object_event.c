@@ -43,7 +43,7 @@ static int encode(struct object_batch *batch, yyjson_mut_doc *doc, yyjson_mut_va
                          tt_str(time, tt_time_format_ms(batch->pass->now_ms, time)))) {
         return TT_TOO_LARGE(err, "the event");
     }
-    int r = tt_event_encode(&batch->records, event, batch->publisher, err);
+    int r = tt_event_encode_derived(&batch->records, event, batch->publisher, err);
     batch->count += r == TT_OK;
     return r;
 }

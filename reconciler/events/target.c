@@ -7,8 +7,10 @@
 #include "api/admission/plugins/events/subscription.h"
 #include "base/duration.h"
 #include "base/egress.h"
+#include "base/siphash.h"
 #include "lib/json/build.h"
 #include "model/kinds/workflow/lookup.h"
+#include "reconciler/engine/pass_derive.h"
 
 enum { BLOCKED_RETRY_MS = 1000, CA_SIZE_MAX = 64 << 10, NAME_PREFIX_SIZE = 32 };
 
@@ -117,16 +119,19 @@ static int resolve_function(struct delivery *delivery, struct tt_str name, const
     return resolve_url(delivery, url, tt_view_str(&function, "spec.secret"), egress_hosts, err);
 }
 
-/* Blocks the delivery unless the object `ref` exists. */
-static int require(struct delivery *delivery, const char *kind, const struct tt_object_ref *ref,
-                   struct tt_err *err)
+static bool exists(const struct delivery *delivery, const struct tt_object_ref *ref)
 {
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_object(&key, ref, err);
-    return r != TT_OK || tt_version_get(delivery->pass->version, tt_buf_view(&key)) != NULL
-               ? r
-               : block_missing(delivery, "TargetNotFound", kind, ref->name);
+    return tt_key_object(&key, ref, NULL) == TT_OK &&
+           tt_version_get(delivery->pass->version, tt_buf_view(&key)) != NULL;
+}
+
+/* Blocks the delivery unless the object `ref` exists. */
+static int require(struct delivery *delivery, const char *kind, const struct tt_object_ref *ref)
+{
+    return exists(delivery, ref) ? TT_OK
+                                 : block_missing(delivery, "TargetNotFound", kind, ref->name);
 }
 
 static int resolve_target(struct delivery *delivery, const char *egress_hosts, struct tt_err *err)
@@ -140,7 +145,7 @@ static int resolve_target(struct delivery *delivery, const char *egress_hosts, s
     if ((name = tt_json_get_str(target, "workflow.stateMachine")).len > 0) {
         const struct tt_object_ref ref = tt_workflow_machine(delivery->pass->arena, ns, name, 0);
         delivery->kind = TARGET_WORKFLOW;
-        return require(delivery, "StateMachine", &ref, err);
+        return require(delivery, "StateMachine", &ref);
     }
     if ((name = tt_json_get_str(target, "topic.name")).len > 0) {
         delivery->kind = TARGET_TOPIC;
@@ -159,7 +164,7 @@ static int resolve_target(struct delivery *delivery, const char *egress_hosts, s
     if (delivery->endpoint.service.len > 0) {
         const struct tt_object_ref ref = {TT_STR(""), TT_STR("services"), ns,
                                           delivery->endpoint.service};
-        return require(delivery, "Service", &ref, err);
+        return require(delivery, "Service", &ref);
     }
     name = tt_json_get_str(target, "function.name");
     return name.len > 0 ? resolve_function(delivery, name, egress_hosts, err)
@@ -197,25 +202,50 @@ static bool annotate(yyjson_mut_doc *doc, yyjson_mut_val *annotations, const cha
     return tt_json_put_str(doc, annotations, tt_str_c(name), value);
 }
 
-/* The name has a random part, because a replay starts another Execution for the same offset. The
- * transaction, not the name, ensures that an event starts only one. */
+/* A record with a derived ID may be published again at another offset after a restore. Any other
+ * record is identified by its position, and by its time and ID because a restore reuses offsets.
+ * Backups outlive releases, so this function must not change. */
+uint64_t delivery_id(const struct delivery *delivery, const struct tt_candidate *candidate)
+{
+    const struct tt_stream_record *record = &candidate->record;
+    uint64_t key[2] = {record->id,
+                       candidate->is_replay ? delivery->subscriber->progress.replay_count : 0};
+    key[0] = tt_siphash(key, tt_view_uid(delivery->view));
+    if (record->id != tt_event_derived_id(record->id)) {
+        key[1] = record->offset;
+        key[0] = tt_siphash(key, tt_str_c(delivery->subscription.lanes[candidate->lane].stream));
+        key[1] = record->time_ms;
+    }
+    return tt_event_derived_id(tt_siphash(key, tt_json_mut_get_text(candidate->event, "id")));
+}
+
+static struct tt_str execution_name(const struct delivery *delivery, uint64_t id)
+{
+    return tt_str_c(
+        tt_arena_printf(delivery->pass->arena, "%.*s-%016" PRIx64,
+                        TT_STR_ARG(tt_str_head(delivery->view->ref.name, NAME_PREFIX_SIZE)), id));
+}
+
+/* The uid is derived from the name, so two Executions never share one. A name that is taken is
+ * replaced by a random one: the transaction ensures that an event starts only one Execution. */
 int delivery_start_execution(struct delivery *delivery, const struct tt_candidate *candidate,
                              struct tt_err *err)
 {
     struct tt_pass *pass = delivery->pass;
     const struct tt_view *view = delivery->view;
-    const struct tt_object_ref ref = {.group = TT_STR(TT_WORKFLOW_GROUP),
-                                      .resource = TT_STR("executions")};
+    struct tt_object_ref ref = {TT_STR(TT_WORKFLOW_GROUP), TT_STR("executions"), view->ref.ns,
+                                execution_name(delivery, delivery_id(delivery, candidate))};
+    if (exists(delivery, &ref)) {
+        ref.name = execution_name(delivery, tt_rng_u64(&pass->rng));
+    }
     char hops[TT_U64_DIGITS_MAX];
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
-    const char *name =
-        tt_arena_printf(pass->arena, "%.*s-%.*s-%08" PRIx32,
-                        TT_STR_ARG(tt_str_head(view->ref.name, NAME_PREFIX_SIZE)),
-                        TT_STR_ARG(tt_json_mut_get_text(candidate->event, TT_EVENT_OFFSET)),
-                        (uint32_t)tt_rng_u64(&pass->rng));
+    const char *seed = tt_arena_printf(pass->arena, "%.*s\n%.*s", TT_STR_ARG(tt_view_uid(view)),
+                                       TT_STR_ARG(ref.name));
     yyjson_mut_val *labels = yyjson_mut_obj(doc), *annotations = yyjson_mut_obj(doc);
     bool ok =
-        name != NULL && annotate(doc, labels, TT_EVENTS_GROUP "/subscription", view->ref.name) &&
+        ref.name.len > 0 && seed != NULL &&
+        annotate(doc, labels, TT_EVENTS_GROUP "/subscription", view->ref.name) &&
         annotate(doc, annotations, TT_EVENTS_GROUP "/id",
                  tt_json_mut_get_text(candidate->event, "id")) &&
         annotate(doc, annotations, TT_EVENT_HOPS_ANNOTATION,
@@ -224,7 +254,7 @@ int delivery_start_execution(struct delivery *delivery, const struct tt_candidat
         ok ? TT_JSON_BUILD(doc,
                            "{metadata: {name: %, labels: %, annotations: %}, "
                            "spec: {stateMachine: %, input: %}}",
-                           TT_IN(name), TT_IN(labels), TT_IN(annotations),
+                           TT_IN(ref.name), TT_IN(labels), TT_IN(annotations),
                            TT_IN(tt_view_str(view, "spec.target.workflow.stateMachine")),
                            TT_IN(tt_json_copy(doc, candidate->envelope)))
            : NULL;
@@ -232,5 +262,5 @@ int delivery_start_execution(struct delivery *delivery, const struct tt_candidat
         return TT_FAIL(err, TT_EBUSY, "the pass is full");
     }
     yyjson_mut_doc_set_root(doc, root);
-    return tt_pass_create(pass, tt_pass_kind(pass, &ref), view->ref.ns, doc, err);
+    return tt_pass_create_derived(pass, tt_pass_kind(pass, &ref), ref.ns, doc, tt_str_c(seed), err);
 }

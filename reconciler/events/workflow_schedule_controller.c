@@ -12,6 +12,7 @@
 #include "model/kinds/workflow/lookup.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
+#include "reconciler/engine/pass_derive.h"
 #include "reconciler/engine/streams/publish.h"
 #include "reconciler/events/events.h"
 
@@ -203,7 +204,8 @@ static int publish(struct schedule_pass *rec, int64_t tick, struct tt_err *err)
         TT_IN(payload(rec, rec->object.doc, "spec.target.topic.data", tick)));
     TT_AUTO_BUF struct tt_buf records;
     tt_buf_init(&records, TT_STREAM_APPEND_SIZE_MAX);
-    int r = tt_event_encode(&records, event, deputy ? deputy->subject.user : TT_STR(""), err);
+    int r =
+        tt_event_encode_derived(&records, event, deputy ? deputy->subject.user : TT_STR(""), err);
     return r == TT_OK ? tt_pass_publish(rec->pass, &rec->topic, tt_buf_view(&records), err) : r;
 }
 
@@ -218,7 +220,9 @@ static int create_execution(struct schedule_pass *rec, const struct tt_object_re
 {
     struct tt_pass *pass = rec->pass;
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
-    if (doc == NULL) {
+    const char *seed =
+        tt_arena_printf(pass->arena, "%.*s\n%" PRId64, TT_STR_ARG(tt_view_uid(rec->view)), tick);
+    if (doc == NULL || seed == NULL) {
         return TT_TOO_LARGE(err, "the execution");
     }
     yyjson_mut_val *labels = yyjson_mut_obj(doc), *annotations = yyjson_mut_obj(doc);
@@ -235,7 +239,8 @@ static int create_execution(struct schedule_pass *rec, const struct tt_object_re
     }
     yyjson_mut_doc_set_root(doc, root);
     pass->deputy = rec->identity.deputy;
-    int r = tt_pass_create(pass, tt_pass_kind(pass, ref), ref->ns, doc, err);
+    int r =
+        tt_pass_create_derived(pass, tt_pass_kind(pass, ref), ref->ns, doc, tt_str_c(seed), err);
     pass->deputy = NULL;
     return r;
 }

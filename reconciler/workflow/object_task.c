@@ -15,6 +15,7 @@
 #include "model/object/ready_text.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_convert.h"
+#include "reconciler/engine/pass_derive.h"
 #include "reconciler/workflow/step.h"
 
 enum { POLL_MS = 500, NAME_KEPT = 36 };
@@ -83,16 +84,29 @@ yyjson_mut_val *object_task_record(const struct execution_step *step,
 
 /* ---- executing ---- */
 
+/* Creates the task's object. tutti's kinds get a derived uid, because providers and the recipients
+ * of tasks recognize a repeated request by it. Nodes expect that a pod's uid is never reused. */
 static int create(const struct execution_step *step, const struct tt_kind *kind,
-                  yyjson_mut_val *desired, struct tt_err *err)
+                  yyjson_mut_val *task, struct tt_err *err)
 {
+    yyjson_mut_val *desired = tt_json_member(task, TT_STR("make"));
     yyjson_mut_doc *doc = tt_json_new(step->pass->arena);
     yyjson_mut_val *root = doc != NULL ? tt_json_copy(doc, desired) : NULL;
     if (root == NULL) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
     }
     yyjson_mut_doc_set_root(doc, root);
-    return tt_pass_create(step->pass, kind, step->view.ref.ns, doc, err);
+    if (!tt_str_ends(kind->group, TT_STR(".tutti.dev"))) {
+        return tt_pass_create(step->pass, kind, step->view.ref.ns, doc, err);
+    }
+    TT_AUTO_BUF struct tt_buf seed;
+    tt_buf_init(&seed, 2 * TT_OBJECT_SIZE_MAX);
+    tt_buf_printf(&seed, "%.*s\nobject %lld\n", TT_STR_ARG(tt_view_uid(&step->view)),
+                  (long long)tt_json_mut_get_i64(task, "number", 0));
+    tt_json_mut_write(&seed, desired);
+    return tt_buf_ok(&seed) ? tt_pass_create_derived(step->pass, kind, step->view.ref.ns, doc,
+                                                     tt_buf_view(&seed), err)
+                            : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
 }
 
 static int update(const struct execution_step *step, const struct tt_view *view,
@@ -148,7 +162,7 @@ static int start_run(const struct execution_step *step, const struct tt_kind *ki
         !tt_json_set(doc, desired, "metadata.ownerReferences", owners)) {
         return TT_FAIL(err, TT_EBADREQUEST, "metadata must be an object");
     }
-    return create(step, kind, desired, err);
+    return create(step, kind, task, err);
 }
 
 static int execute(const struct execution_step *step, yyjson_mut_val *task, struct tt_err *err)
@@ -186,7 +200,7 @@ static int execute(const struct execution_step *step, yyjson_mut_val *task, stru
         return TT_FAIL(err, TT_EEXISTS, "%.*s \"%.*s\" already exists", TT_STR_ARG(ref.resource),
                        TT_STR_ARG(ref.name));
     }
-    return view.item == NULL ? create(step, kind, desired, err)
+    return view.item == NULL ? create(step, kind, task, err)
                              : update(step, &view, kind, desired, err);
 }
 

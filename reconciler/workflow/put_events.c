@@ -2,10 +2,12 @@
  *
  * The execution authorizes the Topics and records spec.publisher, which is immutable like the
  * input. The events then commit together with the Task's phase, so they are published exactly once.
+ * Their IDs are derived from the Task's uid, which a restore preserves.
  * An entry that fails, also because its Topic is missing or full, fails the task. */
 #include "reconciler/workflow/put_events.h"
 
 #include "api/admission/plugins/events/put_events.h"
+#include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/events/put_events.h"
 #include "reconciler/engine/engine.h"
@@ -89,8 +91,8 @@ static void publish_batch(struct tt_pass *pass, const struct tt_view *task,
     int r = tt_topic_find(pass->version, task->ref.ns, put->topic, &topic, &cause);
     for (size_t i = 0; r == TT_OK && i < put->count; i++) {
         if (tt_put_events_in_batch(put, &put->entries[i])) {
-            r = tt_event_encode(&records, put->entries[i].event,
-                                tt_view_str(task, "spec.publisher.user"), &cause);
+            r = tt_event_encode_derived(&records, put->entries[i].event,
+                                        tt_view_str(task, "spec.publisher.user"), &cause);
         }
     }
     if (r == TT_OK) {
@@ -117,7 +119,7 @@ static yyjson_mut_val *run(struct tt_pass *pass, const struct tt_view *task, yyj
     struct tt_put_events put = {.arena = pass->arena,
                                 .doc = doc,
                                 .now_ms = pass->now_ms,
-                                .seed = tt_rng_u64(&pass->rng) ^ tt_str_hash(tt_view_uid(task)),
+                                .seed = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_view_uid(task)),
                                 .hops = tt_view_i64(task, "spec.publisher.hops", 0),
                                 .resources = tt_json_get(task->root, "spec.publisher.resources"),
                                 .accepts_values = true};

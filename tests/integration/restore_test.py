@@ -8,6 +8,7 @@ import json
 import os
 import shutil
 import threading
+import time
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -15,6 +16,7 @@ from link import Link
 from security_test import openssl
 
 FLOW = "/apis/workflow.tutti.dev/v1/namespaces/default"
+EVENTS = "/apis/events.tutti.dev/v1/namespaces/default"
 DELIVERIES = "/apis/site.tutti.dev/v1/namespaces/site-shop/deliveries"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 MERGE = {"Content-Type": "application/merge-patch+json"}
@@ -67,6 +69,17 @@ def is_paused(cluster):
 
 
 class Restore(unittest.TestCase):
+    def start_with_service(self):
+        service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service)
+        service.calls, service.released = [], threading.Event()
+        threading.Thread(target=service.serve_forever, daemon=True).start()
+        self.addCleanup(service.server_close)
+        self.addCleanup(service.shutdown)
+        self.addCleanup(service.released.set)
+        url = f"http://127.0.0.1:{service.server_port}"
+        cluster = self.enterContext(Cluster(count=1, options=["--egress", url]))
+        return service, url, cluster
+
     def test_data_directory(self):
         cluster = self.enterContext(Cluster(count=1))
         server = cluster.servers["s1"]
@@ -104,14 +117,7 @@ class Restore(unittest.TestCase):
 
     def test_calls_wait_and_then_repeat_with_the_same_keys(self):
         """The backup has one call in progress. A later one is made by a child execution."""
-        service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service)
-        service.calls, service.released = [], threading.Event()
-        threading.Thread(target=service.serve_forever, daemon=True).start()
-        self.addCleanup(service.server_close)
-        self.addCleanup(service.shutdown)
-        self.addCleanup(service.released.set)
-        url = f"http://127.0.0.1:{service.server_port}"
-        cluster = self.enterContext(Cluster(count=1, options=["--egress", url]))
+        service, url, cluster = self.start_with_service()
 
         def post(path, **then):
             return {"Type": "Task", "Resource": "arn:aws:states:::http:invoke", **then,
@@ -139,11 +145,10 @@ class Restore(unittest.TestCase):
         create(cluster, f"{FLOW}/executions", "second", {"stateMachine": "charge"})
         create(cluster, "/apis/infra.tutti.dev/v1/namespaces/default/servers", "vm",
                {"provider": "absent"})  # fmt: skip
-        events = "/apis/events.tutti.dev/v1/namespaces/default"
-        create(cluster, f"{events}/subscriptions", "hook",
+        create(cluster, f"{EVENTS}/subscriptions", "hook",
                {"topic": "orders", "target": {"http": {"url": url}}})  # fmt: skip
         for name in ("yearly", "suspended"):
-            create(cluster, f"{events}/workflowschedules", name,
+            create(cluster, f"{EVENTS}/workflowschedules", name,
                    {"cron": "@yearly", "target": {"workflow": {"stateMachine": "absent"}},
                     "suspend": name == "suspended"})  # fmt: skip
         plan = cluster.ctl("cluster", "plan", code=2)
@@ -175,6 +180,77 @@ class Restore(unittest.TestCase):
         self.assertEqual(set(service.calls), before)
         self.assertFalse(is_paused(cluster))
         self.assertIn("not paused", cluster.ctl("cluster", "plan"))
+
+    def test_executions_that_controllers_start_keep_their_keys(self):
+        service, url, cluster = self.start_with_service()
+        server = cluster.servers["s1"]
+        wait_for("streams are enabled", lambda: server.status().get("featureLevel", 0) >= 3)
+
+        def machine(name, *tasks):
+            states = {str(i): {"Type": "Task", "Resource": resource, "Parameters": parameters,
+                               "Next": str(i + 1)}
+                      for i, (resource, parameters) in enumerate(tasks)}  # fmt: skip
+            states[str(len(tasks))] = {"Type": "Succeed"}
+            create(cluster, f"{FLOW}/statemachines", name,
+                   {"definition": json.dumps({"StartAt": "0", "States": states})})  # fmt: skip
+
+        def post(path):
+            return "arn:aws:states:::http:invoke", {"ApiEndpoint": url + path, "Method": "POST"}
+
+        def workflow(name):
+            return {"workflow": {"stateMachine": name}}
+
+        def publish():
+            cluster.ctl("events", "publish", "in", "--type", "x", "--data", "{}")
+
+        def wait_keys(count):
+            wait_for(f"{count} distinct keys", lambda: len(set(service.calls)) >= count)
+            return set(service.calls)
+
+        def run():
+            """Publishes a new event, and unblocks the Subscriptions and WorkflowSchedules."""
+            publish()
+            for name in ("tick", "direct", "forwarded"):
+                machine(name, post(f"/{name}"))
+            create(cluster, f"{EVENTS}/topics", "out", {})
+            service.released.set()
+
+        create(cluster, f"{EVENTS}/topics", "in", {})
+        for name, topic, target in (("direct", "in", workflow("direct")),
+                                    ("forward", "in", {"topic": {"name": "out"}}),
+                                    ("forwarded", "out", workflow("forwarded"))):  # fmt: skip
+            create(cluster, f"{EVENTS}/subscriptions", name, {"topic": topic, "target": target})
+        for name, target in (("a", workflow("tick")), ("b", {"topic": {"name": "out"}})):
+            at = time.strftime("%FT%TZ", time.gmtime(time.time() + 5))
+            create(cluster, f"{EVENTS}/workflowschedules", name, {"at": at, "target": target})
+        entry = {"EventBusName": "in", "Source": "x", "DetailType": "y", "Detail": {}}
+        vm = {"apiVersion": "infra.tutti.dev/v1", "kind": "Server",
+              "metadata": {"name": "vm"}, "spec": {"provider": "absent"}}  # fmt: skip
+        vm_path = "/apis/infra.tutti.dev/v1/namespaces/default/servers/vm"
+        machine("order", post("/slow"), ("object:create", vm),
+                ("arn:aws:states:::events:putEvents", {"Entries": [entry, entry]}))  # fmt: skip
+        create(cluster, f"{FLOW}/executions", "first", {"stateMachine": "order"})
+        publish()
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        run()
+        before = wait_keys(11)  # /slow, two ticks, and four events on two routes
+        uid = cluster.call("GET", vm_path)["metadata"]["uid"]
+
+        restore(cluster)
+        service.calls.clear()
+        publish()  # reuses the offset of the lost event, and shifts those of putEvents
+        run()
+        cluster.ctl("cluster", "resume", "--yes")
+        lost = before - wait_keys(13)
+        self.assertCountEqual([path for path, _ in lost], ["/direct", "/forwarded"])
+        self.assertEqual(cluster.call("GET", vm_path)["metadata"]["uid"], uid)
+
+        # A replay has new keys even if the earlier Executions no longer exist.
+        for i, name in enumerate(("direct", "direct", "forward"), 1):
+            cluster.call("DELETE", f"{FLOW}/executions")
+            wait_for("the deletion", lambda: not cluster.call("GET", f"{FLOW}/executions")["items"])
+            cluster.call("POST", f"{EVENTS}/subscriptions/{name}/replay?from=earliest")
+            wait_keys(13 + 5 * i)
 
     def test_controllers_of_the_cluster_do_not_act_on_outdated_state(self):
         cluster = self.enterContext(Cluster(count=1))
