@@ -28,6 +28,7 @@ enum section {
     EXECUTIONS,
     DELIVERIES,
     ORPHANS,
+    REPOSITORIES,
     OTHERS,
     SECTION_COUNT
 };
@@ -46,6 +47,8 @@ static const struct {
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
     [ORPHANS] = {"Nodes that remove pods that are not in the backup, with their ephemeral data",
                  "nodes with orphaned pods"},
+    [REPOSITORIES] = {"GitRepositories that may apply outdated objects before the newest commit",
+                      "unsynced repositories"},
     [OTHERS] = {"Other objects that act again", "other objects"},
 };
 
@@ -67,6 +70,7 @@ struct plan {
     bool yes;                                /* --yes */
     struct ctl_table *tables[SECTION_COUNT]; /* owned; without headers */
     const struct ctl_resource *resource;     /* borrowed; the one being listed */
+    struct tt_str backup_time;               /* borrowed */
 };
 
 static void add_row(struct ctl_table *table, struct tt_str ns, struct tt_str object,
@@ -86,6 +90,12 @@ static bool is_kind(const struct ctl_resource *resource, const char *group, cons
 static bool is_execution(const struct ctl_resource *resource)
 {
     return is_kind(resource, "workflow.tutti.dev", "Execution");
+}
+
+static bool is_running(yyjson_val *execution)
+{
+    struct tt_str phase = tt_json_get_str(execution, "status.phase");
+    return phase.len == 0 || tt_str_eq_c(phase, "Running");
 }
 
 static bool is_delivery(const struct ctl_resource *resource)
@@ -133,10 +143,27 @@ static enum section classify_external(const struct ctl_resource *resource, yyjso
     return tt_str_eq_c(policy, "Report") || tt_str_eq_c(policy, "Ignore") ? SECTION_COUNT : REPAIRS;
 }
 
+/* Returns why the objects of a GitRepository may still be those of the backup, or "". */
+static struct tt_str why_unsynced(const struct plan *plan, yyjson_val *repository)
+{
+    if (!is_kind(plan->resource, "delivery.tutti.dev", "GitRepository") ||
+        yyjson_is_true(tt_json_get(repository, "spec.suspend"))) {
+        return TT_STR("");
+    }
+    if (!tt_str_starts(tt_json_get_str(repository, "status.lastHandledReconcileAt"),
+                       plan->backup_time)) {
+        return TT_STR("not synced since the restore; run \"tuttictl sync\"");
+    }
+    if (tt_json_get_i64(repository, "status.observedGeneration", 0) !=
+        tt_json_get_i64(repository, "metadata.generation", 0)) {
+        return TT_STR("changed since its last sync; run \"tuttictl sync\"");
+    }
+    return tt_json_get_str(tt_condition_with_status(repository, "Ready", "False"), "message");
+}
+
 static void add_object(struct plan *plan, yyjson_val *object)
 {
     const struct ctl_resource *resource = plan->resource;
-    struct tt_str phase = tt_json_get_str(object, "status.phase");
     const char *action = other_action(resource);
     char missing[TT_MISSING_SIZE] = "";
     TT_AUTO_FREE char *whole = NULL;
@@ -151,12 +178,14 @@ static void add_object(struct plan *plan, yyjson_val *object)
                              TT_STR_ARG(tt_json_get_str(object, "spec.claimRef.name")));
         detail = tt_str_c(whole);
     } else if (is_execution(resource)) {
-        section = phase.len == 0 || tt_str_eq_c(phase, "Running") ? EXECUTIONS : SECTION_COUNT;
+        section = is_running(object) ? EXECUTIONS : SECTION_COUNT;
         detail = tt_json_get_str(object, "spec.stateMachine");
     } else if (is_delivery(resource)) {
         section = DELIVERIES;
         detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
         detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
+    } else if ((detail = why_unsynced(plan, object)).len > 0) {
+        section = REPOSITORIES;
     } else if (action != NULL) {
         long long lag = tt_json_get_i64(object, "status.lag", 0);
         section = yyjson_is_true(tt_json_get(object, "spec.suspend")) ? SECTION_COUNT : OTHERS;
@@ -312,8 +341,9 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
         ctl_print("the cluster is not paused\n");
         return TT_OK;
     }
+    plan->backup_time = tt_json_get_str(root, "backupTime");
     ctl_print("The cluster is paused after the restore of a backup from %.*s.\n",
-              TT_STR_ARG(tt_json_get_str(root, "backupTime")));
+              TT_STR_ARG(plan->backup_time));
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         plan->tables[i] = ctl_table_new(4);
     }

@@ -7,6 +7,8 @@
  * the verdict, which only a pass without a pending Stack or Approval reaches. They are fetched
  * again when the commit, the spec, a Stack's spec or the Approval changes.
  *
+ * While a restored cluster is paused, it fetches once for each explicit request (ADR 0628).
+ *
  * Failure: whatever fails before the first Stack is written changes nothing. It is reported in the
  * Ready condition and retried with a backoff of up to spec.interval. */
 #include "reconciler/gitops/gitops.h"
@@ -19,6 +21,7 @@
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/gitops/repository.h"
+#include "store/pause.h"
 
 enum { REPOSITORIES_MAX = 1 << 20, ROLLOUT_CHUNK = 64 << 10, ROLLOUT_SIZE_MAX = 96 << 20 };
 enum {
@@ -377,14 +380,39 @@ static void start_fetch(struct sync *sync, struct tt_str requested)
     }
 }
 
+static struct tt_str get_request(const struct sync *sync, const char *annotation)
+{
+    yyjson_val *annotations = tt_json_get(sync->view->root, "metadata.annotations");
+    return tt_utf8_head(tt_json_str_of(yyjson_obj_get(annotations, annotation)), REQUEST_SIZE_MAX);
+}
+
+/* Reports whether the cluster is paused, and no request from this pause awaits a fetch. */
+static bool is_fetch_paused(const struct sync *sync)
+{
+    const struct tt_item *pause = tt_version_get(sync->pass->version, TT_STR(TT_PAUSE_KEY));
+    struct tt_str request = get_request(sync, TT_GITOPS_RESTORE_REQUEST);
+    yyjson_doc *doc = NULL;
+    if (pause == NULL) {
+        return false;
+    }
+    return tt_str_eq_c(request, sync->repository->started_request) ||
+           tt_str_eq(request, tt_view_str(sync->view, "status.lastHandledReconcileAt")) ||
+           tt_json_read(sync->pass->arena, pause->value.bytes, &doc, NULL) != TT_OK ||
+           !tt_str_starts(request, tt_json_get_str(yyjson_doc_get_root(doc), "backupTime"));
+}
+
 /* Starts a fetch if one is due and a slot is free, and otherwise schedules the next pass. */
 static void schedule_fetch(struct sync *sync)
 {
     struct repository *repository = sync->repository;
     struct tt_pass *pass = sync->pass;
-    yyjson_val *annotations = tt_json_get(sync->view->root, "metadata.annotations");
-    struct tt_str requested = tt_utf8_head(
-        tt_json_str_of(yyjson_obj_get(annotations, TT_GITOPS_REQUESTED_AT)), REQUEST_SIZE_MAX);
+    if (is_fetch_paused(sync)) {
+        release(repository); /* a withdrawn request may have reserved a slot */
+        return;
+    }
+    struct tt_str requested =
+        get_request(sync, tt_version_is_paused(pass->version) ? TT_GITOPS_RESTORE_REQUEST
+                                                              : TT_GITOPS_REQUESTED_AT);
     uint64_t inputs = hash_inputs(sync), at_ms = 0;
     if (repository->inputs != inputs) {
         repository->inputs = inputs;
@@ -504,6 +532,12 @@ static int reconcile_repository(struct tt_controller *base, struct tt_pass *pass
     if (r != TT_OK || (r = tt_pass_edit_status(pass, view, &sync.status, err)) != TT_OK) {
         return r;
     }
+    if (tt_view_is_deleting(view)
+            ? tt_version_is_paused(pass->version)
+            : sync.repository->started_request == NULL && is_fetch_paused(&sync)) {
+        release(sync.repository);
+        return TT_OK; /* the listing after the resume enqueues it */
+    }
     if (tt_view_is_deleting(view)) {
         if (self->fetches.fetcher != NULL) {
             tt_git_fetcher_remove_cache(self->fetches.fetcher, tt_view_uid(view));
@@ -573,7 +607,6 @@ static void free_controller(struct tt_controller *base)
 static const struct tt_controller declaration = {
     .name = TT_GITOPS_CONTROLLER,
     .component = "gitops-controller",
-    .is_pausable = true,
     .needs_all_kinds = true,
     .resource = {.group = TT_GITOPS_GROUP, .plural = TT_GITOPS_PLURAL, .kind = "GitRepository"},
     .owns = {{.group = GITOPS_APPROVAL_GROUP, .plural = "approvals"}},

@@ -72,6 +72,46 @@ class RestoreTest(Base):
         self.cluster.call("POST", "/tutti/v1/cluster/resume")
         self.wait_configs({"a": "2", "b": "1"})
 
+    def test_an_explicit_sync_runs_once_during_the_pause(self):
+        def sync(code=0):
+            return self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns,
+                                    f"--timeout={HANG_S}s", code=code)  # fmt: skip
+
+        def assert_plan(text):
+            self.assertRegex(self.cluster.ctl("cluster", "plan", code=2),
+                             rf"{self.ns} +gitrepository\S*/app +{text}")  # fmt: skip
+
+        self.start({"a.json": config("a"), "b.json": config("b")})
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        good = self.git.commit({"a.json": config("a", "2"), "b.json": None})
+        self.git.commit({"a.json": config("a", "harmful")})
+        restore_test.restore(self.cluster)
+        self.addCleanup(self.cluster.call, "POST", "/tutti/v1/cluster/resume")
+        assert_plan("not synced since the restore")
+        self.patch(ref={"commit": good})
+        self.assertIn("Synced", sync())
+        self.assertEqual(self.configs(), {"a": "2"})
+        assert_plan("applies the newest commit")
+
+        # Neither a new spec, a webhook nor a request from an earlier pause causes a fetch.
+        self.server.requests.clear()
+        self.patch(ref=None, requireApproval=True)
+        for name in ("requested-at", "restore-request"):
+            annotations = {f"delivery.tutti.dev/{name}": "2020-01-01T00:00:00Z"}
+            self.cluster.call("PATCH", f"{self.base}/app",
+                              {"metadata": {"annotations": annotations}}, MERGE)  # fmt: skip
+            assert_plan("changed since its last sync")
+        self.assertEqual((self.server.requests, self.configs()), ([], {"a": "2"}))
+
+        self.git.commit({"a.json": config("a", "3"), "web.json": deployment(1)})
+        sync(code=None)
+        self.decide(self.wait("AwaitingApproval"))
+        self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns, "--no-wait")
+        self.wait_configs({"a": "3"})
+        self.wait("Progressing")
+        assert_plan("commit .* waiting for its objects")
+        self.assertIn("paused after a restore", sync())
+
 
 class FaultTest(Base):
     def test_a_failed_commit_is_rolled_back_and_abandons_nothing(self):
