@@ -1,4 +1,7 @@
-/* Adapts lib/tls/seal.h to the encryption interfaces of api/admission and of the controllers. */
+/* Adapts lib/tls/seal.h to the encryption interfaces of api/admission and of the controllers.
+ *
+ * The root key that encrypts the token signing keys is the cluster's key: bootstrap creates that row,
+ * a rotation re-encrypts it, and only an administrator can replace it (docs/adr/0630). */
 #include "server/keys.h"
 
 #include <inttypes.h>
@@ -6,6 +9,8 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/log.h"
+#include "model/kinds/core/pod_account.h"
 
 enum { PASSPHRASE_SIZE_MAX = 4096, SALT_PATH_SIZE = 4200 };
 
@@ -13,6 +18,9 @@ struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
     struct tt_pass_seal pass_seal; /* for controllers */
     struct tt_seal_ring *ring;     /* owned; NULL: no encryption */
+struct tt_sealer ring_sealer; /* `sealer` without the key check */
+struct tt_store *store; /* borrowed; NULL until server_keys_set_store */
+bool is_mismatch_logged; /* main loop only */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -82,6 +90,34 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
     return r != TT_OK ? TT_WRAP(err, r, "--encryption-passphrase") : TT_OK;
 }
 
+/* Returns TT_EUNAVAILABLE if the cluster has a root key that this server lacks. */
+static int check_cluster_key(const struct server_keys *keys, struct tt_err *err)
+{
+    TT_AUTO(tt_version) version = keys->store != NULL ? tt_store_version(keys->store) : NULL;
+    const struct tt_item *item = version != NULL ? tt_version_get(version, TT_STR(TT_TOKEN_KEYS_ROW)) : NULL;
+    uint64_t id = 0;
+    if (item == NULL || !tt_seal_key_id(item->value.bytes, &id) || (keys->ring != NULL && tt_seal_ring_has(keys->ring, id))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EUNAVAILABLE, "this server lacks the cluster's encryption key %016" PRIx64 " (docs/ops/joining.md, \"A wrong or lost key\")", id);
+}
+
+/* Encrypts a value, but refuses an object if this server lacks the cluster's key. Internal rows are
+ * exempt: the state of a resource that a provider has already created must not be discarded, and new token signing keys
+ * replace a lost root key. */
+static int seal_checked(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain, struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE], struct tt_err *err)
+{
+    const struct server_keys *keys = sealer->ctx;
+    int r = tt_str_starts(aad, TT_STR("o/")) ? check_cluster_key(keys, err) : TT_OK;
+    return r != TT_OK ? r : keys->ring_sealer.seal(&keys->ring_sealer, aad, plain, sealed, ret_key_id, err);
+}
+
+static int unseal(const struct tt_sealer *sealer, struct tt_str aad, const struct tt_value *value, struct tt_buf *plain, struct tt_err *err)
+{
+    const struct server_keys *keys = sealer->ctx;
+    return keys->ring_sealer.unseal(&keys->ring_sealer, aad, value, plain, err);
+}
+
 static int decrypt_item(const struct tt_pass_seal *seal, const struct tt_item *item,
                         struct tt_arena *arena, struct tt_str *ret_text, struct tt_err *err)
 {
@@ -105,7 +141,8 @@ int server_keys_new(const struct server_options *options, struct server_keys **r
         server_keys_free(keys);
         return r;
     }
-    tt_sealer_from_ring(&keys->sealer, keys->ring);
+    tt_sealer_from_ring(&keys->ring_sealer, keys->ring);
+keys->sealer = (struct tt_sealer){seal_checked, unseal, keys};
     keys->pass_seal = (struct tt_pass_seal){decrypt_item, encrypt_value, keys, &keys->sealer};
     *ret_keys = keys;
     return TT_OK;
@@ -135,39 +172,35 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
     return keys->ring != NULL ? &keys->pass_seal : NULL;
 }
 
-/* Reports whether this server has the key of the first object in [range[0], range[1]). Sets
- * *ret_any if there is such an object. */
-static bool has_key_for(const struct server_keys *keys, struct tt_version *version,
-                        const struct tt_str range[2], bool *ret_any, uint64_t *ret_missing)
+void server_keys_set_store(struct server_keys *keys, struct tt_store *store)
 {
-    TT_AUTO(tt_scan) scan = NULL;
-    int r = tt_scan_new(version, range[0], range[1], 0, &scan, NULL);
-    const struct tt_item *item = r == TT_OK ? tt_scan_next(scan) : NULL;
-    uint64_t id = 0;
-    *ret_any |= item != NULL;
-    if (item == NULL || !tt_seal_key_id(item->value.bytes, &id)) {
-        return true;
-    }
-    if (keys->ring != NULL && tt_seal_ring_has(keys->ring, id)) {
-        return true;
-    }
-    *ret_missing = id;
-    return false;
+    keys->store = store;
 }
 
-bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
-                       uint64_t *ret_missing)
+void server_keys_tick(struct server_keys *keys, struct tt_cluster *cluster)
 {
-    /* '0' follows '/' in the order of keys. */
-    static const struct tt_str ranges[][2] = {
-        {{"o/core/secrets/", 15}, {"o/core/secrets0", 15}},
-        {{"o/infra.tutti.dev/stackrevisions/", 33}, {"o/infra.tutti.dev/stackrevisions0", 33}},
-        {{"o/infra.tutti.dev/stacks/", 25}, {"o/infra.tutti.dev/stacks0", 25}},
-    };
-    bool matches = true;
-    *ret_any = false;
-    for (size_t i = 0; matches && i < sizeof ranges / sizeof ranges[0]; i++) {
-        matches = has_key_for(keys, version, ranges[i], ret_any, ret_missing);
+    struct tt_cluster_status status;
+    struct tt_err err;
+    cluster->status(cluster, &status);
+    if (status.leader_id == 0 || status.applied_index < status.commit_index) {
+        return; /* the store may predate a rotation */
     }
-    return matches;
+    tt_err_init(&err);
+    bool is_mismatch = check_cluster_key(keys, &err) != TT_OK;
+    if (is_mismatch && !keys->is_mismatch_logged) {
+        TT_LOG(TT_LOG_ERROR, "server", "the root key does not match the cluster's", TT_F_ERR(&err));
+    }
+    keys->is_mismatch_logged = is_mismatch;
+}
+
+void server_keys_write_metrics(const struct server_keys *keys, struct tt_buf *buf)
+{
+    tt_buf_printf(buf,
+                  "# HELP tutti_encryption_key_missing 1 if this server has no encryption key.\n"
+                  "# TYPE tutti_encryption_key_missing gauge\n"
+                  "tutti_encryption_key_missing %d\n"
+                  "# HELP tutti_encryption_key_mismatch 1 if this server has the wrong key.\n"
+                  "# TYPE tutti_encryption_key_mismatch gauge\n"
+                  "tutti_encryption_key_mismatch %d\n",
+                  keys->ring == NULL, keys->ring != NULL && check_cluster_key(keys, NULL) != TT_OK);
 }

@@ -24,10 +24,11 @@ const struct tt_pass_seal *server_keys_pass_seal(const struct server_keys *keys)
 /* Returns the root keys, borrowed from `keys`, or NULL if the server has none. */
 struct tt_seal_ring *server_keys_ring(const struct server_keys *keys);
 
-/* Checks that this server has the root keys of the first Secret, the first Stack and the first
- * StackRevision in the store `version`; decrypts nothing. Returns false if a key is missing, and
- * stores its ID in *ret_missing. *ret_any reports whether any such object exists. */
-bool server_keys_match(const struct server_keys *keys, struct tt_version *version, bool *ret_any,
-                       uint64_t *ret_missing);
+/* Makes the encryption of objects fail with TT_EUNAVAILABLE whenever `store` uses a root key that
+ * this server lacks. Keeps `store`. Call it before other threads use `keys`. */
+void server_keys_set_store(struct server_keys *keys, struct tt_store *store);
+/* Logs an error once if this server lacks the cluster's key. Call it periodically on the main loop. */
+void server_keys_tick(struct server_keys *keys, struct tt_cluster *cluster);
+void server_keys_write_metrics(const struct server_keys *keys, struct tt_buf *buf);
 
 #endif

@@ -100,7 +100,6 @@ struct server {
     struct tt_timer tick;      /* periodic checks; every second, faster at startup */
     struct tt_propose_op seed; /* proposal of the bootstrap objects */
     bool is_seeding;           /* `seed` is in flight */
-    bool keys_checked;         /* the root key was checked against the store */
 };
 
 static void fatal(void *ctx, const struct tt_err *err)
@@ -330,11 +329,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# TYPE tutti_ca_expiration_timestamp_seconds gauge\n"
                   "tutti_ca_expiration_timestamp_seconds %" PRIu64 "\n",
                   end_s, ca_end_s);
-    tt_buf_printf(buf,
-                  "# HELP tutti_encryption_key_missing 1 if this server has no encryption key.\n"
-                  "# TYPE tutti_encryption_key_missing gauge\n"
-                  "tutti_encryption_key_missing %d\n",
-                  server_keys_sealer(server->keys) == NULL);
+    server_keys_write_metrics(server->keys, buf);
 }
 
 static int open_webhooks(struct server *server, struct tt_err *err)
@@ -563,33 +558,12 @@ static void renew_when_due(struct server *server)
     server_renewal_check(&server->renewal, &input, now_ms);
 }
 
-/* Checks the root key once, as soon as an encrypted object exists. With the wrong key, this server
- * cannot read Secrets, and other servers cannot read those that it encrypts. */
-static void check_keys(struct server *server, struct tt_version *version)
-{
-    uint64_t missing = 0;
-    if (server->keys_checked) {
-        return;
-    }
-    if (!server_keys_match(server->keys, version, &server->keys_checked, &missing)) {
-        struct tt_err err;
-        tt_err_init(&err);
-        int r = TT_FAIL(&err, TT_EUNAVAILABLE,
-                        "Secrets are encrypted with root key %016" PRIx64
-                        ", which this server lacks: pass --encryption-key, or "
-                        "--encryption-passphrase with the cluster's salt",
-                        missing);
-        TT_IGNORE(r);
-        TT_LOG(TT_LOG_ERROR, "server", "the root key does not match the cluster's", TT_F_ERR(&err));
-    }
-}
-
 static void tick_fired(struct tt_timer *timer)
 {
     struct server *server = TT_CONTAINER_OF(timer, struct server, tick);
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
     reload(server);
-    check_keys(server, version);
+    server_keys_tick(server->keys, tt_replica_cluster(server->replica));
     server_store_clock_tick(&server->store_clock, tt_version_time_ms(version));
     renew_when_due(server);
     rediscover_members(server);
@@ -706,6 +680,7 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_replica(server, err);
     }
     if (r == TT_OK) {
+        server_keys_set_store(server->keys, tt_replica_store(server->replica));
         server_limits_init(&server->limits, &server->options, server->replica);
         const struct tt_loop_config loop = {.name = "main",
                                             .mailbox_max = MAIN_MAILBOX_MAX,

@@ -47,15 +47,28 @@ add_problem(struct check_attempt *attempt, const char *fmt, ...)
     va_end(args);
 }
 
-static bool is_api_ready(const struct check *check, struct tt_str address)
+/* Requests `path` from the server at `address`, and reports whether that succeeded. */
+static bool probe(const struct check *check, struct tt_str address, const char *path, struct ctl_response *response)
 {
     TT_AUTO(ctl_session) session = NULL;
-    CTL_AUTO_RESPONSE struct ctl_response response = {0};
     struct ctl_common quick = check->common;
     quick.timeout_s = PROBE_TIMEOUT_S;
-    const struct ctl_request request = {.method = "GET", .path = TT_STR("/readyz")};
+    const struct ctl_request request = {.method = "GET", .path = tt_str_c(path), .accept = "*/*"};
     return ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
-           ctl_send(session, &request, &response, NULL) == TT_OK;
+           ctl_send(session, &request, response, NULL) == TT_OK;
+}
+
+static bool is_api_ready(const struct check *check, struct tt_str address)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    return probe(check, address, "/readyz", &response);
+}
+
+static bool has_wrong_key(const struct check *check, struct tt_str address)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    return probe(check, address, "/metrics", &response) &&
+           tt_str_find_str(tt_buf_view(&response.body), TT_STR("\ntutti_encryption_key_mismatch 1\n")) >= 0;
 }
 
 static void check_voter(struct check_attempt *attempt, yyjson_val *member)
@@ -71,6 +84,9 @@ static void check_voter(struct check_attempt *attempt, yyjson_val *member)
     } else if (!is_api_ready(attempt->check, address)) {
         add_problem(attempt, "the API of %.*s (%.*s) is not ready, or not reachable from this host",
                     TT_STR_ARG(name), TT_STR_ARG(address));
+    } else if (attempt->check->without == NULL && has_wrong_key(attempt->check, address)) {
+        /* --without ignores the key, because correcting it requires a restart. */
+        add_problem(attempt, "%.*s has the wrong encryption key (docs/ops/joining.md, \"A wrong or lost key\")", TT_STR_ARG(name));
     } else {
         attempt->healthy++;
     }

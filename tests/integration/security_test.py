@@ -614,8 +614,17 @@ class Undecryptable(unittest.TestCase):
         with open(f"{cluster.pki}/seal.key", "r+", encoding="ascii") as handle:
             handle.write(secrets.token_hex(16))
         server.start(wait=True)
-        cluster.call("POST", SECRETS, secret("new", value="b"), codes=[201])
         client = self.enterContext(cluster.client())
+        refused = client.call("POST", SECRETS, secret("new", value="b"))
+        self.assertEqual(refused.code, 503)
+        self.assertIn("lacks the cluster's encryption key", refused.text)
+        self.assertIn("s1 has the wrong encryption key", cluster.ctl("doctor", code=2))
+        cluster.ctl("cluster", "check", code=7)
+        wait_for("the log", lambda: "root key does not match" in server.log())
+        self.assertEqual(client.call("POST", "/tutti/v1/token-keys", {}).code, 503)
+        cluster.call("POST", "/tutti/v1/token-keys", {"distrust": True})
+        cluster.ctl("cluster", "check")
+        cluster.call("POST", SECRETS, secret("new", value="b"), codes=[201])
 
         def types(query=""):
             items = client.call("GET", SECRETS + query).json["items"]
@@ -666,6 +675,7 @@ class Undecryptable(unittest.TestCase):
         with open(f"{cluster.pki}/seal.key", "r+", encoding="ascii") as handle:
             handle.write(secrets.token_hex(16))
         server.start(wait=True)
+        cluster.call("POST", "/tutti/v1/token-keys", {"distrust": True})
         create_stack("new")
         self.assertEqual(listed(f"{infra}/stacks"), {"lost": False, "new": True})
         self.assertEqual(listed(f"{infra}/stackrevisions"), {"lost-1": False, "new-1": True})

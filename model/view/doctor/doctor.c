@@ -206,6 +206,10 @@ static void check_encryption_key(struct findings *findings, struct tt_str name,
                     TT_STR_ARG(name));
         add_hint(findings, "restart it with --encryption-key and the cluster's seal.key from "
                            "\"tuttictl pki init\": docs/ops/joining.md, \"The encryption key\"");
+    } else if (sample(metrics, "tutti_encryption_key_mismatch") == 1) {
+        findings->is_outage = true;
+        add_finding(findings, "%.*s has the wrong encryption key, so it cannot read or write Secrets and Stacks", TT_STR_ARG(name));
+        add_hint(findings, "restart it with the cluster's key: docs/ops/joining.md, \"A wrong or lost key\"");
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 
+#include "model/kinds/core/pod_account.h"
 #include "tests/support/store_fixture.h"
 #include "tests/unit/lib/tls/fixture.h"
 
@@ -96,18 +97,22 @@ static void lost_salt_is_not_recreated(void **state)
     assert_false(tt_path_exists(world->salt));
 }
 
-/* Stores a Secret that is encrypted with `keys`. */
-static void put_secret(struct world *world, struct store_fixture *store,
-                       const struct server_keys *keys)
+static int encrypt_secret(struct world *world, const struct server_keys *keys)
 {
-    static const char json[] = "{\"metadata\":{\"name\":\"s\"}}";
-    struct tt_txn_op op = {
-        .kind = TT_OP_PUT,
-        .key = TT_STR("o/core/secrets/default/s"),
-        .value = {.codec = TT_CODEC_JSON, .splice = 13, .bytes = tt_str_c(json)}};
-    assert_int_equal(tt_value_seal(server_keys_sealer(keys), world->arena, op.key, &op.value, NULL),
-                     TT_OK);
-    assert_int_equal(op.value.codec, TT_CODEC_SEALED);
+    struct tt_value value = {.codec = TT_CODEC_JSON, .splice = 13, .bytes = TT_STR("{\"metadata\":{\"name\":\"s\"}}")};
+    return tt_value_seal(server_keys_sealer(keys), world->arena, TT_STR("o/core/secrets/default/s"), &value, NULL);
+}
+
+/* Stores token signing keys that are encrypted with `keys`. */
+static void put_token_keys(struct store_fixture *store, const struct server_keys *keys)
+{
+    const struct tt_sealer *sealer = server_keys_sealer(keys);
+    struct tt_txn_op op = {.kind = TT_OP_PUT, .key = TT_STR(TT_TOKEN_KEYS_ROW)};
+    char id[TT_SEAL_KEY_ID_SIZE];
+    TT_AUTO_BUF struct tt_buf sealed;
+    tt_buf_init(&sealed, 1024);
+    assert_int_equal(sealer->seal(sealer, op.key, TT_STR("{}"), &sealed, id, NULL), TT_OK);
+    op.value = (struct tt_value){.codec = TT_CODEC_SEALED, .key_id = tt_str_c(id), .bytes = tt_buf_view(&sealed)};
     (void)store_fixture_op(store, &op);
 }
 
@@ -135,30 +140,27 @@ static void server_detects_a_key_mismatch(void **state)
     struct store_fixture store;
     struct server_keys *first = open_keys(world);
     world->options.encryption_passphrase = NULL;
-    struct server_keys *none = open_keys(world);
     world->options.encryption_key = fixture_path(&world->fixture, "root", world->path);
     assert_int_equal(tt_seal_root_create(world->path, NULL), 0);
     struct server_keys *other = open_keys(world);
-    bool any = true;
-    uint64_t missing = 0;
     store_fixture_init(&store);
-    TT_AUTO(tt_version) empty = tt_store_version(store.store);
-    assert_true(server_keys_match(other, empty, &any, &missing));
-    assert_false(any);
-    put_secret(world, &store, first);
-    TT_AUTO(tt_version) full = tt_store_version(store.store);
-    assert_true(server_keys_match(first, full, &any, &missing));
-    assert_true(any);
-    assert_int_equal(missing, 0);
-    assert_false(server_keys_match(other, full, &any, &missing));
-    assert_int_not_equal(missing, 0);
-    assert_false(server_keys_match(none, full, &any, &missing));
-    tt_version_unref(TT_TAKE(full));
-    tt_version_unref(TT_TAKE(empty));
+    server_keys_set_store(first, store.store);
+    server_keys_set_store(other, store.store);
+    assert_int_equal(encrypt_secret(world, other), TT_OK);
+    put_token_keys(&store, first);
+    assert_int_equal(encrypt_secret(world, first), TT_OK);
+    assert_int_equal(encrypt_secret(world, other), TT_EUNAVAILABLE);
+    put_token_keys(&store, other);
+    assert_int_equal(encrypt_secret(world, first), TT_EUNAVAILABLE);
+    assert_int_equal(encrypt_secret(world, other), TT_OK);
+    /* During a rotation, the cluster's key is loaded but not active. */
+    assert_int_equal(tt_seal_ring_add_file(server_keys_ring(first), world->path, NULL), TT_OK);
+    assert_int_equal(tt_seal_root_create(fixture_path(&world->fixture, "next", world->path), NULL), TT_OK);
+    assert_int_equal(tt_seal_ring_add_file(server_keys_ring(first), world->path, NULL), TT_OK);
+    assert_int_equal(encrypt_secret(world, first), TT_OK);
     store_fixture_fini(&store);
     server_keys_free(first);
     server_keys_free(other);
-    server_keys_free(none);
 }
 
 static void former_option_names_are_accepted(void **state)
