@@ -39,6 +39,7 @@
 #include "server/limits.h"
 #include "server/reclaim.h"
 #include "server/reconcilers.h"
+#include "server/recovery_probe.h"
 #include "server/renew.h"
 #include "server/share.h"
 #include "server/state_metrics.h"
@@ -92,6 +93,7 @@ struct server {
     struct tt_scanner *scanner;                 /* owned; NULL if it is disabled */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
+    struct server_recovery_probe *probe; /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];          /* SPIFFE trust domain, from the certificate */
     char cluster_id[40];       /* derived from the CA; used at the first start */
@@ -567,6 +569,7 @@ static void tick_fired(struct tt_timer *timer)
     server_store_clock_tick(&server->store_clock, tt_version_time_ms(version));
     renew_when_due(server);
     rediscover_members(server);
+    server_recovery_probe_tick(server->probe);
     server_skew_tick(server->skew);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     server_audit_tick(server->audit, tt_loop_mailbox(server->loop));
@@ -645,6 +648,7 @@ static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
     tt_timer_stop(&server->tick);
+    server_recovery_probe_stop(server->probe);
     server_skew_stop(server->skew);
     for (size_t i = 0; i < server->thread_count; i++) {
         server->threads[i].stop_msg.run = stop_worker;
@@ -694,8 +698,10 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_reconcilers(server, err);
     }
     if (r == TT_OK) {
-        server->skew =
-            server_skew_new(tt_replica_cluster(server->replica), server->agent_tls, server->loop);
+        struct tt_cluster *cluster = tt_replica_cluster(server->replica);
+        const struct server_recovery_probe_config probe = {&server->options, server->cluster, cluster, server->agent_tls, server->loop, fatal};
+        server->probe = server_recovery_probe_new(&probe);
+        server->skew = server_skew_new(cluster, server->agent_tls, server->loop);
         server->backups =
             server_backups_new(&server->options, server->replica, tt_loop_mailbox(server->loop));
         r = open_api(server, err); /* needs the effect dispatcher */
@@ -758,6 +764,7 @@ void server_free(struct server *server)
     tt_loop_free(server->loop);
     server_crashes_free(server->crashes);
     server_backups_free(server->backups);
+    server_recovery_probe_free(server->probe);
     server_skew_free(server->skew);
     server_reclaimer_unthrottle(&server->reclaimer);
     tt_pool_free(server->pool);

@@ -4,7 +4,8 @@
  *
  * doctor prints the leader's diagnosis. If there is no leader, or it cannot provide one, doctor
  * collects the members' metrics itself and evaluates them with the same function. If no server
- * responds, the command fails and the connection error is the diagnosis. */
+ * responds, the command fails and the connection error is the diagnosis. Only the client knows the
+ * kubeconfig, so it also checks that all servers listed there belong to one cluster. */
 #include <inttypes.h>
 
 #include "base/clock.h"
@@ -15,7 +16,7 @@
 #include "lib/json/json.h"
 #include "model/view/doctor/doctor.h"
 
-enum { SCRAPE_TIMEOUT_S = 3, TEXT_MAX = 1 << 20 };
+enum { SCRAPE_TIMEOUT_S = 3, PROBE_TIMEOUT_S = 2, TEXT_MAX = 1 << 20 };
 
 struct doctor {
     const char *output; /* -o; NULL: text */
@@ -104,12 +105,64 @@ static int print_diagnosis(enum ctl_format format, yyjson_val *diagnosis, struct
     return count == 0 ? TT_OK : CTL_CHANGES;
 }
 
+/* Returns a message if the server at `endpoint` responds with another cluster ID than `status` has, and
+ * otherwise NULL. The caller frees it. */
+static char *compare_cluster_id(const struct ctl_common *common, const struct tt_endpoint *endpoint, yyjson_val *status)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    TT_AUTO_FREE char *address = ctl_endpoint_address(endpoint);
+    struct ctl_common quick = *common;
+    quick.timeout_s = PROBE_TIMEOUT_S;
+    if (ctl_session_open_at(&quick, tt_str_c(address), &session, NULL) != TT_OK ||
+        ctl_get(session, TT_STR("/tutti/v1/cluster"), &response, NULL) != TT_OK) {
+        return NULL;
+    }
+    yyjson_val *other = yyjson_doc_get_root(response.doc);
+    struct tt_str id = tt_json_get_str(status, "clusterId");
+    struct tt_str other_id = tt_json_get_str(other, "clusterId");
+    if (tt_str_eq(id, other_id)) {
+        return NULL;
+    }
+    return tt_xasprintf("the servers belong to different clusters: %.*s (%s) to %.*s, and %.*s to %.*s",
+        TT_STR_ARG(tt_json_get_str(other, "self")), address, TT_STR_ARG(other_id), TT_STR_ARG(tt_json_get_str(status, "self")), TT_STR_ARG(id));
+}
+
+/* Prints the diagnosis, starting with a finding for each server in the kubeconfig that belongs to
+ * another cluster than `status`. */
+static int report(const struct ctl_args *args, yyjson_val *status, yyjson_doc *diagnosis, struct tt_err *err)
+{
+    const struct doctor *doctor = args->state;
+    TT_AUTO(ctl_session) session = NULL; /* the leader's session has only one endpoint */
+    int r = ctl_session_open(&args->common, &session, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_kubeconfig *config = ctl_session_kubeconfig(session);
+    yyjson_mut_doc *doc = yyjson_doc_mut_copy(diagnosis, NULL);
+    yyjson_mut_val *findings = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), "findings");
+    for (uint32_t i = config->endpoint_count; i > 0; i--) {
+        TT_AUTO_FREE char *message = compare_cluster_id(&args->common, &config->endpoint[i - 1], status);
+        if (message != NULL) {
+            yyjson_mut_val *finding = yyjson_mut_obj(doc);
+            yyjson_mut_obj_add_str(doc, finding, "state", "failed");
+            yyjson_mut_obj_add_strcpy(doc, finding, "message", message);
+            yyjson_mut_obj_add_str(doc, finding, "next", "stop the servers that a recovery or restore has replaced: docs/ops/recovery.md, \"Fencing the old servers\"");
+            yyjson_mut_arr_prepend(findings, finding);
+        }
+    }
+    yyjson_doc *merged = yyjson_mut_doc_imut_copy(doc, NULL);
+    r = merged != NULL ? print_diagnosis(doctor->format, yyjson_doc_get_root(merged), err) : TT_FAIL(err, TT_ETOOLARGE, "the diagnosis is too large");
+    yyjson_doc_free(merged);
+    yyjson_mut_doc_free(doc);
+    return r;
+}
+
 /* Checks only the servers, from this host. `failure` is why the leader provided no diagnosis, or
  * NULL if there is no leader. */
 static int diagnose_here(const struct ctl_args *args, yyjson_val *status,
                          const struct tt_err *failure, struct tt_err *err)
 {
-    const struct doctor *doctor = args->state;
     TT_AUTO_FREE char *incomplete = failure != NULL ? tt_err_text(failure) : NULL;
     TT_AUTO_BUF struct tt_buf json;
     struct scrape scrape = {0};
@@ -122,7 +175,7 @@ static int diagnose_here(const struct ctl_args *args, yyjson_val *status,
     tt_doctor_write(&input, &json);
     scrape_free(&scrape);
     yyjson_doc *doc = yyjson_read(json.ptr, json.len, 0);
-    int r = doc != NULL ? print_diagnosis(doctor->format, yyjson_doc_get_root(doc), err)
+    int r = doc != NULL ? report(args, status, doc, err)
                         : TT_FAIL(err, TT_ETOOLARGE, "the diagnosis is too large");
     yyjson_doc_free(doc);
     return r;
@@ -158,7 +211,7 @@ static int run_doctor(const struct ctl_args *args, struct tt_err *err)
         *err = failure;
         return r;
     }
-    return r == TT_OK ? print_diagnosis(doctor->format, yyjson_doc_get_root(diagnosis.doc), err)
+    return r == TT_OK ? report(args, root, diagnosis.doc, err)
                       : diagnose_here(args, root, &failure, err);
 }
 

@@ -54,16 +54,19 @@ static bool try_server(const struct ctl_common *common, struct tt_str address, s
     return true;
 }
 
+char *ctl_endpoint_address(const struct tt_endpoint *endpoint)
+{
+    bool is_v6 = strchr(endpoint->host, ':') != NULL;
+    return is_v6 ? tt_xasprintf("[%s]:%u", endpoint->host, endpoint->port) : tt_xasprintf("%s:%u", endpoint->host, endpoint->port);
+}
+
 static void try_other_servers(const struct ctl_common *common, struct best *best)
 {
     const struct tt_kubeconfig *config = ctl_session_kubeconfig(best->session);
     char *addresses[TT_ENDPOINTS_MAX];
     uint32_t count = config->endpoint_count;
     for (uint32_t i = 0; i < count; i++) {
-        const struct tt_endpoint *endpoint = &config->endpoint[i];
-        bool is_v6 = strchr(endpoint->host, ':') != NULL;
-        addresses[i] = is_v6 ? tt_xasprintf("[%s]:%u", endpoint->host, endpoint->port)
-                             : tt_xasprintf("%s:%u", endpoint->host, endpoint->port);
+        addresses[i] = ctl_endpoint_address(&config->endpoint[i]);
     }
     bool found = false;
     for (uint32_t i = 0; i < count; i++) {

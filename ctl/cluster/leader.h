@@ -13,5 +13,7 @@
  * both. */
 int ctl_leader_open(const struct ctl_common *common, struct ctl_session **ret_session,
                     struct ctl_response *ret_status, struct tt_err *err) TT_MUST_USE;
+/* Returns "host:port" for ctl_session_open_at. The caller frees it. */
+char *ctl_endpoint_address(const struct tt_endpoint *endpoint);
 
 #endif
