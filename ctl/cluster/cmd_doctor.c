@@ -26,16 +26,19 @@ struct doctor {
 struct scrape {
     struct ctl_response *responses; /* owned; backing storage of `metrics` */
     struct tt_str *metrics;         /* owned */
-    size_t count;                   /* length of both arrays */
+    char **tls_errors; /* owned, with its elements */
+    size_t count;                   /* length of each array */
 };
 
 static void scrape_free(struct scrape *scrape)
 {
     for (size_t i = 0; i < scrape->count; i++) {
         ctl_response_fini(&scrape->responses[i]);
+tt_free(scrape->tls_errors[i]);
     }
     tt_free(scrape->responses);
     tt_free(scrape->metrics);
+tt_free(scrape->tls_errors);
 }
 
 static void scrape_members(const struct ctl_common *common, yyjson_val *members,
@@ -48,16 +51,21 @@ static void scrape_members(const struct ctl_common *common, yyjson_val *members,
     scrape->count = yyjson_arr_size(members);
     scrape->responses = tt_xcalloc(scrape->count + 1, sizeof *scrape->responses);
     scrape->metrics = tt_xcalloc(scrape->count + 1, sizeof *scrape->metrics);
+scrape->tls_errors = tt_xcalloc(scrape->count + 1, sizeof *scrape->tls_errors);
     yyjson_arr_foreach(members, i, n, member)
     {
         TT_AUTO(ctl_session) session = NULL;
         const struct ctl_request request = {
             .method = "GET", .path = TT_STR("/metrics"), .accept = "text/plain"};
         struct tt_str address = tt_json_get_str(member, "apiAddress");
+struct tt_err err;
+tt_err_init(&err);
         if (address.len > 0 && ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
-            ctl_send(session, &request, &scrape->responses[i], NULL) == TT_OK) {
+            ctl_send(session, &request, &scrape->responses[i], &err) == TT_OK) {
             scrape->metrics[i] = tt_buf_view(&scrape->responses[i].body);
-        }
+} else if (err.code == TT_ETLS) {
+scrape->tls_errors[i] = tt_xstrdup(tt_err_cause(&err));
+}
     }
 }
 
@@ -169,7 +177,7 @@ static int diagnose_here(const struct ctl_args *args, yyjson_val *status,
     tt_buf_init(&json, TEXT_MAX);
     scrape_members(&args->common, yyjson_obj_get(status, "members"), &scrape);
     const struct tt_doctor_input input = {.status = status,
-                                          .metrics = scrape.metrics,
+                                          .metrics = scrape.metrics, .tls_errors = scrape.tls_errors,
                                           .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000,
                                           .incomplete = incomplete};
     tt_doctor_write(&input, &json);

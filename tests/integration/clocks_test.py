@@ -65,6 +65,19 @@ class Clocks(unittest.TestCase):
             wait_for("the finding", lambda: re.search(finding, doctor(cluster)), 60, 0.5)
             self.assertNotRegex(metrics(first), r'peer="s2"\} -?[1-9]')
 
+    def test_skew_that_invalidates_certificates_is_reported(self):
+        with Cluster(3) as cluster:
+            wrong = cluster.servers["s3"]
+            wait_for("the API addresses", lambda: all(
+                member["apiAddress"] for server in cluster.first
+                for member in server.wait_status()["members"]))  # fmt: skip
+            wrong.stop()
+            with clock("+3d"):
+                wrong.start()
+            wait_for("the log", lambda: re.search("expired at .*: check the clock", wrong.log()))
+            finding = r"TLS connection to s3 fails: .*certificate.*\n  next: compare the clock"
+            wait_for("the finding", lambda: re.search(finding, doctor(cluster)), step_s=0.5)
+
     def test_nodes_return_after_a_week_unless_revoked_or_deleted(self):
         with Cluster(3) as cluster:
             names = ("kept", "revoked", "deleted")

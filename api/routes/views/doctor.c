@@ -25,6 +25,7 @@ struct probe {
     struct tt_http_client *client;
     struct examination *owner;
     bool has_response;
+    char *tls_error; /* owned; NULL unless TLS failed */
 };
 struct examination {
     struct tt_api_worker *worker;
@@ -41,14 +42,20 @@ static struct tt_str response_of(const struct probe *probe)
     return probe->has_response ? tt_buf_view(&probe->call.response) : TT_STR("");
 }
 
-static struct tt_str metrics_of(const struct examination *exam, struct tt_str name)
+static const struct probe *find_metrics_probe(const struct examination *exam, struct tt_str name)
 {
     for (uint32_t i = 0; i < exam->local.member_count; i++) {
         if (tt_str_eq_c(name, exam->local.members[i].name)) {
-            return response_of(&exam->metrics[i]);
+            return &exam->metrics[i];
         }
     }
-    return TT_STR("");
+    return NULL;
+}
+
+static void probe_fini(struct probe *probe)
+{
+    tt_http_call_fini(&probe->call);
+    tt_free(probe->tls_error);
 }
 
 /* Reads the nodes, and their Leases and the Quarantines if the caller may. */
@@ -70,6 +77,7 @@ static int respond(struct examination *exam, struct tt_err *err)
     struct api_request *rq = exam->rq;
     struct tt_str status = response_of(exam->leader.has_response ? &exam->leader : &exam->self);
     struct tt_str metrics[TT_MEMBERS_MAX];
+    char *tls_errors[TT_MEMBERS_MAX];
     yyjson_doc *doc = NULL;
     yyjson_val *member;
     size_t i, n;
@@ -82,14 +90,16 @@ static int respond(struct examination *exam, struct tt_err *err)
     struct api_view_context view;
     api_view_context_init(&view, rq, version, rq->kinds);
     struct tt_doctor_input input = {.status = yyjson_doc_get_root(doc),
-                                    .metrics = metrics,
+                                    .metrics = metrics, .tls_errors = tls_errors,
                                     .reader = &view.reader,
                                     .leases_age_s =
                                         (api_now_ms(rq->worker) - exam->began_ms) / 1000,
                                     .now_s = view.reader.now_ms / 1000};
     yyjson_arr_foreach(yyjson_obj_get(input.status, "members"), i, n, member)
     {
-        metrics[i] = metrics_of(exam, tt_json_get_str(member, "name"));
+        const struct probe *probe = find_metrics_probe(exam, tt_json_get_str(member, "name"));
+metrics[i] = probe != NULL ? response_of(probe) : TT_STR("");
+tls_errors[i] = probe != NULL ? probe->tls_error : NULL;
     }
     bool is_incomplete = tt_json_get_str(input.status, "leader").len > 0 &&
                          read_objects(&view.reader, &input, err) != TT_OK;
@@ -122,10 +132,10 @@ static void finish_one(void *ctx)
         api_settle(exam->rq, respond(exam, &err), &err);
         tt_cpu_share_end(exam->worker->cpu, step);
     }
-    tt_http_call_fini(&exam->leader.call);
-    tt_http_call_fini(&exam->self.call);
+    probe_fini(&exam->leader);
+    probe_fini(&exam->self);
     for (size_t i = 0; i < TT_MEMBERS_MAX; i++) {
-        tt_http_call_fini(&exam->metrics[i].call);
+        probe_fini(&exam->metrics[i]);
     }
     api_worker_release(exam->worker);
     tt_free(exam);
@@ -135,6 +145,7 @@ static void on_done(struct tt_http_call *call, const struct tt_err *cause)
 {
     struct probe *probe = call->ctx;
     probe->has_response = cause == NULL && call->status == 200;
+probe->tls_error = cause != NULL && cause->code == TT_ETLS ? tt_err_text(cause) : NULL;
     tt_http_client_close(probe->client, finish_one, probe->owner);
 }
 

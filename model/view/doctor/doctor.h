@@ -15,6 +15,8 @@
 struct tt_doctor_input {
     yyjson_val *status;           /* /tutti/v1/cluster, from the leader if any */
     const struct tt_str *metrics; /* /metrics in status.members order; empty: no response */
+    /* In the same order, the TLS error that prevented a response, or NULL. May be NULL itself. */
+    char *const *tls_errors;
     /* The following are NULL if unavailable. Nodes and Leases are ordered by name. */
     yyjson_val *nodes, *leases, *quarantines;
     uint64_t leases_age_s;               /* time from requesting `status` to reading `leases` */
