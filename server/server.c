@@ -6,7 +6,7 @@
  *
  * Shutdown (SIGTERM): the API workers drain, the replica completes outstanding operations and
  * closes its log cleanly, and then the other loops end. Memory is freed after all threads have
- * exited. */
+ * exited. A deadline ends the process if one of them hangs. */
 #include "server/server.h"
 
 #include <inttypes.h>
@@ -42,6 +42,7 @@
 #include "server/recovery_probe.h"
 #include "server/renew.h"
 #include "server/share.h"
+#include "server/shutdown.h"
 #include "server/state_metrics.h"
 #include "server/store_clock.h"
 #include "store/pause.h"
@@ -647,6 +648,7 @@ static void stop_worker(struct tt_msg *msg)
 static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
+    server_shutdown_start_deadline();
     tt_timer_stop(&server->tick);
     server_recovery_probe_stop(server->probe);
     server_skew_stop(server->skew);
@@ -731,7 +733,6 @@ int server_run(struct server *server, struct tt_err *err)
     for (size_t i = 0; i < server->thread_count; i++) {
         tt_loop_join(server->threads[i].loop);
     }
-    TT_LOG(TT_LOG_INFO, "server", "stopped");
     return TT_OK;
 }
 

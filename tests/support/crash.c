@@ -8,6 +8,7 @@
  *   s  a write to an invalid address
  *   o  a stack overflow
  *   k  abort, and then SIGKILL as soon as the signal handler has closed its file
+ *   h  no crash: the thread deletes the file and hangs
  * The compliance scan crashes in the same way when a policy evaluates "poison".contains("!").
  */
 #include <fcntl.h>
@@ -44,7 +45,12 @@ static void crash(void)
     if (!has_mode) {
         return;
     }
-    if (mode == 's') {
+    if (mode == 'h') {
+        (void)unlink(path);
+        for (;;) {
+            (void)pause();
+        }
+    } else if (mode == 's') {
         volatile char *volatile invalid = NULL;
         /* cppcheck-suppress nullPointer ; this mode must raise SIGSEGV */
         *invalid = mode;
