@@ -18,9 +18,9 @@ struct server_keys {
     struct tt_sealer sealer;       /* for api/admission */
     struct tt_pass_seal pass_seal; /* for controllers */
     struct tt_seal_ring *ring;     /* owned; NULL: no encryption */
-struct tt_sealer ring_sealer; /* `sealer` without the key check */
-struct tt_store *store; /* borrowed; NULL until server_keys_set_store */
-bool is_mismatch_logged; /* main loop only */
+    struct tt_sealer ring_sealer;  /* `sealer` without the key check */
+    struct tt_store *store;        /* borrowed; NULL until server_keys_set_store */
+    bool is_mismatch_logged;       /* main loop only */
 };
 
 static int read_secret(const char *path, size_t size_max, struct tt_secret **ret_secret,
@@ -94,25 +94,35 @@ static int open_ring(struct server_keys *keys, const struct server_options *opti
 static int check_cluster_key(const struct server_keys *keys, struct tt_err *err)
 {
     TT_AUTO(tt_version) version = keys->store != NULL ? tt_store_version(keys->store) : NULL;
-    const struct tt_item *item = version != NULL ? tt_version_get(version, TT_STR(TT_TOKEN_KEYS_ROW)) : NULL;
+    const struct tt_item *item =
+        version != NULL ? tt_version_get(version, TT_STR(TT_TOKEN_KEYS_ROW)) : NULL;
     uint64_t id = 0;
-    if (item == NULL || !tt_seal_key_id(item->value.bytes, &id) || (keys->ring != NULL && tt_seal_ring_has(keys->ring, id))) {
+    if (item == NULL || !tt_seal_key_id(item->value.bytes, &id) ||
+        (keys->ring != NULL && tt_seal_ring_has(keys->ring, id))) {
         return TT_OK;
     }
-    return TT_FAIL(err, TT_EUNAVAILABLE, "this server lacks the cluster's encryption key %016" PRIx64 " (docs/ops/joining.md, \"A wrong or lost key\")", id);
+    return TT_FAIL(err, TT_EUNAVAILABLE,
+                   "this server lacks the cluster's encryption key %016" PRIx64
+                   " (docs/ops/joining.md, \"A wrong or lost key\")",
+                   id);
 }
 
 /* Encrypts a value, but refuses an object if this server lacks the cluster's key. Internal rows are
  * exempt: the state of a resource that a provider has already created must not be discarded, and new token signing keys
  * replace a lost root key. */
-static int seal_checked(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain, struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE], struct tt_err *err)
+static int seal_checked(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain,
+                        struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE],
+                        struct tt_err *err)
 {
     const struct server_keys *keys = sealer->ctx;
     int r = tt_str_starts(aad, TT_STR("o/")) ? check_cluster_key(keys, err) : TT_OK;
-    return r != TT_OK ? r : keys->ring_sealer.seal(&keys->ring_sealer, aad, plain, sealed, ret_key_id, err);
+    return r != TT_OK
+               ? r
+               : keys->ring_sealer.seal(&keys->ring_sealer, aad, plain, sealed, ret_key_id, err);
 }
 
-static int unseal(const struct tt_sealer *sealer, struct tt_str aad, const struct tt_value *value, struct tt_buf *plain, struct tt_err *err)
+static int unseal(const struct tt_sealer *sealer, struct tt_str aad, const struct tt_value *value,
+                  struct tt_buf *plain, struct tt_err *err)
 {
     const struct server_keys *keys = sealer->ctx;
     return keys->ring_sealer.unseal(&keys->ring_sealer, aad, value, plain, err);
@@ -142,7 +152,7 @@ int server_keys_new(const struct server_options *options, struct server_keys **r
         return r;
     }
     tt_sealer_from_ring(&keys->ring_sealer, keys->ring);
-keys->sealer = (struct tt_sealer){seal_checked, unseal, keys};
+    keys->sealer = (struct tt_sealer){seal_checked, unseal, keys};
     keys->pass_seal = (struct tt_pass_seal){decrypt_item, encrypt_value, keys, &keys->sealer};
     *ret_keys = keys;
     return TT_OK;

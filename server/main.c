@@ -97,8 +97,8 @@ static int run_server(int argc, char **argv)
     }
     server_free(server);
     if (r == TT_OK) {
-TT_LOG(TT_LOG_INFO, "server", "stopped");
-}
+        TT_LOG(TT_LOG_INFO, "server", "stopped");
+    }
     server_options_fini(&options);
     if (r != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "server", "server failed", TT_F_ERR(&err));

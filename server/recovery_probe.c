@@ -11,13 +11,19 @@
 #include "lib/tls/identity.h"
 #include "raft/storage/fence.h"
 
-enum { ROUND_MS = 15000, REQUEST_TIMEOUT_MS = 2000, RESPONSE_SIZE_MAX = 64 << 10, ARENA_MAX = 1 << 20, IDENTITY_SIZE = 512 };
+enum {
+    ROUND_MS = 15000,
+    REQUEST_TIMEOUT_MS = 2000,
+    RESPONSE_SIZE_MAX = 64 << 10,
+    ARENA_MAX = 1 << 20,
+    IDENTITY_SIZE = 512
+};
 
 struct server_recovery_probe {
     struct server_recovery_probe_config config;
     struct tt_str urls; /* the rest of --join in this round */
     struct tt_endpoint endpoint;
-    char identity[IDENTITY_SIZE]; /* that `endpoint` must prove; "" for its first request */
+    char identity[IDENTITY_SIZE];  /* that `endpoint` must prove; "" for its first request */
     struct tt_http_client *client; /* owned; NULL unless a request is running */
     struct tt_http_call call;
     uint64_t due_ms; /* monotonic; start of the next round; UINT64_MAX during a round */
@@ -75,7 +81,8 @@ static bool handle_status(struct server_recovery_probe *probe, struct tt_str bod
         fence(probe, id);
         return false;
     }
-    return tt_identity_format(probe->config.trust_domain, TT_IDENTITY_SERVER, name, probe->identity, sizeof probe->identity, NULL) == TT_OK;
+    return tt_identity_format(probe->config.trust_domain, TT_IDENTITY_SERVER, name, probe->identity,
+                              sizeof probe->identity, NULL) == TT_OK;
 }
 
 static void on_done(struct tt_http_call *call, const struct tt_err *err)
@@ -91,15 +98,22 @@ static void on_done(struct tt_http_call *call, const struct tt_err *err)
 static bool send_request(struct server_recovery_probe *probe)
 {
     const struct tt_http_client_config config = {
-        .loop = probe->config.loop, .tls = probe->config.tls, .host = probe->endpoint.host, .port = probe->endpoint.port,
+        .loop = probe->config.loop,
+        .tls = probe->config.tls,
+        .host = probe->endpoint.host,
+        .port = probe->endpoint.port,
         .server_name = probe->identity[0] != '\0' ? probe->identity : probe->endpoint.host};
     if (tt_http_client_new(&config, &probe->client, NULL) != TT_OK) {
         probe->identity[0] = '\0';
         return false;
     }
     tt_http_call_fini(&probe->call);
-    probe->call = (struct tt_http_call){.method = "GET", .path = TT_STR("/tutti/v1/cluster"), .timeout_ms = REQUEST_TIMEOUT_MS,
-        .response_size_max = RESPONSE_SIZE_MAX, .done = on_done, .ctx = probe};
+    probe->call = (struct tt_http_call){.method = "GET",
+                                        .path = TT_STR("/tutti/v1/cluster"),
+                                        .timeout_ms = REQUEST_TIMEOUT_MS,
+                                        .response_size_max = RESPONSE_SIZE_MAX,
+                                        .done = on_done,
+                                        .ctx = probe};
     if (tt_http_call_start(probe->client, &probe->call, NULL) != TT_OK) {
         probe->identity[0] = '\0';
         close_client(probe);
@@ -122,7 +136,8 @@ static void continue_round(void *ctx)
     probe->due_ms = tt_loop_now_ms(probe->config.loop) + ROUND_MS;
 }
 
-struct server_recovery_probe *server_recovery_probe_new(const struct server_recovery_probe_config *config)
+struct server_recovery_probe *
+server_recovery_probe_new(const struct server_recovery_probe_config *config)
 {
     struct server_recovery_probe *probe = TT_NEW(struct server_recovery_probe);
     probe->config = *config;

@@ -19,7 +19,8 @@ struct server_recovery_probe_config {
     struct tt_loop *loop;
     void (*fatal)(void *ctx, const struct tt_err *err); /* exits the process; `ctx` is NULL */
 };
-struct server_recovery_probe *server_recovery_probe_new(const struct server_recovery_probe_config *config);
+struct server_recovery_probe *
+server_recovery_probe_new(const struct server_recovery_probe_config *config);
 /* Starts a round of requests if one is due. Call it about once a second. */
 void server_recovery_probe_tick(struct server_recovery_probe *probe);
 /* Cancels the current round, so that the loop can end. */

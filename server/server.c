@@ -94,7 +94,7 @@ struct server {
     struct tt_scanner *scanner;                 /* owned; NULL if it is disabled */
     struct server_backups *backups;             /* owned */
     struct server_skew *skew;                   /* owned */
-    struct server_recovery_probe *probe; /* owned */
+    struct server_recovery_probe *probe;        /* owned */
     char actor[256];           /* this server's SPIFFE URI; author of its own writes */
     char cluster[64];          /* SPIFFE trust domain, from the certificate */
     char cluster_id[40];       /* derived from the CA; used at the first start */
@@ -701,7 +701,8 @@ int server_new(const struct server_options *options, struct server **ret_server,
     }
     if (r == TT_OK) {
         struct tt_cluster *cluster = tt_replica_cluster(server->replica);
-        const struct server_recovery_probe_config probe = {&server->options, server->cluster, cluster, server->agent_tls, server->loop, fatal};
+        const struct server_recovery_probe_config probe = {
+            &server->options, server->cluster, cluster, server->agent_tls, server->loop, fatal};
         server->probe = server_recovery_probe_new(&probe);
         server->skew = server_skew_new(cluster, server->agent_tls, server->loop);
         server->backups =

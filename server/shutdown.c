@@ -18,7 +18,8 @@ static void *enforce_deadline(void *ctx)
     (void)ctx;
     while (nanosleep(&remaining, &remaining) != 0 && errno == EINTR) {
     }
-    TT_LOG(TT_LOG_ERROR, "server", "shutdown timed out because a thread has not stopped; exiting", TT_F_U64("timeout_s", TIMEOUT_S));
+    TT_LOG(TT_LOG_ERROR, "server", "shutdown timed out because a thread has not stopped; exiting",
+           TT_F_U64("timeout_s", TIMEOUT_S));
     _exit(EX_SOFTWARE);
 }
 

@@ -48,7 +48,8 @@ add_problem(struct check_attempt *attempt, const char *fmt, ...)
 }
 
 /* Requests `path` from the server at `address`, and reports whether that succeeded. */
-static bool probe(const struct check *check, struct tt_str address, const char *path, struct ctl_response *response)
+static bool probe(const struct check *check, struct tt_str address, const char *path,
+                  struct ctl_response *response)
 {
     TT_AUTO(ctl_session) session = NULL;
     struct ctl_common quick = check->common;
@@ -68,7 +69,8 @@ static bool has_wrong_key(const struct check *check, struct tt_str address)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     return probe(check, address, "/metrics", &response) &&
-           tt_str_find_str(tt_buf_view(&response.body), TT_STR("\ntutti_encryption_key_mismatch 1\n")) >= 0;
+           tt_str_find_str(tt_buf_view(&response.body),
+                           TT_STR("\ntutti_encryption_key_mismatch 1\n")) >= 0;
 }
 
 static void check_voter(struct check_attempt *attempt, yyjson_val *member)
@@ -86,7 +88,10 @@ static void check_voter(struct check_attempt *attempt, yyjson_val *member)
                     TT_STR_ARG(name), TT_STR_ARG(address));
     } else if (attempt->check->without == NULL && has_wrong_key(attempt->check, address)) {
         /* --without ignores the key, because correcting it requires a restart. */
-        add_problem(attempt, "%.*s has the wrong encryption key (docs/ops/joining.md, \"A wrong or lost key\")", TT_STR_ARG(name));
+        add_problem(
+            attempt,
+            "%.*s has the wrong encryption key (docs/ops/joining.md, \"A wrong or lost key\")",
+            TT_STR_ARG(name));
     } else {
         attempt->healthy++;
     }

@@ -26,7 +26,7 @@ struct doctor {
 struct scrape {
     struct ctl_response *responses; /* owned; backing storage of `metrics` */
     struct tt_str *metrics;         /* owned */
-    char **tls_errors; /* owned, with its elements */
+    char **tls_errors;              /* owned, with its elements */
     size_t count;                   /* length of each array */
 };
 
@@ -34,11 +34,11 @@ static void scrape_free(struct scrape *scrape)
 {
     for (size_t i = 0; i < scrape->count; i++) {
         ctl_response_fini(&scrape->responses[i]);
-tt_free(scrape->tls_errors[i]);
+        tt_free(scrape->tls_errors[i]);
     }
     tt_free(scrape->responses);
     tt_free(scrape->metrics);
-tt_free(scrape->tls_errors);
+    tt_free(scrape->tls_errors);
 }
 
 static void scrape_members(const struct ctl_common *common, yyjson_val *members,
@@ -51,21 +51,21 @@ static void scrape_members(const struct ctl_common *common, yyjson_val *members,
     scrape->count = yyjson_arr_size(members);
     scrape->responses = tt_xcalloc(scrape->count + 1, sizeof *scrape->responses);
     scrape->metrics = tt_xcalloc(scrape->count + 1, sizeof *scrape->metrics);
-scrape->tls_errors = tt_xcalloc(scrape->count + 1, sizeof *scrape->tls_errors);
+    scrape->tls_errors = tt_xcalloc(scrape->count + 1, sizeof *scrape->tls_errors);
     yyjson_arr_foreach(members, i, n, member)
     {
         TT_AUTO(ctl_session) session = NULL;
         const struct ctl_request request = {
             .method = "GET", .path = TT_STR("/metrics"), .accept = "text/plain"};
         struct tt_str address = tt_json_get_str(member, "apiAddress");
-struct tt_err err;
-tt_err_init(&err);
+        struct tt_err err;
+        tt_err_init(&err);
         if (address.len > 0 && ctl_session_open_at(&quick, address, &session, NULL) == TT_OK &&
             ctl_send(session, &request, &scrape->responses[i], &err) == TT_OK) {
             scrape->metrics[i] = tt_buf_view(&scrape->responses[i].body);
-} else if (err.code == TT_ETLS) {
-scrape->tls_errors[i] = tt_xstrdup(tt_err_cause(&err));
-}
+        } else if (err.code == TT_ETLS) {
+            scrape->tls_errors[i] = tt_xstrdup(tt_err_cause(&err));
+        }
     }
 }
 
@@ -115,7 +115,8 @@ static int print_diagnosis(enum ctl_format format, yyjson_val *diagnosis, struct
 
 /* Returns a message if the server at `endpoint` responds with another cluster ID than `status` has, and
  * otherwise NULL. The caller frees it. */
-static char *compare_cluster_id(const struct ctl_common *common, const struct tt_endpoint *endpoint, yyjson_val *status)
+static char *compare_cluster_id(const struct ctl_common *common, const struct tt_endpoint *endpoint,
+                                yyjson_val *status)
 {
     TT_AUTO(ctl_session) session = NULL;
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
@@ -132,13 +133,16 @@ static char *compare_cluster_id(const struct ctl_common *common, const struct tt
     if (tt_str_eq(id, other_id)) {
         return NULL;
     }
-    return tt_xasprintf("the servers belong to different clusters: %.*s (%s) to %.*s, and %.*s to %.*s",
-        TT_STR_ARG(tt_json_get_str(other, "self")), address, TT_STR_ARG(other_id), TT_STR_ARG(tt_json_get_str(status, "self")), TT_STR_ARG(id));
+    return tt_xasprintf(
+        "the servers belong to different clusters: %.*s (%s) to %.*s, and %.*s to %.*s",
+        TT_STR_ARG(tt_json_get_str(other, "self")), address, TT_STR_ARG(other_id),
+        TT_STR_ARG(tt_json_get_str(status, "self")), TT_STR_ARG(id));
 }
 
 /* Prints the diagnosis, starting with a finding for each server in the kubeconfig that belongs to
  * another cluster than `status`. */
-static int report(const struct ctl_args *args, yyjson_val *status, yyjson_doc *diagnosis, struct tt_err *err)
+static int report(const struct ctl_args *args, yyjson_val *status, yyjson_doc *diagnosis,
+                  struct tt_err *err)
 {
     const struct doctor *doctor = args->state;
     TT_AUTO(ctl_session) session = NULL; /* the leader's session has only one endpoint */
@@ -150,17 +154,21 @@ static int report(const struct ctl_args *args, yyjson_val *status, yyjson_doc *d
     yyjson_mut_doc *doc = yyjson_doc_mut_copy(diagnosis, NULL);
     yyjson_mut_val *findings = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), "findings");
     for (uint32_t i = config->endpoint_count; i > 0; i--) {
-        TT_AUTO_FREE char *message = compare_cluster_id(&args->common, &config->endpoint[i - 1], status);
+        TT_AUTO_FREE char *message =
+            compare_cluster_id(&args->common, &config->endpoint[i - 1], status);
         if (message != NULL) {
             yyjson_mut_val *finding = yyjson_mut_obj(doc);
             yyjson_mut_obj_add_str(doc, finding, "state", "failed");
             yyjson_mut_obj_add_strcpy(doc, finding, "message", message);
-            yyjson_mut_obj_add_str(doc, finding, "next", "stop the servers that a recovery or restore has replaced: docs/ops/recovery.md, \"Fencing the old servers\"");
+            yyjson_mut_obj_add_str(doc, finding, "next",
+                                   "stop the servers that a recovery or restore has replaced: "
+                                   "docs/ops/recovery.md, \"Fencing the old servers\"");
             yyjson_mut_arr_prepend(findings, finding);
         }
     }
     yyjson_doc *merged = yyjson_mut_doc_imut_copy(doc, NULL);
-    r = merged != NULL ? print_diagnosis(doctor->format, yyjson_doc_get_root(merged), err) : TT_FAIL(err, TT_ETOOLARGE, "the diagnosis is too large");
+    r = merged != NULL ? print_diagnosis(doctor->format, yyjson_doc_get_root(merged), err)
+                       : TT_FAIL(err, TT_ETOOLARGE, "the diagnosis is too large");
     yyjson_doc_free(merged);
     yyjson_mut_doc_free(doc);
     return r;
@@ -177,7 +185,8 @@ static int diagnose_here(const struct ctl_args *args, yyjson_val *status,
     tt_buf_init(&json, TEXT_MAX);
     scrape_members(&args->common, yyjson_obj_get(status, "members"), &scrape);
     const struct tt_doctor_input input = {.status = status,
-                                          .metrics = scrape.metrics, .tls_errors = scrape.tls_errors,
+                                          .metrics = scrape.metrics,
+                                          .tls_errors = scrape.tls_errors,
                                           .now_s = tt_clock_wall_ms(tt_clock_real()) / 1000,
                                           .incomplete = incomplete};
     tt_doctor_write(&input, &json);

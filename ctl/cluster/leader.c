@@ -57,7 +57,8 @@ static bool try_server(const struct ctl_common *common, struct tt_str address, s
 char *ctl_endpoint_address(const struct tt_endpoint *endpoint)
 {
     bool is_v6 = strchr(endpoint->host, ':') != NULL;
-    return is_v6 ? tt_xasprintf("[%s]:%u", endpoint->host, endpoint->port) : tt_xasprintf("%s:%u", endpoint->host, endpoint->port);
+    return is_v6 ? tt_xasprintf("[%s]:%u", endpoint->host, endpoint->port)
+                 : tt_xasprintf("%s:%u", endpoint->host, endpoint->port);
 }
 
 static void try_other_servers(const struct ctl_common *common, struct best *best)

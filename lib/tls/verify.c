@@ -73,10 +73,11 @@ int tls_verify_explain(X509_STORE_CTX *store, bool is_pinned, struct tt_err *err
     ERR_clear_error(); /* errors from parsing the identity */
     if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
         time_text(X509_get0_notAfter(at), when);
-        return TT_FAIL(err, TT_ETLS,
-                       "the certificate of %s%s expired at %s: check the clock here, and if it is "
- "correct, issue a new one (docs/ops/joining.md, \"Replacing an expired certificate\")",
-                       of, subject, when);
+        return TT_FAIL(
+            err, TT_ETLS,
+            "the certificate of %s%s expired at %s: check the clock here, and if it is "
+            "correct, issue a new one (docs/ops/joining.md, \"Replacing an expired certificate\")",
+            of, subject, when);
     }
     if (error == X509_V_ERR_CERT_NOT_YET_VALID) {
         time_text(X509_get0_notBefore(at), when);

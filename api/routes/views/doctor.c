@@ -90,7 +90,8 @@ static int respond(struct examination *exam, struct tt_err *err)
     struct api_view_context view;
     api_view_context_init(&view, rq, version, rq->kinds);
     struct tt_doctor_input input = {.status = yyjson_doc_get_root(doc),
-                                    .metrics = metrics, .tls_errors = tls_errors,
+                                    .metrics = metrics,
+                                    .tls_errors = tls_errors,
                                     .reader = &view.reader,
                                     .leases_age_s =
                                         (api_now_ms(rq->worker) - exam->began_ms) / 1000,
@@ -98,8 +99,8 @@ static int respond(struct examination *exam, struct tt_err *err)
     yyjson_arr_foreach(yyjson_obj_get(input.status, "members"), i, n, member)
     {
         const struct probe *probe = find_metrics_probe(exam, tt_json_get_str(member, "name"));
-metrics[i] = probe != NULL ? response_of(probe) : TT_STR("");
-tls_errors[i] = probe != NULL ? probe->tls_error : NULL;
+        metrics[i] = probe != NULL ? response_of(probe) : TT_STR("");
+        tls_errors[i] = probe != NULL ? probe->tls_error : NULL;
     }
     bool is_incomplete = tt_json_get_str(input.status, "leader").len > 0 &&
                          read_objects(&view.reader, &input, err) != TT_OK;
@@ -145,7 +146,7 @@ static void on_done(struct tt_http_call *call, const struct tt_err *cause)
 {
     struct probe *probe = call->ctx;
     probe->has_response = cause == NULL && call->status == 200;
-probe->tls_error = cause != NULL && cause->code == TT_ETLS ? tt_err_text(cause) : NULL;
+    probe->tls_error = cause != NULL && cause->code == TT_ETLS ? tt_err_text(cause) : NULL;
     tt_http_client_close(probe->client, finish_one, probe->owner);
 }
 

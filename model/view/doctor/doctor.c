@@ -208,8 +208,12 @@ static void check_encryption_key(struct findings *findings, struct tt_str name,
                            "\"tuttictl pki init\": docs/ops/joining.md, \"The encryption key\"");
     } else if (sample(metrics, "tutti_encryption_key_mismatch") == 1) {
         findings->is_outage = true;
-        add_finding(findings, "%.*s has the wrong encryption key, so it cannot read or write Secrets and Stacks", TT_STR_ARG(name));
-        add_hint(findings, "restart it with the cluster's key: docs/ops/joining.md, \"A wrong or lost key\"");
+        add_finding(
+            findings,
+            "%.*s has the wrong encryption key, so it cannot read or write Secrets and Stacks",
+            TT_STR_ARG(name));
+        add_hint(findings,
+                 "restart it with the cluster's key: docs/ops/joining.md, \"A wrong or lost key\"");
     }
 }
 
@@ -253,14 +257,18 @@ static void check_clock(struct findings *findings, struct tt_str name, struct tt
     }
 }
 
-static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics, const char *tls_error)
+static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics,
+                         const char *tls_error)
 {
     struct tt_str name = tt_json_get_str(member, "name");
     bool is_reachable = yyjson_get_bool(yyjson_obj_get(member, "reachable"));
     if (tls_error != NULL) {
         findings->is_outage = true;
         add_finding(findings, "the TLS connection to %.*s fails: %s", TT_STR_ARG(name), tls_error);
-        add_hint(findings, "compare the clock of %.*s with those of the other hosts (timedatectl status); if they agree, check its certificate", TT_STR_ARG(name));
+        add_hint(findings,
+                 "compare the clock of %.*s with those of the other hosts (timedatectl status); if "
+                 "they agree, check its certificate",
+                 TT_STR_ARG(name));
         return;
     }
     if (metrics.len == 0) {
@@ -491,7 +499,8 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
     }
     yyjson_arr_foreach(yyjson_obj_get(input->status, "members"), i, n, value)
     {
-        check_server(&findings, value, input->metrics[i], input->tls_errors != NULL ? input->tls_errors[i] : NULL);
+        check_server(&findings, value, input->metrics[i],
+                     input->tls_errors != NULL ? input->tls_errors[i] : NULL);
         check_controllers(&findings, value, input->metrics[i]);
         doctor_check_metrics(tt_json_get_str(value, "name"), input->metrics[i], w);
     }

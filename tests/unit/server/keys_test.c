@@ -99,8 +99,10 @@ static void lost_salt_is_not_recreated(void **state)
 
 static int encrypt_secret(struct world *world, const struct server_keys *keys)
 {
-    struct tt_value value = {.codec = TT_CODEC_JSON, .splice = 13, .bytes = TT_STR("{\"metadata\":{\"name\":\"s\"}}")};
-    return tt_value_seal(server_keys_sealer(keys), world->arena, TT_STR("o/core/secrets/default/s"), &value, NULL);
+    struct tt_value value = {
+        .codec = TT_CODEC_JSON, .splice = 13, .bytes = TT_STR("{\"metadata\":{\"name\":\"s\"}}")};
+    return tt_value_seal(server_keys_sealer(keys), world->arena, TT_STR("o/core/secrets/default/s"),
+                         &value, NULL);
 }
 
 /* Stores token signing keys that are encrypted with `keys`. */
@@ -112,7 +114,8 @@ static void put_token_keys(struct store_fixture *store, const struct server_keys
     TT_AUTO_BUF struct tt_buf sealed;
     tt_buf_init(&sealed, 1024);
     assert_int_equal(sealer->seal(sealer, op.key, TT_STR("{}"), &sealed, id, NULL), TT_OK);
-    op.value = (struct tt_value){.codec = TT_CODEC_SEALED, .key_id = tt_str_c(id), .bytes = tt_buf_view(&sealed)};
+    op.value = (struct tt_value){
+        .codec = TT_CODEC_SEALED, .key_id = tt_str_c(id), .bytes = tt_buf_view(&sealed)};
     (void)store_fixture_op(store, &op);
 }
 
@@ -155,7 +158,8 @@ static void server_detects_a_key_mismatch(void **state)
     assert_int_equal(encrypt_secret(world, other), TT_OK);
     /* During a rotation, the cluster's key is loaded but not active. */
     assert_int_equal(tt_seal_ring_add_file(server_keys_ring(first), world->path, NULL), TT_OK);
-    assert_int_equal(tt_seal_root_create(fixture_path(&world->fixture, "next", world->path), NULL), TT_OK);
+    assert_int_equal(tt_seal_root_create(fixture_path(&world->fixture, "next", world->path), NULL),
+                     TT_OK);
     assert_int_equal(tt_seal_ring_add_file(server_keys_ring(first), world->path, NULL), TT_OK);
     assert_int_equal(encrypt_secret(world, first), TT_OK);
     store_fixture_fini(&store);

@@ -1,0 +1,115 @@
+#!/usr/bin/env python3
+"""Tests fencing through the --join addresses, and that doctor reports a second cluster.
+
+Usage: fencing_test.py [unittest arguments]
+"""
+import contextlib
+import os
+import select
+import shutil
+import socket
+import ssl
+import threading
+import unittest
+
+from cluster import HANG_S, Cluster, free_ports, run_tests
+
+
+def join(*ports):
+    return ["--join", ",".join(f"https://127.0.0.1:{port}" for port in ports)]
+
+
+def forward(first, second):
+    """Copies data between two TLS sockets until one of them closes."""
+    first.setblocking(False)
+    second.setblocking(False)
+    while True:
+        for source in select.select([first, second], [], [])[0]:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                data = source.recv(65536)
+                if not data:
+                    return
+                (second if source is first else first).sendall(data)
+
+
+class Fencing(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3))
+        self.moved, *self.old = self.cluster.first
+
+    def listen(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(HANG_S)
+        return listener
+
+    def recover_at_new_peer_address(self):
+        moved = self.moved
+        (moved.peer_port,) = free_ports(1)
+        self.cluster.ctl("cluster", "recover", "--data-dir", moved.data_dir,
+                         "--peer-address", f"127.0.0.1:{moved.peer_port}")  # fmt: skip
+        moved.membership = []
+        moved.start(wait=True)
+
+    def start_impostor(self):
+        """Relays the recovered server's API with a non-member's certificate. Returns the port, and
+        a list that receives an element for each connection.
+        """
+        pki, listener, accepted = self.cluster.pki, self.listen(), []
+        self.cluster.issue("server", "s9")
+        inbound = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        outbound = ssl.create_default_context(cafile=f"{pki}/ca.crt")
+        for context, name in ((inbound, "s9"), (outbound, "admin")):
+            context.load_cert_chain(f"{pki}/{name}.crt", f"{pki}/{name}.key")
+            context.set_alpn_protocols(["h2"])
+
+        def serve():
+            for _ in range(2):
+                with contextlib.suppress(OSError):
+                    accepted.append(listener.accept()[0])
+                    with inbound.wrap_socket(accepted[-1], server_side=True) as client:
+                        plain = socket.create_connection(("127.0.0.1", self.moved.api_port))
+                        with outbound.wrap_socket(plain, server_hostname="127.0.0.1") as server:
+                            forward(client, server)
+
+        threading.Thread(target=serve, daemon=True).start()
+        return listener.getsockname()[1], accepted
+
+    def check_does_not_fence(self, port):
+        """Restarts an old server, and waits until it has moved on to the address after `port`."""
+        server, last = self.old[0], self.listen()
+        server.kill()
+        server.membership = join(port, last.getsockname()[1])
+        server.start(wait=True)
+        self.enterContext(last.accept()[0])
+        self.assertEqual(server.stop(), 0)
+        self.assertFalse(os.path.exists(f"{server.data_dir}/member/fenced"))
+
+    def test_only_the_recovered_member_fences(self):
+        self.moved.kill()
+        self.recover_at_new_peer_address()
+        self.assertRegex(self.cluster.ctl("doctor", code=2), "different clusters: s2 .* and s1 to")
+        port, accepted = self.start_impostor()
+        self.check_does_not_fence(port)
+        self.assertEqual(len(accepted), 2, "the claim was received, and then checked")
+        self.old[1].kill()
+        for server in self.old:
+            server.membership = join(*free_ports(1), self.moved.api_port)
+            server.start()
+        for server in self.old:
+            self.assertEqual(server.wait_exit(), 6)
+            self.assertIn("this server is fenced", server.tail())
+            self.assertTrue(os.path.exists(f"{server.data_dir}/member/fenced"))
+
+    def test_a_restored_cluster_does_not_fence_even_after_a_recovery(self):
+        moved, backup = self.moved, f"{self.cluster.dir}/backup"
+        self.cluster.ctl("cluster", "backup", backup)
+        moved.kill()
+        shutil.rmtree(moved.data_dir)
+        self.cluster.ctl("cluster", "restore", "--from", backup, "--data-dir", moved.data_dir,
+                         "--name", moved.name, "--peer-address", moved.peer_address)  # fmt: skip
+        self.recover_at_new_peer_address()
+        self.check_does_not_fence(moved.api_port)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
