@@ -1,7 +1,7 @@
 /* Adapts lib/tls/seal.h to the encryption interfaces of api/admission and of the controllers.
  *
- * The root key that encrypts the token signing keys is the cluster's key: bootstrap creates that row,
- * a rotation re-encrypts it, and only an administrator can replace it (docs/adr/0630). */
+ * The root key that encrypts the token signing keys is the cluster's key: bootstrap creates that
+ * row, a rotation re-encrypts it, and only an administrator can replace it (docs/adr/0630). */
 #include "server/keys.h"
 
 #include <inttypes.h>
@@ -108,8 +108,8 @@ static int check_cluster_key(const struct server_keys *keys, struct tt_err *err)
 }
 
 /* Encrypts a value, but refuses an object if this server lacks the cluster's key. Internal rows are
- * exempt: the state of a resource that a provider has already created must not be discarded, and new token signing keys
- * replace a lost root key. */
+ * exempt: the state of a resource that a provider has already created must not be discarded, and
+ * new token signing keys replace a lost root key. */
 static int seal_checked(const struct tt_sealer *sealer, struct tt_str aad, struct tt_str plain,
                         struct tt_buf *sealed, char ret_key_id[TT_SEAL_KEY_ID_SIZE],
                         struct tt_err *err)

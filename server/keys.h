@@ -27,7 +27,8 @@ struct tt_seal_ring *server_keys_ring(const struct server_keys *keys);
 /* Makes the encryption of objects fail with TT_EUNAVAILABLE whenever `store` uses a root key that
  * this server lacks. Keeps `store`. Call it before other threads use `keys`. */
 void server_keys_set_store(struct server_keys *keys, struct tt_store *store);
-/* Logs an error once if this server lacks the cluster's key. Call it periodically on the main loop. */
+/* Logs an error once if this server lacks the cluster's key. Call it periodically on the main
+ * loop. */
 void server_keys_tick(struct server_keys *keys, struct tt_cluster *cluster);
 void server_keys_write_metrics(const struct server_keys *keys, struct tt_buf *buf);
 

@@ -1,8 +1,9 @@
 /* Each round requests the cluster status from one --join address after the other.
  *
  * An address does not identify a member, and a node's certificate can be valid for the same host. A
- * response that reports a recovery is therefore only a claim. The request is repeated on a connection
- * that requires the certificate of the claimed member, and only that response fences this server. */
+ * response that reports a recovery is therefore only a claim. The request is repeated on a
+ * connection that requires the certificate of the claimed member, and only that response fences
+ * this server. */
 #include "server/recovery_probe.h"
 
 #include "api/client/kubeconfig.h"

@@ -1,5 +1,6 @@
-/* Fences this server if a member at one of its --join addresses belongs to a cluster that a recovery
- * created from this one. The peer link does the same, but only if that member has kept its peer address (docs/adr/0631).
+/* Fences this server if a member at one of its --join addresses belongs to a cluster that a
+ * recovery created from this one. The peer link does the same, but only if that member has kept its
+ * peer address (docs/adr/0631).
  *
  * Ownership: keeps everything in the configuration.
  * Thread: the main loop.

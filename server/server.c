@@ -42,7 +42,6 @@
 #include "server/recovery_probe.h"
 #include "server/renew.h"
 #include "server/share.h"
-#include "server/shutdown.h"
 #include "server/state_metrics.h"
 #include "server/store_clock.h"
 #include "store/pause.h"
@@ -648,7 +647,7 @@ static void stop_worker(struct tt_msg *msg)
 static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
-    server_shutdown_start_deadline();
+    server_start_shutdown_deadline();
     tt_timer_stop(&server->tick);
     server_recovery_probe_stop(server->probe);
     server_skew_stop(server->skew);

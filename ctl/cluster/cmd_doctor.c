@@ -113,8 +113,8 @@ static int print_diagnosis(enum ctl_format format, yyjson_val *diagnosis, struct
     return count == 0 ? TT_OK : CTL_CHANGES;
 }
 
-/* Returns a message if the server at `endpoint` responds with another cluster ID than `status` has, and
- * otherwise NULL. The caller frees it. */
+/* Returns a message if the server at `endpoint` responds with another cluster ID than `status` has,
+ * and otherwise NULL. The caller frees it. */
 static char *compare_cluster_id(const struct ctl_common *common, const struct tt_endpoint *endpoint,
                                 yyjson_val *status)
 {
