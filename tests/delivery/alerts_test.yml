@@ -165,6 +165,7 @@ tests:
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 121x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 1x70}
       - {series: 'tutti_cluster_paused{job="tutti"}', values: 1x70}
+      - {series: 'tutti_encryption_key_mismatch{job="tutti"}', values: 1x70}
       - {series: 'tutti_controllers_disabled{job="tutti"}', values: 1x70}
       - {series: 'tutti_sites{job="tutti", status="Unreachable"}', values: 1x70}
       - {series: 'tutti_objects_not_ready{job="tutti", kind="Stack"}', values: 1x70}
@@ -215,6 +216,7 @@ tests:
           - {labels: '{alertname="TuttiDiskFilling"}', value: 1}
           - {labels: '{alertname="TuttiDiskFull"}', value: 1}
           - {labels: '{alertname="TuttiEffectsFailing"}', value: 1}
+          - {labels: '{alertname="TuttiEncryptionKeyMismatch"}', value: 1}
           - {labels: '{alertname="TuttiEffectsSlow"}', value: 1}
           - {labels: '{alertname="TuttiLeaderChanges"}', value: 1}
           - {labels: '{alertname="TuttiNoLeader"}', value: 1}
@@ -241,6 +243,7 @@ tests:
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 120x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 0x70}
       - {series: 'tutti_cluster_paused{job="tutti"}', values: 0x70}
+      - {series: 'tutti_encryption_key_mismatch{job="tutti"}', values: 0x70}
       - {series: 'tutti_controllers_disabled{job="tutti"}', values: 0x70}
       - {series: 'tutti_sites{job="tutti", status="Unreachable"}', values: 0x70}
       - {series: 'tutti_objects_not_ready{job="tutti", kind="Stack"}', values: 0x70}

@@ -38,6 +38,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A server has run with disabled controllers for an hour."
+      - alert: TuttiEncryptionKeyMismatch
+        expr: tutti_encryption_key_mismatch > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the cluster's encryption key."
       - alert: TuttiObjectQuarantined
         expr: max by (job) (tutti_quarantines) > 0
         for: 1m
