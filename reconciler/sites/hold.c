@@ -90,8 +90,7 @@ void hold_add_resources(struct hold *hold, yyjson_mut_val *stack)
     }
 }
 
-/* Writes the text that changes with a stored object's spec, but does not reveal it. */
-static void write_generation(struct tt_buf *text, yyjson_val *object)
+void hold_write_generation(struct tt_buf *text, yyjson_val *object)
 {
     tt_buf_printf(text, "%.*s/%" PRId64 " ", TT_STR_ARG(tt_json_get_str(object, "metadata.uid")),
                   tt_json_get_i64(object, "metadata.generation", 0));
@@ -106,9 +105,9 @@ bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
     tt_buf_printf(&text, "%s/%.*s ", binding->resource, TT_STR_ARG(binding->name));
     if (object != NULL && tt_strategy_of(binding->group, binding->plural)->is_encrypted) {
         hold_add_resources(hold, object);
-        write_generation(&text,
-                         binding->stored_stack != NULL ? binding->stored_stack : binding->source);
-        write_generation(&text, placement); /* for its overrides */
+        hold_write_generation(&text, binding->stored_stack != NULL ? binding->stored_stack
+                                                                   : binding->source);
+        hold_write_generation(&text, placement); /* for its overrides */
     } else if (object != NULL) {
         tt_json_mut_write(&text, object);
     }

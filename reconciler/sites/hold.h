@@ -54,6 +54,8 @@ void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
  * binding's Placement. Returns false if the object is too large. */
 bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
                      yyjson_val *placement);
+/* Writes the text that changes with a stored object's spec, but does not reveal it. */
+void hold_write_generation(struct tt_buf *text, yyjson_val *object);
 /* Formats hold->checksum in hold->code. Unless the code equals `confirmed`, the code that the user
  * confirmed, sets hold->is_withdrawal_held and, for a mass change, hold->is_held. Call it only for
  * a change that needs confirmation. */

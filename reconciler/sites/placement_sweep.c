@@ -183,6 +183,28 @@ static int compute_checksum(const struct placement_pass *run, struct hold *hold,
     return TT_OK;
 }
 
+/* Computes the checksum of what excludes a site: its labels and the Placements. It omits the
+ * workloads, whose writers could otherwise invalidate every confirmation. */
+static int compute_exclusion_checksum(const struct placement_pass *run, const struct tt_view *site,
+                                      struct hold *hold, struct tt_err *err)
+{
+    yyjson_val *labels = tt_json_get(site->root, "metadata.labels");
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_VALUE_SIZE_MAX);
+    tt_buf_str(&text, tt_view_uid(site));
+    if (labels != NULL) {
+        tt_json_write(&text, labels);
+    }
+    for (size_t i = 0; i < run->rows.placements.count; i++) {
+        hold_write_generation(&text, run->rows.placements.items[i]);
+    }
+    if (!tt_buf_ok(&text)) {
+        return TT_TOO_LARGE(err, "the namespace's placement data");
+    }
+    hold_add(hold, tt_buf_view(&text));
+    return TT_OK;
+}
+
 /* Returns the effect of a held change, or NULL if the arena is full. */
 static const char *describe_hold(struct tt_arena *arena, const struct hold *hold)
 {
@@ -208,7 +230,8 @@ static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *e
     if (key == NULL || effect == NULL) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    int r = compute_checksum(run, hold, err);
+    int r = hold_is_mass(hold) ? compute_checksum(run, hold, err)
+                               : compute_exclusion_checksum(run, site, hold, err);
     if (r != TT_OK) {
         return r;
     }

@@ -4,6 +4,7 @@
 Usage: operator_errors_test.py [--seed N] [unittest arguments]
 """
 import itertools
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import run_tests, wait_for
@@ -240,6 +241,20 @@ class OperatorErrors(DeputyTest):
         site = self.place(1, kinds=["Stack"])
         self.call("PATCH", site, {"metadata": {"labels": {"kind": None}}})
         self.confirm(site)
+
+    def test_workloads_keep_a_confirmation(self):
+        self.call("POST", self.stacks, stack("db", config_map("a"), suspend=True))
+        site = self.place(1, kinds=["Stack"])
+        placements = self.path(SITE, "placements")
+        self.call("POST", placements, named("web", spec={"selector": {}, "sites": {}}))
+        self.call("PATCH", site, {"metadata": {"labels": {"kind": None}}})
+        token = wait_for("the hold", lambda: re.search(
+            rf"{self.ns}=\w{{8}}", str(self.status(f"{placements}/all"))))[0]  # fmt: skip
+        self.call("POST", self.path("apps", "deployments"),
+                  named("web", spec={**workload(), "replicas": 0}))
+        wait_for("the Delivery", lambda: len(self.placed()) == 2)
+        self.cluster.ctl("site", "confirm", self.ns, token)
+        wait_for("the withdrawal", lambda: len(self.placed()) == 1)
 
     def test_expanded_stack_keeps_data(self):
         spec = {**workload(), "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}
