@@ -348,7 +348,9 @@ static int write_record(struct arbitration *rec, struct tt_err *err)
 
 static int arbitrate(struct arbitration *rec, struct tt_err *err)
 {
-    if (rec->target.root == NULL || tt_view_is_deleting(&rec->target) ||
+    /* A terminating pool keeps the machines that store volumes. */
+    bool is_pool = strcmp(rec->kind->kind, "ServerPool") == 0;
+    if (rec->target.root == NULL || (tt_view_is_deleting(&rec->target) && !is_pool) ||
         (rec->count == 0 && tt_json_get(rec->target.root, "status.scaling") == NULL)) {
         return TT_OK;
     }

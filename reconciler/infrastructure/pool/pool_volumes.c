@@ -105,6 +105,19 @@ int pool_retain_volumes(struct pool *pool, struct member *member, bool *ret_is_k
     return pool_sync_power(pool, member, err);
 }
 
+/* Reports whether the member can replace a new one. The autoscaler requests a location because
+ * its pods fit there. */
+static bool has_suitable_location(const struct pool *pool, const struct member *member)
+{
+    yyjson_val *best = pool_best_location(pool);
+    int64_t requested = tt_view_i64(&pool->view, "status.nodeAutoscaling.location", -1);
+    if (requested >= 0 && pool_location(pool, (size_t)requested) == best) {
+        return member->location == requested;
+    }
+    return !tt_server_is_spot(yyjson_obj_get(member->server.root, "spec")) ||
+           tt_server_is_spot(best);
+}
+
 void pool_reuse(struct pool *pool, struct pool_decision *choice)
 {
     for (size_t i = 0; choice->needs_new && i < pool->count; i++) {
@@ -112,9 +125,7 @@ void pool_reuse(struct pool *pool, struct pool_decision *choice)
         yyjson_val *server = member->server.root;
         if (member->is_reusable && pool_keeps_volumes(pool, member) && !member->state.is_outdated &&
             (member->is_retained || member->state.step == POOL_LEAVING) &&
-            !tt_scaling_is_safety_stop(server) &&
-            (!tt_server_is_spot(yyjson_obj_get(server, "spec")) ||
-             tt_server_is_spot(pool_best_location(pool)))) {
+            !tt_scaling_is_safety_stop(server) && has_suitable_location(pool, member)) {
             member->is_retained = false;
             pool_move(pool, member, POOL_STARTING);
             choice->needs_new = false;

@@ -144,6 +144,27 @@ static void a_reused_member_that_does_not_rejoin_is_replaced(void **state)
     assert_string_equal(steps(world), "Creating Serving Stopping");
 }
 
+static void request_other_location(struct tt_object *pool)
+{
+    assert_true(tt_json_set(pool->doc, pool->root, "spec.additionalLocations",
+                            TT_JSON_BUILD(pool->doc, "[{provider: %}]", TT_IN("q"))));
+    assert_true(tt_json_set(pool->doc, pool->root, "spec.nodeAutoscaling",
+                            TT_JSON_BUILD(pool->doc, "{maxReplicas: %}", TT_IN(2))));
+    assert_true(
+        tt_json_set(pool->doc, pool->root, "status.nodeAutoscaling",
+                    TT_JSON_BUILD(pool->doc, "{replicas: %, location: %}", TT_IN(1), TT_IN(1))));
+}
+
+static void a_member_is_not_reused_for_another_location(void **state)
+{
+    struct world *world = *state;
+    scale(world, 0);
+    advance(world, 30000);
+    world_edit(world, WEB, request_other_location);
+    world_settle(world);
+    assert_string_equal(steps(world), "Creating Stopping");
+}
+
 /* Resumes a restored cluster in which the member has no known volumes, and scales down. */
 static void resume_and_remove(struct world *world)
 {
@@ -183,6 +204,7 @@ int main(void)
         NODE_TEST(a_member_whose_node_is_deleted_is_retained_and_not_reused),
         NODE_TEST(a_member_without_a_heartbeat_after_a_restore_is_retained),
         NODE_TEST(a_heartbeat_after_a_restore_confirms_an_empty_disk),
+        NODE_TEST(a_member_is_not_reused_for_another_location),
         NODE_TEST(ephemeral_volumes_do_not_retain_a_member),
         NODE_TEST(a_static_volume_delays_the_deletion_of_the_pool),
         NODE_TEST(repeated_scaling_reuses_the_member),
