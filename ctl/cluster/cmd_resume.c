@@ -3,10 +3,11 @@
  *
  * The plan consists of the open effects, the objects whose controllers are suspended and the pods
  * that nodes report as orphaned. If any of them cannot be listed, both commands fail, because a
- * partial plan could hide a deletion. */
+ * partial plan could hide a deletion. resume_stacks.c adds the plans of Stacks. */
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctl/cluster/resume_stacks.h"
 #include "ctl/common/listing.h"
 #include "ctl/common/output.h"
 #include "ctl/common/resources.h"
@@ -17,6 +18,7 @@
 #include "model/object/placeholder.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
+#include "model/stack/inventory.h"
 
 enum { TEXT_SIZE_MAX = 256 << 20, PATH_SIZE_MAX = 4096 };
 
@@ -30,6 +32,9 @@ enum section {
     ORPHANS,
     REPOSITORIES,
     OTHERS,
+    STACK_CHANGES,
+    ROLLBACKS,
+    UNPLANNED,
     SECTION_COUNT
 };
 static const struct {
@@ -38,7 +43,8 @@ static const struct {
 } sections[SECTION_COUNT] = {
     [EFFECTS] = {"External calls that were in progress at the backup, and may be repeated",
                  "calls"},
-    [DELETIONS] = {"Objects that are being deleted, along with what they manage", "deletions"},
+    [DELETIONS] = {"Objects that are deleted or replaced, along with what they manage",
+                   "deletions"},
     [CHANGES] = {"External resources that are created or updated", "changes"},
     [REPAIRS] = {"External resources that are reverted or recreated if they differ from their spec",
                  "drift checks"},
@@ -50,6 +56,10 @@ static const struct {
     [REPOSITORIES] = {"GitRepositories that may apply outdated objects before the newest commit",
                       "unsynced repositories"},
     [OTHERS] = {"Other objects that act again", "other objects"},
+    [STACK_CHANGES] = {"Objects that Stacks create, update or release", "changes by Stacks"},
+    [ROLLBACKS] = {"Stacks whose update has failed", "rollbacks"},
+    [UNPLANNED] = {"WARNING: changes of Stacks that cannot be planned, and may include deletions",
+                   "not planned"},
 };
 
 /* The kinds in the section OTHERS. The pause suspends their controllers or their external calls. */
@@ -71,6 +81,7 @@ struct plan {
     struct ctl_table *tables[SECTION_COUNT]; /* owned; without headers */
     const struct ctl_resource *resource;     /* borrowed; the one being listed */
     struct tt_str backup_time;               /* borrowed */
+    struct tt_map *listed;                   /* owned; for ctl_resume_record */
 };
 
 static void add_row(struct ctl_table *table, struct tt_str ns, struct tt_str object,
@@ -135,7 +146,7 @@ static enum section classify_external(const struct ctl_resource *resource, yyjso
     struct tt_str policy = tt_json_get_str(object, "spec.driftPolicy");
     if (is_kind(resource, "infra.tutti.dev", "Stack") ||
         is_kind(resource, "infra.tutti.dev", "Provider")) {
-        return SECTION_COUNT; /* they act only through objects that are listed too */
+        return SECTION_COUNT; /* a Provider does nothing itself; for Stacks, see add_stacks */
     }
     if (!tt_object_is_ready(resource->group, resource->kind, object, missing)) {
         return CHANGES;
@@ -161,6 +172,19 @@ static struct tt_str why_unsynced(const struct plan *plan, yyjson_val *repositor
     return tt_json_get_str(tt_condition_with_status(repository, "Ready", "False"), "message");
 }
 
+/* Returns the object's drift policy, the Stack that can override it, and why it is not ready. */
+static char *describe_external(yyjson_val *object, const char missing[TT_MISSING_SIZE])
+{
+    struct tt_str policy = tt_json_get_str(object, "spec.driftPolicy");
+    struct tt_str stack = tt_stack_mark(object);
+    policy = policy.len > 0 ? policy : tt_json_get_str(object, "spec.server.driftPolicy");
+    policy = policy.len > 0 ? policy : TT_STR("Repair");
+    return tt_xasprintf("driftPolicy %.*s%s%.*s%s%s%.*s", TT_STR_ARG(policy),
+                        stack.len > 0 ? ", managed by Stack " : "", TT_STR_ARG(stack),
+                        missing[0] != 0 ? "; " : "", missing,
+                        TT_STR_ARG(tt_missing_rest(object, missing)));
+}
+
 static void add_object(struct plan *plan, yyjson_val *object)
 {
     const struct ctl_resource *resource = plan->resource;
@@ -171,6 +195,9 @@ static void add_object(struct plan *plan, yyjson_val *object)
     enum section section = DELETIONS;
     if (tt_json_get(object, "metadata.deletionTimestamp") != NULL) {
         detail = tt_json_get_str(object, "spec.deletionPolicy");
+        /* Each object is listed once here. */
+        (void)ctl_resume_record(plan->listed, "deletions", resource->kind,
+                                yyjson_obj_get(object, "metadata"));
     } else if (is_storage(resource)) {
         section = awaits_reclaim(object) ? DELETIONS : SECTION_COUNT;
         whole = tt_xasprintf("the data of the claim %.*s/%.*s",
@@ -193,7 +220,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
         detail = tt_str_c(whole != NULL ? whole : action);
     } else {
         section = classify_external(resource, object, missing);
-        whole = tt_xasprintf("%s%.*s", missing, TT_STR_ARG(tt_missing_rest(object, missing)));
+        whole = describe_external(object, missing);
         detail = tt_str_c(whole);
     }
     if (section != SECTION_COUNT) {
@@ -308,6 +335,17 @@ static int add_effects(struct plan *plan, struct ctl_session *session, struct tt
     return TT_OK;
 }
 
+static int add_stacks(struct plan *plan, struct ctl_session *session, struct tt_err *err)
+{
+    struct ctl_resume_stacks stacks = {.session = session,
+                                       .deletions = plan->tables[DELETIONS],
+                                       .changes = plan->tables[STACK_CHANGES],
+                                       .rollbacks = plan->tables[ROLLBACKS],
+                                       .unplanned = plan->tables[UNPLANNED],
+                                       .listed = plan->listed};
+    return ctl_resume_add_stacks(&stacks, err);
+}
+
 static void print_sections(struct plan *plan)
 {
     TT_AUTO_BUF struct tt_buf text;
@@ -347,10 +385,13 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         plan->tables[i] = ctl_table_new(4);
     }
+    plan->listed = tt_map_new(CTL_TABLE_ROWS_MAX, NULL);
     r = add_effects(plan, args->session, err);
     if (r == TT_OK) {
         r = add_objects(plan, args->session, err);
     }
+    r = r == TT_OK ? add_stacks(plan, args->session, err) : r;
+    tt_map_free(TT_TAKE(plan->listed));
     if (r == TT_OK) {
         print_sections(plan);
     }

@@ -43,6 +43,9 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
     if (request->is_destroy) {
         tt_json_bool(&w, "destroy", true);
     }
+    if (request->replaces) {
+        tt_json_bool(&w, "replace", true);
+    }
     tt_json_array(&w, "stacks");
     for (size_t i = 0; i < request->stack_count; i++) {
         tt_json_str(&w, NULL, request->stacks[i]);

@@ -18,6 +18,7 @@ struct ctl_plan_request {
     size_t stack_count;
     struct tt_str ns; /* empty: the session's namespace */
     bool is_destroy;  /* plan the deletion of the objects and Stacks */
+    bool replaces;    /* plan a PUT of each object instead of a merge */
     bool is_whole;    /* include unchanged resources and dependencies */
 };
 /* Requests a plan (the changes that applying the request's objects and Stacks would make) from the

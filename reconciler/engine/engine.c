@@ -309,6 +309,8 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     pass->controller = lane->controller->name;
     pass->key = key;
     pass->term = engine->term;
+    tt_downtime_update(&engine->downtime, engine->term, pass->now_ms);
+    pass->active_since_ms = engine->downtime.end_ms;
     pass->contention = engine->contention;
     pass->seal = engine->config.seal;
     pass->reviews = waiting != NULL ? &waiting->review.reviews : NULL;
@@ -480,6 +482,7 @@ static void dispatch(struct tt_engine *engine)
     uint64_t now = now_ms(engine), until_ms = now + tt_u64_max(TIME_SLICE_MS, engine->follow_ms);
     size_t idle = 0; /* consecutive lanes without work */
     engine_follow_wall_clock(engine);
+    tt_downtime_update(&engine->downtime, engine->term, tt_clock_wall_ms(engine->config.clock));
     while (engine->term != 0 && idle < count && now < until_ms) {
         bool has_run = engine->next_lane + 1 < count
                            ? step(engine, &engine->lanes[engine->next_lane], now)

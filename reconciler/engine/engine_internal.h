@@ -10,6 +10,7 @@
 #include "base/loop.h"
 #include "base/metrics.h"
 #include "base/poke.h"
+#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/quarantine.h"
@@ -65,6 +66,8 @@ struct tt_engine {
     bool is_paused;             /* after a restore; as of the last listing */
     bool resync_due;            /* a queue overflowed: list everything again */
     uint64_t resync_after_ms;   /* earliest start of the next listing for resync_due */
+    /* For the active_since_ms of passes. */
+    struct tt_downtime downtime;
 };
 
 static inline uint64_t now_ms(const struct tt_engine *engine)

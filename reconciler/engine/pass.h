@@ -80,6 +80,7 @@ struct tt_pass {
     const struct tt_deputy *deputy;     /* borrowed (deputy.h); NULL: acts for no user */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
+    uint64_t active_since_ms;           /* wall time at which the last downtime ended; 0: none */
     struct tt_rng rng;                  /* for names */
     struct tt_rng uids;                 /* for uids; seeded on first use */
     struct tt_pass_replay_state replay; /* as at the start of the pass */

@@ -4,7 +4,7 @@
 
 #include "model/cost/scaling.h"
 #include "model/kinds/core/system_namespace.h"
-#include "store/pause.h"
+#include "reconciler/engine/downtime.h"
 
 enum { JOIN_TIMEOUT_MS = 900000 };
 
@@ -39,11 +39,9 @@ bool pool_node_is_overdue(const struct node_pool *pool, const struct pool_node *
 bool pool_node_has_failed_to_join(const struct node_pool *pool, const struct pool_node *member)
 {
     struct tt_pass *pass = pool->scaler->pass;
-    const struct tt_item *resumed = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
-    uint64_t resumed_ms = 0;
-    bool has_just_resumed = resumed != NULL && tt_str_to_u64(resumed->value.bytes, &resumed_ms) &&
-                            pass->now_ms <= resumed_ms + JOIN_TIMEOUT_MS;
-    return !has_just_resumed && pool_node_is_overdue(pool, member);
+    /* The machine may have joined without a server having recorded it. */
+    bool has_had_time = pass->now_ms - tt_pass_deadline_start(pass, 0) > JOIN_TIMEOUT_MS;
+    return has_had_time && pool_node_is_overdue(pool, member);
 }
 
 bool pool_node_is_adopted(const struct pool_node *member)

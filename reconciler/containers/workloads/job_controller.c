@@ -13,6 +13,7 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/job_policy.h"
 #include "reconciler/engine/attempt/attempt.h"
+#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/pass_expiry.h"
 
 #define COUNTED "tutti.dev/counted"
@@ -272,6 +273,12 @@ static void check_failure(struct job_pass *rec)
         return;
     }
     uint64_t due_ms = start_ms + (uint64_t)limit_ms;
+    /* A pod may have finished in time during downtime, when its agent could not report it. */
+    uint64_t active_ms = rec->pass->active_since_ms;
+    if (start_ms + 1000 <= active_ms && (rec->active_count > 0 || rec->succeeded > 0)) {
+        due_ms =
+            tt_u64_max(due_ms, active_ms + tt_u64_min((uint64_t)limit_ms, TT_DOWNTIME_GRACE_MS));
+    }
     if (due_ms <= rec->pass->now_ms) {
         set_outcome(rec, "Failed", "DeadlineExceeded",
                     "Job was active longer than specified deadline");

@@ -6,6 +6,9 @@
  * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
 #include "model/kinds/infra/node_pool.h"
+#include "model/kinds/storage/volume.h"
+#include "reconciler/engine/condition.h"
+#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
@@ -51,7 +54,9 @@ static bool is_drain_overdue(const struct pool *pool, yyjson_val *known)
     return (tt_str_eq_c(step, pool_step_names[POOL_LEAVING]) ||
             tt_str_eq_c(step, pool_step_names[POOL_STOPPING])) &&
            tt_time_parse(tt_json_get_str(known, "since"), &since_ms) &&
-           since_ms + tt_pool_drain_timeout_ms(pool->view.root) <= pool->pass->now_ms;
+           tt_pass_deadline_start(pool->pass, since_ms) +
+                   tt_pool_drain_timeout_ms(pool->view.root) <=
+               pool->pass->now_ms;
 }
 
 /* Checks the member's Node. The node autoscaler drains only the Nodes that it has annotated. */

@@ -6,6 +6,7 @@
 #include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 const char *const pool_step_names[] = {
@@ -303,7 +304,9 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     /* Restart the delays that began while the clock was ahead. */
     failed_ms = tt_u64_min(failed_ms, now);
     member->unpublished_ms = tt_u64_min(member->unpublished_ms, now);
-    uint64_t end_ms = (was_failing ? failed_ms : now) + grace_ms;
+    uint64_t start_ms =
+        observed.had_failed ? failed_ms : tt_pass_deadline_start(pool->pass, failed_ms);
+    uint64_t end_ms = (was_failing ? start_ms : now) + grace_ms;
     observed.is_grace_over =
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
     observed.is_stopped |=

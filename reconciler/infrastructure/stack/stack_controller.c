@@ -27,6 +27,7 @@
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
+#include "reconciler/infrastructure/stack/stack_pause.h"
 #include "reconciler/infrastructure/stack/stack_policy.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
 #include "reconciler/infrastructure/stack/stack_scope.h"
@@ -139,6 +140,9 @@ static bool has_lifted_protection(const struct stack_pass *stack, const struct t
  * that of a nested Stack's own edits. */
 static int check_delete(struct stack_pass *stack, const struct tt_view *view, struct tt_err *err)
 {
+    if (stack_deletion_is_paused(stack->pass, &view->ref)) {
+        return TT_FAIL(err, TT_ECONFLICT, "the deletion waits until the restored cluster resumes");
+    }
     const struct tt_protection_target target = {.ref = view->ref,
                                                 .stack = TT_STR(""),
                                                 .checks_inventory =

@@ -8,9 +8,7 @@
  *
  * Failure: without a ready revision there is no rollback; existing objects remain and the spec is
  * retried. */
-#include "base/intmath.h"
-#include "model/object/ready.h"
-#include "reconciler/infrastructure/stack/stack.h"
+#include "reconciler/infrastructure/stack/stack_deadline.h"
 #include "store/pause.h"
 
 enum { KEPT_MAX = 5, REJECTED_GRACE_MS = 30000 };
@@ -151,47 +149,15 @@ int stack_delete_history(struct stack_pass *stack, struct tt_err *err)
 
 /* ---- detecting failure ---- */
 
-/* Returns the end of the pause that followed the last restore: now while it lasts, 0 if none. */
-static uint64_t pause_end_ms(const struct tt_pass *pass)
-{
-    uint64_t end_ms = 0;
-    if (tt_version_is_paused(pass->version)) {
-        return pass->now_ms;
-    }
-    const struct tt_item *item = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
-    return item != NULL && tt_str_to_u64(item->value.bytes, &end_ms) ? end_ms : 0;
-}
-
-/* Returns how long the resource has been in its step, counted at the earliest from the start of
- * this generation and from the end of a pause, during which it could not progress. */
-static uint64_t time_in_step(const struct stack_pass *stack, const struct stack_state *state)
-{
-    uint64_t since_ms = stack_since(stack, state),
-             start_ms = tt_u64_max(stack_start_time(stack), pause_end_ms(stack->pass));
-    since_ms = since_ms == 0 ? stack->pass->now_ms : since_ms < start_ms ? start_ms : since_ms;
-    return stack->pass->now_ms > since_ms ? stack->pass->now_ms - since_ms : 0;
-}
-
-/* Reports whether the progress deadline applies. A resource that waits for another one is
- * exempt. */
-static bool has_deadline(const struct stack_state *state, const struct tt_kind *kind)
-{
-    return state->step == STACK_PROGRESSING
-               ? !tt_kind_runs_to_completion(kind->group, kind->kind)
-               : state->step == STACK_WAITING && state->waits_for.len == 0 && !state->is_drifted;
-}
-
 /* Returns the resource that makes the active spec fail, or NULL. */
 static const struct stack_state *find_failed(const struct stack_pass *stack)
 {
-    int64_t limit_s = tt_json_get_i64(stack->spec, "progressDeadlineSeconds", 600);
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         const struct stack_state *state = &stack->states[i];
-        bool is_late = has_deadline(state, stack->graph.resources[i].kind) &&
-                       time_in_step(stack, state) > (uint64_t)limit_s * 1000;
+        bool is_late = stack_is_late(stack, i);
         /* Quota usage may not have been recalculated since the object's predecessor was deleted. */
         bool may_be_transient =
-            state->is_rejected && time_in_step(stack, state) < REJECTED_GRACE_MS;
+            state->is_rejected && stack_active_ms(stack, state) < REJECTED_GRACE_MS;
         bool is_relevant = !state->is_isolated || stack->failure.len > 0;
         if (is_relevant && ((state->step == STACK_FAILED && !may_be_transient) || is_late)) {
             return state;
@@ -234,7 +200,9 @@ int stack_evaluate(struct stack_pass *stack, struct tt_err *err)
         stack->last_ready = r == TT_OK && is_kept ? stack->generation : stack->last_ready;
         return r;
     }
-    const struct stack_state *failed = stack->last_ready > 0 ? find_failed(stack) : NULL;
+    /* The update may have succeeded after the backup, so the operator reviews it first. */
+    bool may_fail = stack->last_ready > 0 && !tt_version_is_paused(stack->pass->version);
+    const struct stack_state *failed = may_fail ? find_failed(stack) : NULL;
     if (failed != NULL &&
         tt_str_eq_c(tt_view_str(&stack->view, "spec.failurePolicy"), "Rollback")) {
         stack->failure = describe_failure(stack, failed);

@@ -4,6 +4,7 @@
 #include "base/elide.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
+#include "reconciler/infrastructure/stack/stack_deadline.h"
 
 enum { LISTED_MAX = 256, MESSAGE_SIZE_MIN = 512, MESSAGES_SIZE = 128 << 10 };
 
@@ -69,7 +70,7 @@ uint64_t stack_start_time(const struct stack_pass *stack)
 }
 
 static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjson_mut_val *list,
-                      const struct stack_state *state, size_t message_size)
+                      const struct stack_state *state, size_t message_size, uint64_t active_s)
 {
     char text[TT_TIME_TEXT_SIZE];
     uint64_t since_ms = stack_since(stack, state);
@@ -85,6 +86,8 @@ static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
            tt_json_put_str(doc, item, TT_STR("object"), object) &&
            tt_json_put_str(doc, item, TT_STR("step"), tt_str_c(stack_step_names[state->step])) &&
            tt_json_put_str(doc, item, TT_STR("since"), since) &&
+           (active_s == 0 ||
+            tt_json_put_i64(doc, item, TT_STR("activeSeconds"), (int64_t)active_s)) &&
            (!state->is_repairing ||
             tt_json_put(doc, item, TT_STR("repairing"), yyjson_mut_true(doc))) &&
            (state->waits_for.len == 0 ||
@@ -105,15 +108,29 @@ static size_t message_share(const struct stack_pass *stack)
     return MESSAGES_SIZE / (count > 0 ? count : 1);
 }
 
+static bool put_checkpoint(struct tt_object *object, uint64_t time_ms)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    if (time_ms == 0) {
+        (void)tt_json_remove_path(object->root, "status.checkpointTime"); /* may be absent */
+        return true;
+    }
+    return tt_json_set_str(object->doc, object->root, "status.checkpointTime",
+                           tt_str(text, tt_time_format(time_ms, text)));
+}
+
 static bool put_states(const struct stack_pass *stack, struct tt_object *object)
 {
     yyjson_mut_val *list = yyjson_mut_arr(object->doc);
     bool is_large = stack->state_count > LISTED_MAX, ok = list != NULL;
     size_t listed = 0, resources = stack->graph.resource_count, message_size = message_share(stack);
+    const struct stack_checkpoint checkpoint = stack_checkpoint(stack);
+    ok = ok && put_checkpoint(object, checkpoint.time_ms);
     for (size_t i = 0; ok && i < stack->state_count && listed < LISTED_MAX; i++) {
         const struct stack_state *state = &stack->states[i < resources ? stack->graph.order[i] : i];
         if (!is_large || state->step != STACK_READY) {
-            ok = add_state(stack, object->doc, list, state, message_size);
+            ok = add_state(stack, object->doc, list, state, message_size,
+                           stack_checkpoint_seconds(stack, &checkpoint, state));
             listed++;
         }
     }
@@ -276,7 +293,8 @@ static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_
             return TT_TOO_LARGE(err, "the stack status");
         }
     }
-    bool ok = tt_object_set_condition(&object, &ready, stack->pass->now_ms, false) &&
+    bool ok = (idle.len == 0 || put_checkpoint(&object, 0)) &&
+              tt_object_set_condition(&object, &ready, stack->pass->now_ms, false) &&
               tt_json_set_str(object.doc, object.root, "status.observedSince",
                               tt_str(since, tt_time_format(stack_start_time(stack), since))) &&
               tt_json_set(object.doc, object.root, "status.observedGeneration",

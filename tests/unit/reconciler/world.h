@@ -31,7 +31,8 @@ struct world {
     int64_t wall_offset_ms;          /* added to the wall clock */
     const struct tt_pass_seal *seal; /* NULL: encrypted values are opaque */
     uint64_t index;
-    uint64_t term; /* of the passes */
+    uint64_t term;            /* of the passes */
+    uint64_t active_since_ms; /* of the passes */
     uint64_t seed;
     struct tt_controller *controllers[WORLD_CONTROLLERS_MAX];
     struct tt_key_queue *queues[WORLD_CONTROLLERS_MAX];
@@ -112,6 +113,7 @@ static inline struct tt_pass *world_pass(struct world *world)
     struct tt_pass *pass = tt_pass_new(version, kinds, &world->clock, ++world->seed);
     pass->seal = world->seal;
     pass->term = world->term;
+    pass->active_since_ms = world->active_since_ms;
     tt_version_unref(version);
     tt_kinds_unref(kinds);
     return pass;

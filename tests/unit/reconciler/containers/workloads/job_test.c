@@ -507,9 +507,21 @@ static void pod_is_counted_when_its_successor_fills_the_pass(void **state)
     assert_string_equal(job_text(world, "status.succeeded", text), "2");
 }
 
+static void pod_can_report_its_success_after_downtime(void **state)
+{
+    struct world *world = *state;
+    add_job(world, "\"activeDeadlineSeconds\":60,");
+    world->now_ms += 90000;
+    world->active_since_ms = world_wall(world);
+    world_settle(world);
+    assert_int_equal(end_pods(world, "Succeeded", 0, 1), 1);
+    assert_true(job_is(world, "Complete", "CompletionsReached"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(pod_can_report_its_success_after_downtime, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_runs_until_enough_have_succeeded, setup, teardown),
         cmocka_unit_test_setup_teardown(failures_are_counted_once_and_back_off, setup, teardown),
         cmocka_unit_test_setup_teardown(an_indexed_job_numbers_its_pods, setup, teardown),

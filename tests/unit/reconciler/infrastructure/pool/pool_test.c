@@ -492,9 +492,22 @@ static void dns_removal_that_is_dated_in_the_future_waits_one_ttl(void **state)
     assert_string_equal(steps(world), "Serving");
 }
 
+static void downtime_restarts_the_failure_timeout(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world->active_since_ms = world_wall(world) + 6000;
+    (void)fail_one(world); /* takes those 6 seconds */
+    assert_string_equal(steps(world), "Serving Failing");
+    world->now_ms += 6000;
+    world_settle(world);
+    assert_string_equal(steps(world), "Creating Serving Failed");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(downtime_restarts_the_failure_timeout),
         TEST(dns_removal_that_is_dated_in_the_future_waits_one_ttl),
         TEST(failure_that_is_dated_in_the_future_causes_a_replacement),
         TEST(creation_falls_back_to_an_additional_location),

@@ -1,5 +1,6 @@
 /* Tests failed changes to a Stack: when a change counts as failed, and which spec the Stack rolls
  * back to. */
+#include "reconciler/engine/downtime.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
 static void failed_change_rolls_back_to_the_last_ready_spec(void **state)
@@ -145,9 +146,59 @@ static void progress_deadline_restarts_when_a_restored_cluster_resumes(void **st
     assert_true(has_rolled_back_after(world, 200000));
 }
 
+static void start_slow_update(struct world *world)
+{
+    bring_up(world);
+    world_edit(world, web_ref(), set_unready);
+    update_spec(world, SPEC_THAT("Rollback", LAST "," WEB "," CONFIG "," LINK("new", "1")));
+}
+
+static void downtime_suspends_the_progress_deadline(void **state)
+{
+    struct world *world = *state;
+    start_slow_update(world);
+    assert_false(has_rolled_back_after(world, 595000));
+    world->active_since_ms = world_wall(world) + 3600000;
+    assert_false(has_rolled_back_after(world, 3600000));
+    assert_false(has_rolled_back_after(world, 50000)); /* agents have time to report */
+    assert_true(has_rolled_back_after(world, 12000));
+}
+
+static void short_terms_add_up_to_the_progress_deadline(void **state)
+{
+    struct world *world = *state;
+    start_slow_update(world);
+    for (int i = 1; i <= 67; i++) {
+        world->wall_offset_ms += i % 2 == 1 ? 7200000 : -3600000;
+        world->active_since_ms = world_wall(world);
+        if (has_rolled_back_after(world, 2000) || has_rolled_back_after(world, 10000)) {
+            assert_true(i > 50);
+            return;
+        }
+    }
+    fail();
+}
+
+static void elections_and_clock_gaps_are_downtime(void **state)
+{
+    static const struct tt_downtime readings[] = {{1, 1000, 1000},   {1, 2000, 1000},
+                                                  {2, 3000, 3000},   {2, 90000, 90000},
+                                                  {2, 89000, 90000}, {2, 5000, 5000}};
+    struct tt_downtime downtime = {0};
+    (void)state;
+    for (size_t i = 0; i < sizeof readings / sizeof readings[0]; i++) {
+        tt_downtime_update(&downtime, readings[i].term, readings[i].wall_ms);
+        assert_int_equal(downtime.end_ms, readings[i].end_ms);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(downtime_suspends_the_progress_deadline, setup, teardown),
+        cmocka_unit_test_setup_teardown(short_terms_add_up_to_the_progress_deadline, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(elections_and_clock_gaps_are_downtime, setup, teardown),
         cmocka_unit_test_setup_teardown(rollback_is_reported_only_when_it_has_finished, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(failed_change_rolls_back_to_the_last_ready_spec, setup,

@@ -1,0 +1,187 @@
+/* Requests the same plans as tuttictl plan. A rollback is planned as a replacement of the Stack's
+ * spec with its last ready revision. */
+#include "ctl/cluster/resume_stacks.h"
+
+#include <ctype.h>
+
+#include "base/elide.h"
+#include "ctl/common/listing.h"
+#include "ctl/stack/plan.h"
+#include "ctl/stack/stored.h"
+#include "model/object/ready.h"
+
+enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 256 << 20 };
+
+bool ctl_resume_record(struct tt_map *listed, const char *section, struct tt_str kind,
+                       yyjson_val *named)
+{
+    TT_AUTO_FREE char *key = tt_xasprintf("%s/%.*s/%.*s/%.*s", section, TT_STR_ARG(kind),
+                                          TT_STR_ARG(tt_json_get_str(named, "namespace")),
+                                          TT_STR_ARG(tt_json_get_str(named, "name")));
+    bool is_new = tt_map_get(listed, tt_str_c(key)) == NULL;
+    TT_IGNORE(tt_map_set(listed, tt_str_c(key), listed, NULL)); /* if full, rows may repeat */
+    return is_new;
+}
+
+static void add_named(struct ctl_table *table, struct tt_str kind, yyjson_val *named,
+                      const char *detail)
+{
+    struct tt_str ns = tt_json_get_str(named, "namespace");
+    TT_AUTO_FREE char *label =
+        tt_xasprintf("%.*s/%.*s", TT_STR_ARG(kind), TT_STR_ARG(tt_json_get_str(named, "name")));
+    for (char *at = label; *at != '/'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    ctl_table_c(table, "");
+    ctl_table_cell(table, ns.len > 0 ? ns : TT_STR("-"));
+    ctl_table_c(table, label);
+    ctl_table_c(table, detail);
+}
+
+/* Returns the first element of `list` whose `field` equals `value`, or NULL. */
+static yyjson_val *find_element(yyjson_val *list, const char *field, const char *value)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(list);
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        if (tt_str_eq_c(tt_json_get_str(item, field), value)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+static void add_change(struct ctl_resume_stacks *plan, yyjson_val *change, bool is_rollback)
+{
+    struct tt_str action = tt_json_get_str(change, "action"), why = tt_json_get_str(change, "why");
+    struct tt_str stack = tt_json_get_str(change, "stack"), kind = tt_json_get_str(change, "kind");
+    struct tt_str policy = tt_json_get_str(
+        find_element(yyjson_obj_get(change, "fields"), "path", "spec.driftPolicy"), "after");
+    bool is_destructive = ctl_plan_is_destructive(change);
+    if (tt_str_eq_c(action, "refuse")) {
+        TT_AUTO_FREE char *reason = tt_xasprintf("%.*s", TT_STR_ARG(why));
+        add_named(plan->unplanned, kind, change, reason);
+        return;
+    }
+    TT_AUTO_FREE char *detail =
+        tt_xasprintf("%.*s by %sStack %.*s%s%.*s%s%.*s", TT_STR_ARG(action),
+                     is_rollback ? "the rollback of " : "", TT_STR_ARG(stack),
+                     policy.len > 0 ? ", which sets driftPolicy " : "", TT_STR_ARG(policy),
+                     why.len > 0 ? ": " : "", TT_STR_ARG(why));
+    if (stack.len > 0 &&
+        ctl_resume_record(plan->listed, is_destructive ? "deletions" : "changes", kind, change)) {
+        add_named(is_destructive ? plan->deletions : plan->changes, kind, change, detail);
+    }
+}
+
+static int add_changes(struct ctl_resume_stacks *plan, const struct ctl_plan_request *request,
+                       struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_plan_fetch(plan->session, request, &response, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_arr_iter changes =
+        yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes"));
+    for (yyjson_val *change; (change = yyjson_arr_iter_next(&changes)) != NULL;) {
+        add_change(plan, change, request->replaces);
+    }
+    return TT_OK;
+}
+
+static int add_rollback(struct ctl_resume_stacks *plan, yyjson_val *stack, const char *verb,
+                        struct tt_str cause, struct tt_err *err)
+{
+    long long generation = tt_json_get_i64(stack, "status.lastReadyGeneration", 0);
+    struct tt_str ns = tt_json_get_str(stack, "metadata.namespace");
+    TT_AUTO_FREE char *detail =
+        tt_xasprintf("%s to generation %lld: %.*s", verb, generation, TT_STR_ARG(cause));
+    add_named(plan->rollbacks, TT_STR("Stack"), yyjson_obj_get(stack, "metadata"), detail);
+
+    TT_AUTO_FREE char *name =
+        tt_xasprintf("%.*s-%lld", TT_STR_ARG(tt_json_get_str(stack, "metadata.name")), generation);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    TT_AUTO_BUF struct tt_buf path;
+    struct ctl_object object = {.source = name};
+    ctl_infra_path(&path, ns, "stackrevisions", tt_str_c(name));
+    int r = ctl_get_mutable(plan->session, &path, arena, &object.doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *spec = yyjson_mut_obj_get(yyjson_mut_doc_get_root(object.doc), "spec");
+    object.root = yyjson_val_mut_copy(object.doc, stack);
+    if (object.root == NULL || !tt_json_put(object.doc, object.root, TT_STR("spec"),
+                                            yyjson_mut_val_mut_copy(object.doc, spec))) {
+        return TT_FAIL(err, TT_EINVALID, "cannot read the spec of the revision %s", name);
+    }
+    (void)tt_json_remove_path(object.root, "metadata.resourceVersion"); /* may be outdated */
+    const struct ctl_manifest manifest = {.items = &object, .count = 1};
+    const struct ctl_plan_request request = {.manifest = &manifest, .ns = ns, .replaces = true};
+    return add_changes(plan, &request, err);
+}
+
+/* Returns the status of a failed resource that can start a rollback, or NULL. */
+static yyjson_val *find_rollback_cause(yyjson_val *stack)
+{
+    int64_t last_ready = tt_json_get_i64(stack, "status.lastReadyGeneration", 0);
+    return last_ready > 0 && last_ready != tt_json_get_i64(stack, "metadata.generation", 0) &&
+                   tt_str_eq_c(tt_json_get_str(stack, "spec.failurePolicy"), "Rollback")
+               ? find_element(tt_json_get(stack, "status.resources"), "step", "Failed")
+               : NULL;
+}
+
+static int add_stack(struct ctl_resume_stacks *plan, yyjson_val *stack, struct tt_err *err)
+{
+    char missing[TT_MISSING_SIZE];
+    struct tt_str name = tt_json_get_str(stack, "metadata.name");
+    const struct ctl_plan_request request = {
+        .stacks = &name,
+        .stack_count = 1,
+        .ns = tt_json_get_str(stack, "metadata.namespace"),
+        .is_destroy = tt_json_get(stack, "metadata.deletionTimestamp") != NULL};
+    if (request.is_destroy) {
+        return add_changes(plan, &request, err);
+    }
+    if (yyjson_is_true(tt_json_get(stack, "spec.suspend")) ||
+        tt_object_is_ready(TT_STR("infra.tutti.dev"), TT_STR("Stack"), stack, missing)) {
+        return TT_OK;
+    }
+    if (tt_json_get_i64(stack, "status.failedGeneration", -1) ==
+        tt_json_get_i64(stack, "metadata.generation", 0)) {
+        return add_rollback(plan, stack, "keeps its rollback",
+                            tt_json_get_str(stack, "status.failure"), err);
+    }
+    /* The failure may be transient or isolated, so both outcomes are listed. */
+    yyjson_val *failed = find_rollback_cause(stack);
+    int r = add_changes(plan, &request, err);
+    if (r != TT_OK || failed == NULL) {
+        return r;
+    }
+    TT_AUTO_FREE char *cause =
+        tt_xasprintf("%.*s: %.*s", TT_STR_ARG(tt_json_get_str(failed, "name")),
+                     TT_STR_ARG(tt_json_get_str(failed, "message")));
+    return add_rollback(plan, stack, "may roll back", tt_str_c(cause), err);
+}
+
+static int add_stack_page(void *ctx, yyjson_val *root, struct tt_err *err)
+{
+    struct ctl_resume_stacks *plan = ctx;
+    yyjson_arr_iter stacks = yyjson_arr_iter_with(yyjson_obj_get(root, "items"));
+    (void)err;
+    for (yyjson_val *stack; (stack = yyjson_arr_iter_next(&stacks)) != NULL;) {
+        struct tt_err cause;
+        tt_err_init(&cause);
+        if (add_stack(plan, stack, &cause) != TT_OK) {
+            TT_AUTO_FREE char *text = tt_err_text(&cause);
+            add_named(plan->unplanned, TT_STR("Stack"), yyjson_obj_get(stack, "metadata"), text);
+        }
+    }
+    return TT_OK;
+}
+
+int ctl_resume_add_stacks(struct ctl_resume_stacks *plan, struct tt_err *err)
+{
+    const struct ctl_listing listing = {
+        .path = TT_STR("/apis/infra.tutti.dev/v1/stacks?"), .page = add_stack_page, .ctx = plan};
+    return ctl_list_pages(plan->session, &listing, err);
+}
