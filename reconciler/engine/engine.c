@@ -435,6 +435,7 @@ static void arm_timer(struct tt_engine *engine)
         due = now + RESYNC_AFTER_OVERFLOW_MS;
     }
     if (engine->term == 0 || (due == UINT64_MAX && !engine->is_listing)) {
+        engine->downtime.wall_ms = 0; /* idle time is not downtime */
         tt_timer_stop(&engine->timer);
         return;
     }

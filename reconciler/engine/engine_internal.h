@@ -10,10 +10,10 @@
 #include "base/loop.h"
 #include "base/metrics.h"
 #include "base/poke.h"
-#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/quarantine.h"
+#include "reconciler/engine/time/downtime.h"
 
 struct lane {
     struct tt_engine *engine;             /* borrowed */

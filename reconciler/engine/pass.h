@@ -87,8 +87,7 @@ struct tt_pass {
     struct tt_reviews *reviews; /* borrowed; webhook reviews (api/admission/review.h), or NULL */
     bool is_pending;            /* webhooks must be called first; discard the writes */
     uint64_t requeue_after_ms;  /* 0: reconcile again only after a change */
-    /* in commit order; each key at most once */
-    struct tt_pass_write writes[TT_PASS_WRITES_MAX];
+    struct tt_pass_write writes[TT_PASS_WRITES_MAX]; /* in commit order; each key at most once */
     size_t write_count;
     size_t write_size;                                                  /* approximate bytes */
     struct tt_compare relied[TT_TXN_COMPARES_MAX - TT_PASS_WRITES_MAX]; /* rows only read */

@@ -4,7 +4,7 @@
 
 #include "model/cost/scaling.h"
 #include "model/kinds/core/system_namespace.h"
-#include "reconciler/engine/downtime.h"
+#include "reconciler/engine/time/downtime.h"
 
 enum { JOIN_TIMEOUT_MS = 900000 };
 

@@ -13,8 +13,8 @@
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/job_policy.h"
 #include "reconciler/engine/attempt/attempt.h"
-#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/pass_expiry.h"
+#include "reconciler/engine/time/downtime.h"
 
 #define COUNTED "tutti.dev/counted"
 #define INDEX   "batch.kubernetes.io/job-completion-index"

@@ -8,8 +8,8 @@
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/downtime.h"
 #include "reconciler/engine/effects/effect.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 enum { CHECK_MS = 600000, AGAIN_MS = 100 };

@@ -6,7 +6,7 @@
 #include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/downtime.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 const char *const pool_step_names[] = {

@@ -4,7 +4,7 @@
 
 #include "model/object/ready.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/downtime.h"
+#include "reconciler/engine/time/downtime.h"
 
 enum { CHECKPOINTS_PER_DEADLINE = 10, CHECKPOINT_MS_MIN = 2000 };
 

@@ -1,4 +1,4 @@
-/* Measures the progress deadline of a Stack's resources, without downtime (engine/downtime.h).
+/* Measures the progress deadline of a Stack's resources, without downtime (engine/time/downtime.h).
  * During an update, the status holds a periodic checkpoint from which a new leader continues.
  *
  * Ownership: borrows.

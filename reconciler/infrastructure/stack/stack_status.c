@@ -69,6 +69,14 @@ uint64_t stack_start_time(const struct stack_pass *stack)
                : stack->pass->now_ms;
 }
 
+static bool put_times(yyjson_mut_doc *doc, yyjson_mut_val *item, struct tt_str since,
+                      uint64_t active_s)
+{
+    return tt_json_put_str(doc, item, TT_STR("since"), since) &&
+           (active_s == 0 ||
+            tt_json_put_i64(doc, item, TT_STR("activeSeconds"), (int64_t)active_s));
+}
+
 static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjson_mut_val *list,
                       const struct stack_state *state, size_t message_size, uint64_t active_s)
 {
@@ -85,9 +93,7 @@ static bool add_state(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
            tt_json_put_str(doc, item, TT_STR("kind"), state->kind) &&
            tt_json_put_str(doc, item, TT_STR("object"), object) &&
            tt_json_put_str(doc, item, TT_STR("step"), tt_str_c(stack_step_names[state->step])) &&
-           tt_json_put_str(doc, item, TT_STR("since"), since) &&
-           (active_s == 0 ||
-            tt_json_put_i64(doc, item, TT_STR("activeSeconds"), (int64_t)active_s)) &&
+           put_times(doc, item, since, active_s) &&
            (!state->is_repairing ||
             tt_json_put(doc, item, TT_STR("repairing"), yyjson_mut_true(doc))) &&
            (state->waits_for.len == 0 ||

@@ -1,6 +1,6 @@
 /* Tests failed changes to a Stack: when a change counts as failed, and which spec the Stack rolls
  * back to. */
-#include "reconciler/engine/downtime.h"
+#include "reconciler/engine/time/downtime.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
 static void failed_change_rolls_back_to_the_last_ready_spec(void **state)
@@ -190,6 +190,9 @@ static void elections_and_clock_gaps_are_downtime(void **state)
         tt_downtime_update(&downtime, readings[i].term, readings[i].wall_ms);
         assert_int_equal(downtime.end_ms, readings[i].end_ms);
     }
+    downtime.wall_ms = 0; /* the engine is idle */
+    tt_downtime_update(&downtime, 2, 900000);
+    assert_int_equal(downtime.end_ms, 5000);
 }
 
 int main(void)

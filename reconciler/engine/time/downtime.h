@@ -5,8 +5,8 @@
  * Ownership: values only. A zeroed detector is ready for use.
  * Thread: the reconciling thread.
  * Errors: none. */
-#ifndef RECONCILER_ENGINE_DOWNTIME_H
-#define RECONCILER_ENGINE_DOWNTIME_H
+#ifndef RECONCILER_ENGINE_TIME_DOWNTIME_H
+#define RECONCILER_ENGINE_TIME_DOWNTIME_H
 
 #include "base/intmath.h"
 #include "reconciler/engine/pass.h"
@@ -18,15 +18,17 @@ enum {
 };
 
 struct tt_downtime {
-    uint64_t term, wall_ms; /* of the last reading */
+    uint64_t term, wall_ms; /* of the last reading; wall_ms is 0 while no key waits */
     uint64_t end_ms;        /* wall time at which the last downtime ended */
 };
 
 /* Records a reading of the Raft term and the wall clock. */
 static inline void tt_downtime_update(struct tt_downtime *downtime, uint64_t term, uint64_t wall_ms)
 {
-    if (term != downtime->term || wall_ms > downtime->wall_ms + TT_DOWNTIME_GAP_MS ||
-        wall_ms + TT_DOWNTIME_GAP_MS < downtime->wall_ms) {
+    bool has_gap = wall_ms > downtime->wall_ms + TT_DOWNTIME_GAP_MS ||
+                   wall_ms + TT_DOWNTIME_GAP_MS < downtime->wall_ms;
+    if (term != downtime->term || (has_gap && downtime->wall_ms != 0) ||
+        wall_ms + TT_DOWNTIME_GAP_MS < downtime->end_ms) {
         downtime->end_ms = wall_ms;
     }
     downtime->term = term;
