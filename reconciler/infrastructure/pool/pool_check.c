@@ -6,8 +6,6 @@
  * A member that has not been checked yet keeps its previous state. */
 #include "lib/json/build.h"
 #include "model/kinds/infra/node_pool.h"
-#include "model/kinds/storage/volume.h"
-#include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"

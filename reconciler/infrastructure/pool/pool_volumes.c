@@ -11,6 +11,7 @@
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
 #include "store/pause.h"
 
@@ -142,6 +143,7 @@ void pool_check_rejoin(const struct pool *pool, struct member *member)
         !tt_time_parse(member->since, &since_ms)) {
         return;
     }
+    since_ms = tt_pass_deadline_start(pool->pass, since_ms);
     if (now_ms < since_ms + REJOIN_TIMEOUT_MS) {
         pool_requeue(pool, since_ms + REJOIN_TIMEOUT_MS - now_ms);
     } else {
