@@ -5,15 +5,19 @@
  * Only database users are activated, renewed and revoked. For them, `issue` merely generates the
  * password. The user's name and password are thus committed before the user exists, every later
  * step can be repeated, and the finalizer keeps the lease until the user is gone (ADR 0402).
+ * After a restore, `verify` reads the expiry time from the database (ADR 0636).
  * A failed step appears in the Ready condition and is retried with backoff. */
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/secrets/credentials.h"
+#include "store/pause.h"
 
 #define ISSUE    "issue credential"
 #define ACTIVATE "activate credential"
 #define RENEW    "renew credential"
+#define VERIFY   "verify credential"
 #define REVOKE   "revoke credential"
 enum { BLOCKED_POLL_MS = 5000, NAMESPACE_PART_MAX = 20 };
 
@@ -107,7 +111,10 @@ static int record_lifetime(struct lease_pass *rec, struct tt_err *err)
     uint64_t start_ms = (uint64_t)tt_json_get_i64(rec->row.result, "startMs", 0);
     uint64_t expire_ms = (uint64_t)tt_json_get_i64(rec->row.result, "expireMs", 0);
     uint64_t max_ms = rec->is_database ? start_ms + (uint64_t)max_ttl_s(rec) * 1000 : 0;
-    int64_t generation = tt_json_get_i64(rec->row.request, "input.generation", 0);
+    /* A verification leaves a requested renewal pending. */
+    int64_t generation = last_was(rec, VERIFY)
+                             ? tt_view_i64(&rec->view, "status.observedGeneration", 0)
+                             : tt_json_get_i64(rec->row.request, "input.generation", 0);
     bool ok = credential_set_time(object, "status.renewTime", start_ms) &&
               credential_set_time(object, "status.expireTime", expire_ms) &&
               tt_json_set(object->doc, object->root, "status.observedGeneration",
@@ -246,6 +253,35 @@ static int maintain(struct lease_pass *rec, struct tt_err *err)
                : TT_TOO_LARGE(err, "the lease status");
 }
 
+/* Returns the time at which the cluster resumed after a restore, if the database user may have been
+ * renewed or revoked since the lease's status was recorded. Otherwise returns 0. */
+static uint64_t unverified_since_ms(const struct lease_pass *rec)
+{
+    const struct tt_item *resumed = tt_version_get(rec->pass->version, TT_STR(TT_RESUMED_KEY));
+    uint64_t resumed_ms = 0, now_ms = rec->pass->now_ms;
+    if (!rec->is_database || resumed == NULL || !tt_str_to_u64(resumed->value.bytes, &resumed_ms) ||
+        tt_time_is_future(resumed_ms, now_ms) ||
+        rec->view.item->create_revision > resumed->mod_revision ||
+        now_ms >= credential_time_ms(&rec->view, "status.maxExpireTime")) {
+        return 0;
+    }
+    /* The status has whole seconds. */
+    return credential_time_ms(&rec->view, "status.renewTime") / 1000 < resumed_ms / 1000
+               ? resumed_ms
+               : 0;
+}
+
+/* Verifies a restored lease before it is renewed or ended. */
+static int verify_or_maintain(struct lease_pass *rec, struct tt_err *err)
+{
+    uint64_t since_ms = unverified_since_ms(rec);
+    if (since_ms > rec->pass->now_ms) { /* another server's clock recorded the resume */
+        tt_pass_requeue_after(rec->pass, since_ms - rec->pass->now_ms);
+        return TT_OK;
+    }
+    return since_ms > 0 ? run(rec, VERIFY, "RenewalFailed", err) : maintain(rec, err);
+}
+
 static int finalize(struct lease_pass *rec, struct tt_err *err)
 {
     bool has_user = tt_view_str(&rec->view, "status.username").len > 0;
@@ -276,12 +312,13 @@ static int sync_lease(struct lease_pass *rec, struct tt_err *err)
     if (refusal != NULL && !rec->is_issued) {
         return report(rec, refusal, message, err);
     }
-    if (rec->row.code == TT_OK && (last_was(rec, ACTIVATE) || last_was(rec, RENEW))) {
+    if (rec->row.code == TT_OK &&
+        (last_was(rec, ACTIVATE) || last_was(rec, RENEW) || last_was(rec, VERIFY))) {
         return yyjson_is_true(yyjson_obj_get(rec->row.result, "gone"))
                    ? end_lease(rec, "the database user no longer exists", err)
                    : record_lifetime(rec, err);
     }
-    return rec->is_issued ? maintain(rec, err) : issue(rec, err);
+    return rec->is_issued ? verify_or_maintain(rec, err) : issue(rec, err);
 }
 
 static int reconcile_lease(struct tt_controller *self, struct tt_pass *pass,

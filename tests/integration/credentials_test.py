@@ -16,6 +16,7 @@ import unittest
 from aws import Aws
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
 from postgres import ISSUER, Postgres, skip_reason
+from restore_test import restore
 
 API = "/apis/secrets.tutti.dev/v1"
 SOURCES = f"{API}/credentialsources"
@@ -478,6 +479,36 @@ class Credentials(Base):
                           for field in ("issueTime", "expireTime"))  # fmt: skip
             self.assertEqual((end - start).total_seconds(), expected_s)
         self.cluster.call("PATCH", f"{SOURCES}/{self.ns}", {"spec": {"ttl": "2h"}}, MERGE, (422,))
+
+    def test_restored_leases_follow_the_database(self):
+        self.cluster = self.enterContext(Cluster(1))
+        self.setUp()
+        self.database()
+        rotated = self.claim()
+        secrets = {}
+        for name, ttl in (("expired", "1h"), ("locked", "1h"), ("renewed", "5s")):
+            self.request("credentialleases", name, ttl=ttl)
+            self.wait_reason("credentialleases", name, "Issued")
+            secrets[name] = self.secret(name)
+        before = self.get("credentialleases", "renewed")["status"]
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        restore(self.cluster)
+        # These changes stand for those that the old cluster made after the backup.
+        self.db.sql(f"DROP ROLE {rotated['username']};"
+                    f"ALTER ROLE {secrets['renewed']['username']} VALID UNTIL 'infinity';"
+                    f"ALTER ROLE {secrets['expired']['username']} VALID UNTIL '2020-01-01';"
+                    f"ALTER ROLE {secrets['locked']['username']} NOLOGIN")  # fmt: skip
+        self.patch("credentialleases", "expired", {"spec": {"ttl": "2h"}})
+        expiry = datetime.datetime.fromisoformat(before["expireTime"])
+        wait_for("the recorded expiry", lambda: datetime.datetime.now(expiry.tzinfo) > expiry)
+        self.cluster.ctl("cluster", "resume", "--yes")
+
+        wait_for("the claim has a valid password", lambda: self.db.accepts(self.secret("db")))
+        wait_for("the invalid leases end", lambda: not any(
+            self.get("credentialleases", name) for name in ("expired", "locked")))  # fmt: skip
+        wait_for("the renewal is adopted", lambda: before["maxExpireTime"] == self.get(
+            "credentialleases", "renewed")["status"]["expireTime"])  # fmt: skip
+        self.assertTrue(self.db.accepts(secrets["renewed"]))
 
     def test_annotated_workload_restarts_when_data_changes(self):
         key = "secrets.tutti.dev/checksum"

@@ -6,6 +6,7 @@
  *
  * Creation is committed by a separate message, so a statement of a dead leader that was waiting for
  * a lock cannot create the user after its revocation. */
+#include "base/intmath.h"
 #include "base/rng.h"
 #include "lib/curl/url.h"
 #include "reconciler/provider/credentials/pq.h"
@@ -141,7 +142,22 @@ static void lock_out_elsewhere(struct issuer_job *job)
     pq_close(&pq);
 }
 
-/* Runs an action on a user. Returns false if a renewal found that it does not exist. */
+/* Sets job->expire_ms to the user's expiry time in the database, at most the lease's maximum.
+ * Returns false if the user has been dropped or locked out. */
+static bool read_expiry(struct pq *pq, const struct user *user)
+{
+    long long max_ms = tt_json_get_i64(pq->job->input, "maxExpireMs", 0);
+    const char *expiry = pq_run(
+        pq,
+        "SELECT greatest(0, least(extract(epoch FROM rolvaliduntil)::float8 * 1000, %lld))::bigint "
+        "FROM pg_roles WHERE rolname = %s AND rolcanlogin",
+        max_ms, user->literal);
+    bool is_found = tt_str_to_u64(tt_str_c(expiry), &pq->job->expire_ms);
+    pq->job->expire_ms = tt_u64_min(pq->job->expire_ms, (uint64_t)max_ms); /* untrusted input */
+    return is_found;
+}
+
+/* Runs an action on a user. Returns false if a renewal or verification found it missing. */
 static bool act(struct pq *pq, struct user *user)
 {
     struct issuer_job *job = pq->job;
@@ -149,6 +165,9 @@ static bool act(struct pq *pq, struct user *user)
     tt_time_format(job->expire_ms, until);
     user->id = pq_identifier(pq, tt_json_get_str(job->input, "username"));
     user->literal = pq_literal(pq, tt_json_get_str(job->input, "username"));
+    if (tt_str_eq_c(job->action, "verify credential")) {
+        return read_expiry(pq, user);
+    }
     bool exists = *pq_run(pq, "SELECT 1 FROM pg_roles WHERE rolname = %s", user->literal) != '\0';
     if (tt_str_eq_c(job->action, "revoke credential")) {
         if (exists) {
