@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "audit/epochs.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/host_port.h"
@@ -152,9 +153,14 @@ static int apply(struct restore *restore, struct tt_bytes *command, struct tt_er
     return r;
 }
 
-/* Pauses the cluster, and advances the revision past any that the old cluster can have reached. */
-static int mark_restored(struct restore *restore, struct tt_err *err)
+/* Pauses the cluster, and starts an epoch of audit IDs at the revision, which has been advanced.
+ * `last_id` is the stored ID of the backup's last audit record. */
+static int mark_restored(struct restore *restore, uint64_t last_id, struct tt_err *err)
 {
+    TT_AUTO(tt_version) version = tt_store_version(restore->store);
+    TT_AUTO_FREE char *epoch_key =
+        tt_xasprintf(TT_AUDIT_EPOCH_PREFIX "%020" PRIu64, tt_version_revision(version));
+    TT_AUTO_FREE char *epoch = tt_xasprintf("%" PRIu64, last_id);
     TT_AUTO_BUF struct tt_buf value;
     struct tt_json_writer w;
     tt_buf_init(&value, HEADER_SIZE_MAX);
@@ -162,16 +168,18 @@ static int mark_restored(struct restore *restore, struct tt_err *err)
     tt_json_object(&w, NULL);
     tt_json_c(&w, "backupTime", restore->created);
     tt_json_object_end(&w);
-    const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                  .key = TT_STR(TT_PAUSE_KEY),
-                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&value)}};
-    const struct tt_txn txn = {.ops = &put, .op_count = 1, .verb = TT_STR("restore")};
+    const struct tt_txn_op ops[] = {
+        {.kind = TT_OP_PUT,
+         .key = TT_STR(TT_PAUSE_KEY),
+         .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&value)}},
+        {.kind = TT_OP_PUT,
+         .key = tt_str_c(epoch_key),
+         .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(epoch)}},
+    };
+    const struct tt_txn txn = {.ops = ops, .op_count = 2, .verb = TT_STR("restore")};
     struct tt_bytes *command = NULL;
     int r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        r = apply(restore, command, err);
-    }
-    return r == TT_OK ? apply(restore, offline_bump_command(), err) : r;
+    return r == TT_OK ? apply(restore, command, err) : r;
 }
 
 static int load_store(struct restore *restore, struct tt_err *err)
@@ -225,12 +233,16 @@ static int restore_with_audit(struct restore *restore, struct tt_err *err)
     const struct tt_audit_config config = {
         .dir = dir, .store = restore->store, .size_max = UINT64_MAX, .fatal = audit_failed};
     TT_AUTO(tt_audit_log) log = NULL;
+    TT_AUTO(tt_version) backup = tt_store_version(restore->store);
     int r = tt_audit_log_new(&config, &log, err);
     if (r == TT_OK) {
         r = import_records(restore, log, err);
     }
     if (r == TT_OK) {
-        r = mark_restored(restore, err);
+        r = apply(restore, offline_bump_command(), err);
+    }
+    if (r == TT_OK) {
+        r = mark_restored(restore, tt_audit_last_id(backup), err);
     }
     return r == TT_OK ? tt_audit_log_sync(log, err) : r;
 }

@@ -7,6 +7,7 @@
  * its name. Failure: 400 for an invalid parameter, 403 without the permission. */
 #include "api/routes/audit/job.h"
 #include "api/routes/audit/render.h"
+#include "audit/epochs.h"
 #include "base/duration.h"
 #include "base/intmath.h"
 #include "lib/http/uri.h"
@@ -19,6 +20,7 @@ struct search {
     struct audit_job job; /* its data holds the records, each after its size */
     char texts[PARAMETER_COUNT][TEXT_SIZE_MAX];
     struct tt_audit_query query; /* its strings are in `texts` */
+    struct tt_audit_epochs epochs;
     bool is_history, is_kubernetes;
     size_t count;
     struct tt_audit_page page; /* the last one */
@@ -78,6 +80,7 @@ static void write_item(struct tt_json_writer *w, const struct search *self, stru
     if (self->is_history) { /* readers of an object need not be auditors */
         event->source = event->binding = event->detail = TT_STR("");
     }
+    record->id = tt_audit_public_id(&self->epochs, record->id);
     if (self->is_kubernetes) {
         audit_write_event(w, rq->kinds, record);
     } else {
@@ -104,8 +107,8 @@ static int respond(struct audit_job *job, struct api_request *rq, struct tt_err 
     }
     tt_json_array_end(&w);
     tt_json_bool(&w, "more", self->page.has_more);
-    tt_json_u64(&w, "next", self->page.next_id);
-    tt_json_u64(&w, "last", self->page.last_id);
+    tt_json_u64(&w, "next", tt_audit_public_id(&self->epochs, self->page.next_id));
+    tt_json_u64(&w, "last", tt_audit_public_id(&self->epochs, self->page.last_id));
     tt_json_bool(&w, "incomplete", self->page.is_incomplete);
     tt_json_object_end(&w);
     if (!tt_buf_ok(&job->data) || !tt_buf_ok(out)) {
@@ -274,6 +277,18 @@ static int resolve(struct search *self, const struct api_request *rq, struct tt_
     return TT_OK;
 }
 
+/* Converts the public IDs of the query to stored IDs. */
+static int resolve_cursors(struct search *self, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_audit_query *query = &self->query;
+    int r = tt_audit_epochs_load(&self->epochs, version, err);
+    query->after_id = tt_audit_stored_id(&self->epochs, query->after_id);
+    if (query->before_id > 0) {
+        query->before_id = tt_audit_stored_id(&self->epochs, query->before_id - 1) + 1;
+    }
+    return r;
+}
+
 int audit_search_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct search *self = TT_NEW(struct search);
@@ -284,6 +299,9 @@ int audit_search_from(struct api_request *rq, struct tt_version *version, struct
     }
     if (r == TT_OK) {
         r = resolve(self, rq, err);
+    }
+    if (r == TT_OK) {
+        r = resolve_cursors(self, version, err);
     }
     if (r != TT_OK) {
         tt_free(self);
