@@ -401,6 +401,8 @@ class TopicsTest(Base):
         self.publish(event(1), event(2))
         path = f"{self.cluster.dir}/backup"
         self.cluster.ctl("cluster", "backup", path)
+        self.publish(event(4))
+        receipt = self.get("subscriptions/worker/pull")["receipt"]
         server = Server(self.cluster, "s1", f"{self.cluster.dir}/restored")
         self.cluster.ctl("cluster", "restore", "--from", path, "--data-dir", server.data_dir,
                          "--name", "s1", "--peer-address", server.peer_address)  # fmt: skip
@@ -411,6 +413,10 @@ class TopicsTest(Base):
             items = client.call("GET", f"{self.base}/topics/orders/events").json["items"]
             self.assertEqual([item["event"]["id"] for item in items], ["1", "2", "3"])
             self.assertEqual(client.call("GET", f"{self.base}/subscriptions/worker/pull").code, 503)
+            client.call("POST", "/tutti/v1/cluster/resume")
+            # The receipt covers the offset that event 3 has reused.
+            stale = client.call("POST", f"{self.base}/subscriptions/worker/ack?receipt={receipt}")
+            self.assertIn("the receipt is not valid", stale.text)
 
     def test_a_secret_authenticates_requests(self):
         self.cluster.call("POST", f"/api/v1/namespaces/{self.ns}/secrets",

@@ -212,8 +212,9 @@ static int respond_pull(struct api_request *rq, struct tt_version *version, stru
     }
     bool is_redrive = pull.progress.cursors[TT_LANE_REDRIVE] < pull.progress.redrive_end;
     enum tt_lane lane = is_redrive ? TT_LANE_REDRIVE : TT_LANE_TOPIC;
-    pull.receipt = (struct api_receipt){api_receipt_epoch(&pull.subscription, &pull.progress), lane,
-                                        pull.progress.cursors[lane]};
+    pull.receipt =
+        (struct api_receipt){api_receipt_epoch(version, &pull.subscription, &pull.progress), lane,
+                             pull.progress.cursors[lane]};
     TT_AUTO_BUF struct tt_buf out;
     tt_buf_init(&out, 2 * READ_SIZE);
     tt_buf_c(&out, "{\"events\":[");

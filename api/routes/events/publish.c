@@ -145,7 +145,7 @@ static int acknowledge(struct api_request *rq, struct tt_version *version,
         return TT_FAIL(err, TT_EBADREQUEST, "receipt: must be the receipt that a pull returned");
     }
     enum tt_lane lane = (enum tt_lane)receipt.lane;
-    if (receipt.epoch != api_receipt_epoch(subscription, progress) ||
+    if (receipt.epoch != api_receipt_epoch(version, subscription, progress) ||
         receipt.end > tt_subscription_end(version, subscription, progress, lane)) {
         return TT_FAIL(err, TT_ECONFLICT,
                        "the receipt is not valid any more, as after a replay; pull again");

@@ -44,14 +44,16 @@ int api_events_subscription(struct api_request *rq, struct tt_version *version, 
     return tt_progress_load(ret_subscription, rq->worker->scratch, ret_progress, err);
 }
 
-uint64_t api_receipt_epoch(const struct tt_subscription *subscription,
+uint64_t api_receipt_epoch(const struct tt_version *version,
+                           const struct tt_subscription *subscription,
                            const struct tt_progress *progress)
 {
+    const struct tt_item *resumed = tt_version_get(version, TT_STR(TT_RESUMED_KEY));
     uint64_t hash = TT_FNV_OFFSET_BASIS;
     for (size_t lane = 0; lane < TT_LANE_COUNT; lane++) {
         hash = tt_fnv1a_str(hash, tt_str_c(subscription->lanes[lane].stream));
     }
-    return (hash >> 32) + progress->replay_count;
+    return (hash >> 32) + progress->replay_count + (resumed != NULL ? resumed->mod_revision : 0);
 }
 
 void api_receipt_write(struct tt_buf *out, const struct api_receipt *receipt)

@@ -24,8 +24,10 @@ struct api_receipt {
     uint64_t lane, end;
 };
 /* Returns the number that a valid receipt of the Subscription must carry. It changes when the
- * Subscription is replayed or the event stream of one of its lanes is replaced. */
-uint64_t api_receipt_epoch(const struct tt_subscription *subscription,
+ * Subscription is replayed, the cluster is restored, or the event stream of one of its lanes is
+ * replaced. */
+uint64_t api_receipt_epoch(const struct tt_version *version,
+                           const struct tt_subscription *subscription,
                            const struct tt_progress *progress);
 void api_receipt_write(struct tt_buf *out, const struct api_receipt *receipt);
 bool api_receipt_parse(struct tt_str text, struct api_receipt *ret_receipt);
