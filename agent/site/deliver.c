@@ -25,6 +25,10 @@ enum {
     REJECTED_MS = 30000,
     PROGRESSING_MS = 30000, /* in case the object is not watched */
     WATCHES_MAX = 256,
+    ORPHANS_MAX = 1000, /* per watch */
+    ORPHANS_NAMED_MAX = 3,
+    ARENA_CHUNK = 32 << 10,
+    ARENA_MAX = 32 << 20,
     RESYNC_MS = 300000,
     LIVE_SIZE_MAX = 4096, /* limit for a cached object */
     LIVE_COUNT_MAX = 1024,
@@ -54,6 +58,7 @@ struct kind_watch {
     char *key;                      /* owned; in deliver->watches */
     char *group, *version, *plural; /* owned */
     size_t task_count;
+    struct tt_map *orphans; /* owned; Delivery names of the objects last seen without a task */
     struct tt_informer *informer; /* owned */
 };
 struct deliver {
@@ -255,6 +260,7 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
 
 static void watch_free(struct kind_watch *watch)
 {
+    tt_map_free(watch->orphans);
     tt_free(watch->key);
     tt_free(watch->group);
     tt_free(watch->version);
@@ -329,17 +335,63 @@ static void deliveries_listed(void *ctx)
     }
 }
 
+/* Reports whether the agent would delete the local object if the hub requested its removal.
+ * Returns false while its namespace is beyond its share of CPU time. */
+static bool is_removable(const struct deliver *deliver, const struct tt_informer_object *object)
+{
+    uint64_t account = tt_cpu_account(object->namespace);
+    if (tt_cpu_share_wait_ms(deliver->cpu, account, 0, now_ms(deliver)) > 0) {
+        return false;
+    }
+    struct tt_cpu_step step = tt_cpu_share_begin(deliver->cpu, account);
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    const struct deliver_input input = {.arena = arena,
+                                        .owner = tt_str_c(deliver->config.owner),
+                                        .live = object->json,
+                                        .is_removal = true};
+    enum deliver_action action = DELIVER_NOTHING;
+    yyjson_mut_val *body = NULL;
+    int r = deliver_decide(&input, &action, &body, NULL);
+    tt_cpu_share_end(deliver->cpu, step);
+    return r == TT_OK && action == DELIVER_DELETE;
+}
+
 static void workload_changed(void *ctx, enum tt_informer_change change,
                              const struct tt_informer_object *object)
 {
     const struct kind_watch *watch = ctx;
     char type[TT_PLACED_NAME_SIZE], name[TT_PLACED_NAME_SIZE];
-    (void)change; /* any change triggers a run */
     tt_placed_type(tt_str_c(watch->group), tt_str_c(watch->plural), type);
     tt_delivery_name(object->namespace, type, object->name, name);
     struct task *task = tt_map_get(watch->deliver->tasks, tt_str_c(name));
+    (void)tt_map_remove(watch->orphans, tt_str_c(name)); /* may be absent */
     if (task != NULL) {
         wake(task, false);
+    } else if (change != TT_INFORMER_DELETED && is_removable(watch->deliver, object)) {
+        TT_IGNORE(
+            tt_map_set(watch->orphans, tt_str_c(name), ctx, NULL)); /* a full map under-reports */
+    }
+}
+
+void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text)
+{
+    struct tt_str key, name;
+    void *value, *unused;
+    size_t count = 0;
+    if (deliver->deliveries == NULL || !tt_informer_is_synced(deliver->deliveries)) {
+        return;
+    }
+    for (size_t i = 0; tt_map_next(deliver->watches, &i, &key, &value);) {
+        const struct kind_watch *watch = value;
+        for (size_t j = 0; tt_map_next(watch->orphans, &j, &name, &unused);) {
+            if (tt_map_get(deliver->tasks, name) == NULL && count++ < ORPHANS_NAMED_MAX) {
+                tt_buf_c(text, count == 1 ? "placed objects at the site have no Delivery: " : ", ");
+                tt_buf_str(text, name);
+            }
+        }
+    }
+    if (count > ORPHANS_NAMED_MAX) {
+        tt_buf_printf(text, " and %zu more", count - ORPHANS_NAMED_MAX);
     }
 }
 
@@ -366,6 +418,7 @@ static struct kind_watch *watch_new(struct deliver *deliver, const char *key,
     tt_err_init(&err);
     *watch = (struct kind_watch){.deliver = deliver,
                                  .key = tt_str_xdup(tt_str_c(key)),
+                                 .orphans = tt_map_new(ORPHANS_MAX, NULL),
                                  .group = tt_str_xdup(tt_str_c(resource->group)),
                                  .version = tt_str_xdup(tt_str_c(resource->version)),
                                  .plural = tt_str_xdup(tt_str_c(resource->resource))};

@@ -9,6 +9,7 @@
 #include "agent/site/report.h"
 
 #include "agent/request.h"
+#include "agent/site/deliver.h"
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -126,9 +127,14 @@ static void write_state(const struct report *report, struct tt_json_writer *json
     const char *message = report->failure[0] != '\0'               ? report->failure
                           : report->allocatable.failure[0] != '\0' ? report->allocatable.failure
                                                                    : report->requested.failure;
+    TT_AUTO_BUF struct tt_buf orphans;
+    tt_buf_init(&orphans, BODY_MAX);
+    deliver_describe_orphans(report->config.deliver, &orphans);
     tt_json_c(json, "version", TT_VERSION_TEXT);
     if (message[0] != '\0') {
         tt_json_c(json, "message", message);
+    } else if (orphans.len > 0) {
+        tt_json_str(json, "message", tt_buf_view(&orphans));
     } else {
         tt_json_raw(json, "message", TT_STR("null"));
     }

@@ -11,13 +11,15 @@
 #include "api/client/api_client.h"
 #include "base/clock.h"
 
+struct deliver;
 struct report;
 struct report_config {
-    struct tt_loop *loop;         /* borrowed, as are all fields */
-    struct tt_api_client *hub;    /* receives the heartbeat */
-    struct tt_api_client *local;  /* source of the status */
-    const struct tt_clock *clock; /* wall time makes each heartbeat distinct */
-    const char *name;             /* site name */
+    struct tt_loop *loop;          /* borrowed, as are all fields */
+    struct tt_api_client *hub;     /* receives the heartbeat */
+    struct tt_api_client *local;   /* source of the status */
+    const struct tt_clock *clock;  /* wall time makes each heartbeat distinct */
+    const struct deliver *deliver; /* source of the orphaned objects */
+    const char *name;              /* site name */
 };
 struct report *report_new(const struct report_config *config);
 /* Stops sending the site's heartbeats to the hub. Frees `report` and calls `closed` once any

@@ -139,12 +139,6 @@ static int open_components(struct site_agent *agent, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    const struct report_config report = {.loop = agent->loop,
-                                         .hub = agent->hub.client,
-                                         .local = agent->local.client,
-                                         .clock = tt_clock_real(),
-                                         .name = agent->name};
-    agent->report = report_new(&report);
     const struct deliver_config deliver = {.loop = agent->loop,
                                            .hub = agent->hub.client,
                                            .local = agent->local.client,
@@ -153,6 +147,13 @@ static int open_components(struct site_agent *agent, struct tt_err *err)
                                            .name = agent->name,
                                            .owner = agent->owner};
     r = deliver_new(&deliver, &agent->deliver, err);
+    const struct report_config report = {.loop = agent->loop,
+                                         .hub = agent->hub.client,
+                                         .local = agent->local.client,
+                                         .clock = tt_clock_real(),
+                                         .deliver = agent->deliver,
+                                         .name = agent->name};
+    agent->report = report_new(&report);
     const struct proxy_config proxy = {.loop = agent->loop,
                                        .hub = agent->hub.options,
                                        .hub_tls = agent->hub.tls,

@@ -4,6 +4,7 @@
  * kind, and run the handler. A handler responds, or parks the request (barrier, waiting, writing,
  * streaming) and is resumed later. Failure: api_settle responds to the error of any step with a
  * Status. If the client disconnects, the request is unlinked from whatever it waits for. */
+#include "api/auth/site_agent.h"
 #include "api/browser/guard.h"
 #include "api/serve/aggregation/api_service.h"
 #include "api/serve/audit/audit.h"
@@ -175,9 +176,17 @@ static int resource_verb(struct api_request *rq, struct tt_err *err)
     return rq->path.name.len > 0 ? api_object_key(rq, rq->path.name, &rq->key, err) : TT_OK;
 }
 
+/* Reports whether this cluster's site agent writes an object for its hub. The agent's own namespace
+ * holds only its certificate, which it must be able to renew. */
+static bool is_delivered_write(const struct api_request *rq)
+{
+    return rq->http->method != TT_HTTP_GET && tt_auth_is_site_agent(rq->subject.user) &&
+           !tt_str_eq_c(rq->path.ns, TT_SITE_AGENT_NAMESPACE);
+}
+
 /* Rejects the requests through which others would act on restored state: those of a site for its
- * Deliveries, and those of a worker that claims a Task. An empty store is being replaced by a
- * snapshot, which may be paused. */
+ * Deliveries, the writes of the local site agent, and those of a worker that claims a Task.
+ * An empty store is being replaced by a snapshot, which may be paused. */
 static int check_not_paused(const struct api_request *rq, struct tt_err *err)
 {
     bool is_delivery =
@@ -185,7 +194,7 @@ static int check_not_paused(const struct api_request *rq, struct tt_err *err)
     bool is_claim = tt_str_eq_c(rq->path.resource, "tasks") && rq->verb != TT_VERB_GET &&
                     tt_str_eq_c(rq->path.subresource, "status") &&
                     tt_str_eq_c(rq->path.group, "workflow.tutti.dev");
-    if (!is_delivery && !is_claim) {
+    if (!is_delivery && !is_claim && !is_delivered_write(rq)) {
         return TT_OK;
     }
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "api/admission/capacity.h"
+#include "api/auth/site_agent.h"
 #include "api/serve/audit/event.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
@@ -17,9 +18,6 @@ enum { OVERDRAFT_MS = 2000 };
 /* Limits how long after its authentication a request begins, and leaves a write time to commit. */
 enum { QUEUED_MS_MAX = API_WRITE_WAIT_MS / 2 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
-/* The identities that tuttictl site join creates for a site agent. */
-#define SITE_AGENT_USER    "site"
-#define SITE_AGENT_ACCOUNT TT_SERVICE_ACCOUNT_PREFIX "tutti-site:tutti-site"
 
 struct tt_str api_throttle_client(const struct api_request *rq)
 {
@@ -85,7 +83,7 @@ static struct tt_str delivered_namespace(struct api_request *rq)
     struct tt_str user = rq->subject.user, ns = TT_STR("");
     struct api_path path;
     bool is_at_hub = rq->subject.kind == TT_SUBJECT_SITE;
-    bool is_at_site = tt_str_eq_c(user, SITE_AGENT_USER) || tt_str_eq_c(user, SITE_AGENT_ACCOUNT);
+    bool is_at_site = tt_auth_is_site_agent(user);
     if ((!is_at_hub && !is_at_site) || rq->http->impersonation != NULL ||
         api_path_parse(&rq->worker->api->routing, rq->arena, rq->http->method, rq->http->path,
                        &path, NULL) != TT_OK) {

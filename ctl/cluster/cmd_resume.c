@@ -13,6 +13,7 @@
 #include "ctl/common/resources.h"
 #include "ctl/common/table.h"
 #include "lib/json/json.h"
+#include "model/kinds/site/placed.h"
 #include "model/kinds/workloads/node_pressure.h"
 #include "model/object/condition.h"
 #include "model/object/placeholder.h"
@@ -309,6 +310,58 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
     return r;
 }
 
+struct placed_listing {
+    struct ctl_table *table; /* borrowed */
+    const char *plural;
+};
+
+static int add_placed_page(void *ctx, yyjson_val *root, struct tt_err *err)
+{
+    const struct placed_listing *listing = ctx;
+    (void)err;
+    yyjson_val *object;
+    size_t i, n;
+    yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, object)
+    {
+        struct tt_str ns = tt_json_get_str(object, "metadata.namespace");
+        struct tt_str name = tt_json_get_str(object, "metadata.name");
+        char delivery[TT_PLACED_NAME_SIZE];
+        if (tt_is_placed(object)) {
+            tt_delivery_name(ns, listing->plural, name, delivery);
+            TT_AUTO_FREE char *label = tt_xasprintf("%s/%.*s", listing->plural, TT_STR_ARG(name));
+            TT_AUTO_FREE char *detail =
+                tt_xasprintf("follows the hub's Delivery %s; is orphaned without it", delivery);
+            add_row(listing->table, ns, tt_str_c(label), tt_str_c(detail));
+        }
+    }
+    return TT_OK;
+}
+
+/* Lists the site agent and the objects that a hub has placed, if this cluster is a site. */
+static int add_site(struct plan *plan, struct ctl_session *session, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_get(session, TT_STR("/api/v1/namespaces/tutti-site"), &response, err);
+    if (r == TT_OK) {
+        add_row(plan->tables[OTHERS], TT_STR("tutti-site"), TT_STR("site agent"),
+                TT_STR("applies the hub's Deliveries; Jobs placed after the backup run again"));
+    } else if (response.status == 404) {
+        tt_err_init(err);
+        r = TT_OK;
+    }
+    for (size_t i = 0; r == TT_OK && i < TT_PLACED_COUNT; i++) {
+        const struct tt_placed *kind = &tt_placed[i];
+        struct placed_listing placed = {plan->tables[OTHERS], kind->plural};
+        TT_AUTO_FREE char *path =
+            tt_xasprintf("/%s/%s/%s?labelSelector=site.tutti.dev%%2Fdelivered&",
+                         kind->group[0] != '\0' ? "apis" : "api", kind->api_version, kind->plural);
+        const struct ctl_listing listing = {
+            .path = tt_str_c(path), .page = add_placed_page, .ctx = &placed};
+        r = ctl_list_pages(session, &listing, err);
+    }
+    return r;
+}
+
 static int add_effects(struct plan *plan, struct ctl_session *session, struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
@@ -392,6 +445,9 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     }
     r = r == TT_OK ? add_stacks(plan, args->session, err) : r;
     tt_map_free(TT_TAKE(plan->listed));
+    if (r == TT_OK) {
+        r = add_site(plan, args->session, err);
+    }
     if (r == TT_OK) {
         print_sections(plan);
     }

@@ -401,6 +401,89 @@ class Restore(unittest.TestCase):
             cluster.call("DELETE", f"{rbac}/rolebindings/worker", codes=(200, 404))
         self.assertNotIn(404, codes)
 
+    def test_audit_export_continues_after_a_restore(self):
+        cluster = self.enterContext(Cluster(count=1))
+        wait_for("writes are audited",
+                 lambda: cluster.servers["s1"].status().get("featureLevel", 0) >= 3)  # fmt: skip
+
+        def write(prefix):
+            names = [f"{prefix}{i}" for i in range(10)]
+            for name in names:
+                create(cluster, "/api/v1/nodes", name, {})
+            return names
+
+        def export(after):
+            text = cluster.ctl("audit", "export", "nodes", "--verb=create", f"--after={after}")
+            events = [json.loads(line) for line in text.splitlines()]
+            return {event["objectRef"]["name"]: event["annotations"]["audit.tutti.dev/id"]
+                    for event in events}  # fmt: skip
+
+        def page(query):
+            return cluster.call("GET", f"/tutti/v1/audit?system=true&{query}")
+
+        for prefix in ("first", "second"):  # the second backup is of a restored cluster
+            cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+            write(f"lost-{prefix}")
+            cursor = page("limit=1")["last"]
+            restore(cluster)
+            os.remove(f"{cluster.dir}/backup")
+            names = write(prefix)
+            ids = export(cursor)
+            self.assertEqual(list(ids), names)
+            self.assertEqual(list(export(ids[names[4]])), names[5:])
+            self.assertIn("restore", [item["verb"] for item in page(f"after={cursor}")["items"]])
+            newest = page("newestFirst=true&limit=1")
+            older = page(f"newestFirst=true&limit=1&before={newest['next']}")
+            self.assertEqual(older["items"][0]["id"], newest["items"][0]["id"] - 1)
+
+    def test_restored_site_holds_deliveries_and_reports_orphans(self):
+        hub = self.enterContext(Cluster(count=1))
+        shop = self.enterContext(Cluster(count=1))
+        shop.issue("user", "site")
+        create(shop, "/api/v1/namespaces", "tutti-site", {})
+        shop.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+                  {"metadata": {"name": "site"}, "subjects": [{"kind": "User", "name": "site"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}},
+                  codes=(201,))  # fmt: skip
+        link = Link("shop", hub, shop, user="site")
+        link.join()
+        link.start()
+        self.addCleanup(link.stop)
+        template = {"metadata": {"labels": {"a": "b"}},
+                    "spec": {"containers": [{"name": "c", "image": "none"}]}}  # fmt: skip
+        spec = {"replicas": 0, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+
+        def names():
+            return [item["metadata"]["name"] for item in shop.call("GET", DEPLOYMENTS)["items"]]
+
+        def site_status():
+            return hub.call("GET", "/apis/site.tutti.dev/v1/sites/shop")["status"]
+
+        create(hub, DEPLOYMENTS, "old", spec)
+        create(hub, DEPLOYMENTS, "web", spec)
+        create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
+               {"selector": {}, "sites": {}, "replicas": 1})  # fmt: skip
+        wait_for("the deliveries", lambda: names() == ["old", "web"])
+        shop.ctl("cluster", "backup", f"{shop.dir}/backup")
+        hub.call("DELETE", f"{DEPLOYMENTS}/old", codes=(200, 202))
+        wait_for("the removal", lambda: len(hub.call("GET", DELIVERIES)["items"]) == 1)
+
+        restore(shop)
+        create(hub, DEPLOYMENTS, "new", spec)
+        with shop.client(user="site") as agent:
+            for namespace, code in (("default", 503), ("tutti-site", 201)):
+                path = f"/api/v1/namespaces/{namespace}/secrets"
+                self.assertEqual(agent.call("POST", path, {"metadata": {"name": "a"}}).code, code)
+        plan = shop.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"site agent +applies the hub's Deliveries")
+        self.assertRegex(plan, r"default +deployments/old .* default.deployments.old")
+        message = wait_for("the report", lambda: "no Delivery" in (
+            text := site_status().get("message", "")) and text)  # fmt: skip
+        self.assertRegex(message, r"Delivery: default.deployments.old$")
+        self.assertEqual(names(), ["old", "web"])
+        shop.ctl("cluster", "resume", "--yes")
+        wait_for("the delivery", lambda: names() == ["new", "old", "web"])
+
     def test_site_is_not_rolled_back_until_the_hub_resumes(self):
         hub = self.enterContext(Cluster(count=1))
         shop = self.enterContext(Cluster(count=1))
