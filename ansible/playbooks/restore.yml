@@ -1,6 +1,7 @@
 ---
 # Restores a backup as a new cluster on servers without data: the original machines or replacements.
 #   ansible-playbook playbooks/restore.yml -e tutti_backup=FILE -e tutti_confirm=CLUSTER -e @passphrase.yml
+# If the CA was rotated after the backup, add -e tutti_ca_keys=FILE with the newest file "keys".
 # Stop the rest of the old cluster first. docs/ops/backup.md describes what a restore loses.
 - name: Restore the first server
   hosts: tutti_servers

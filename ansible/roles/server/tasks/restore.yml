@@ -18,6 +18,13 @@
       {{ tutti_kept_keys.results | map(attribute='item') | join(' and no ') }}. Nothing was changed.
     quiet: true
 
+- name: Fail early if the file with the newest CA is missing
+  ansible.builtin.assert:
+    that: ([tutti_started_in, tutti_ca_keys] | path_join) is file
+    fail_msg: "There is no file {{ tutti_ca_keys }} (tutti_ca_keys). Nothing was changed."
+    quiet: true
+  when: tutti_ca_keys is defined
+
 - name: Install the package
   ansible.builtin.include_tasks: package.yml
   when: "'package' in tutti_todo"
@@ -41,7 +48,9 @@
   loop: [ca.crt, ca.key, seal.key]
   vars:
     tutti_keys: "{{ lookup('ansible.builtin.pipe', 'cat ' ~ tutti_keys_file | quote) }}"
-    tutti_keys_file: "{{ tutti_kept_keys.results | selectattr('stat.exists') | map(attribute='item') | first }}"
+    tutti_keys_file: >-
+      {{ [tutti_started_in, tutti_ca_keys] | path_join if tutti_ca_keys is defined and item != 'seal.key'
+      else tutti_kept_keys.results | selectattr('stat.exists') | map(attribute='item') | first }}
   no_log: true
 
 - name: Issue the server certificate
