@@ -378,7 +378,8 @@ void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text
     struct tt_str key, name;
     void *value, *unused;
     size_t count = 0;
-    if (deliver->deliveries == NULL || !tt_informer_is_synced(deliver->deliveries)) {
+    if (deliver == NULL || deliver->deliveries == NULL ||
+        !tt_informer_is_synced(deliver->deliveries)) {
         return;
     }
     for (size_t i = 0; tt_map_next(deliver->watches, &i, &key, &value);) {

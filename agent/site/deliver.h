@@ -29,7 +29,7 @@ struct deliver_config {
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
                 struct tt_err *err) TT_MUST_USE;
 /* Appends a message that names the placed objects without a Delivery, if there are any. Covers only
- * the watched kinds and namespaces, which are those of the delivered workloads. */
+ * the watched kinds and namespaces, which are those of the delivered workloads. Accepts NULL. */
 void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text);
 /* Stops applying the hub's Deliveries and returns without waiting. Once its watches have closed and
  * its in-flight requests have finished, frees `deliver` and calls `closed`. Close the API clients

@@ -83,14 +83,14 @@ class RestoreTest(Base):
 
         self.start({"a.json": config("a"), "b.json": config("b")})
         self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
-        good = self.git.commit({"a.json": config("a", "2"), "b.json": None})
+        good = self.git.commit({"a.json": config("a", "2")})
         self.git.commit({"a.json": config("a", "harmful")})
         restore_test.restore(self.cluster)
         self.addCleanup(self.cluster.call, "POST", "/tutti/v1/cluster/resume")
         assert_plan("not synced since the restore")
         self.patch(ref={"commit": good})
         self.assertIn("Synced", sync())
-        self.assertEqual(self.configs(), {"a": "2"})
+        self.assertEqual(self.configs(), {"a": "2", "b": "1"})
         assert_plan("applies the newest commit")
 
         # Neither a new spec, a webhook nor a request from an earlier pause causes a fetch.
@@ -101,16 +101,17 @@ class RestoreTest(Base):
             self.cluster.call("PATCH", f"{self.base}/app",
                               {"metadata": {"annotations": annotations}}, MERGE)  # fmt: skip
             assert_plan("changed since its last sync")
-        self.assertEqual((self.server.requests, self.configs()), ([], {"a": "2"}))
+        self.assertEqual((self.server.requests, self.configs()), ([], {"a": "2", "b": "1"}))
 
-        self.git.commit({"a.json": config("a", "3"), "web.json": deployment(1)})
+        self.git.commit({"a.json": config("a", "3"), "b.json": None, "web.json": deployment(1)})
         sync(code=None)
         self.decide(self.wait("AwaitingApproval"))
         self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns, "--no-wait")
-        self.wait_configs({"a": "3"})
+        self.wait_configs({"a": "3", "b": "1"})
         self.wait("Progressing")
         assert_plan("commit .* waiting for its objects")
         self.assertIn("paused after a restore", sync())
+        self.assertIn("configmap/b", self.cluster.ctl("cluster", "plan", code=2))
 
 
 class FaultTest(Base):

@@ -291,6 +291,13 @@ static bool cannot_stop(const struct member *member)
             tt_str_eq_c(ready_field(&member->server, "reason"), "StopFailed"));
 }
 
+/* Reports whether a retained member is in the step Stopped, even if its machine runs. */
+static bool counts_as_stopped(const struct member *member, yyjson_val *known)
+{
+    return member->is_retained &&
+           (was_at(known, POOL_STOPPED) || (member->state.has_volumes && cannot_stop(member)));
+}
+
 /* Determines the member's step, from its observed state and how long it has been failing. */
 static void evaluate(struct pool *pool, struct member *member, yyjson_val *known)
 {
@@ -309,9 +316,7 @@ static void evaluate(struct pool *pool, struct member *member, yyjson_val *known
     uint64_t end_ms = (was_failing ? start_ms : now) + grace_ms;
     observed.is_grace_over =
         now >= end_ms && (observed.had_failed || !awaits_balancer(pool, member));
-    observed.is_stopped |=
-        member->is_retained &&
-        (was_at(known, POOL_STOPPED) || (member->state.has_volumes && cannot_stop(member)));
+    observed.is_stopped |= counts_as_stopped(member, known);
     member->state.step = pool_step(&observed);
     member->state.is_unknown = !observed.is_known;
     member->state.has_served =
