@@ -592,7 +592,8 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
         op->at_revision = 0;
     }
     op->revision = op->at_revision > 0 ? op->at_revision : current;
-    if (op->revision < tt_version_compacted(version) && is_unchanged(op, version)) {
+    if (rq->query.continue_token.len > 0 && op->revision < tt_version_compacted(version) &&
+        is_unchanged(op, version)) {
         op->at_revision = 0;
     }
     op->version = version;
