@@ -138,6 +138,10 @@ class EventBridgeTest(states_server.StatesCase):
             return str(self.states.good("GetExecutionHistory", executionArn=arn))
 
         wait_for("the submission", lambda: "TaskSubmitted" in history(), HANG_S)
+        (task,) = [each for each in self.cluster.call("GET", f"{FLOWS}/tasks")["items"]
+                   if each["spec"]["resource"].endswith("waitForTaskToken")]  # fmt: skip
+        self.cluster.call("PUT", f"{FLOWS}/tasks/{task['metadata']['name']}/status",
+                          {**task, "status": {}}, codes=(403,))  # fmt: skip
         self.states.good("SendTaskSuccess", taskToken=event["data"]["token"], output='"yes"')
         self.assertEqual(self.end(arn, HANG_S)["output"], '"yes"')
 

@@ -184,6 +184,13 @@ class OperatorErrors(DeputyTest):
         self.assertEqual(self.send("DELETE", POOLS).code, 409)
         self.assertTrue(self.exists(f"{POOLS}/b"))
 
+    def test_expired_approval_rejects_a_decision(self):
+        approvals = self.path("workflow.tutti.dev", "approvals")
+        self.call("POST", approvals, named("late", spec={
+            "title": "pay", "execution": "e", "deadline": "2020-01-01T00:00:00Z"}))  # fmt: skip
+        self.forbidden("expired", "PATCH", f"{approvals}/late/status",
+                       {"status": {"decision": "Approved"}})  # fmt: skip
+
     def test_address_pools_are_limited(self):
         spec = {"addresses": ["198.51.100.1"], "namespaces": ["other"]}
         with ThreadPoolExecutor(16) as threads:

@@ -51,8 +51,22 @@ static int task_create(struct tt_admission *admission, struct tt_object *task, s
                : TT_OK;
 }
 
+/* Rejects the removal of the phase, which would publish the events again with the same IDs. The
+ * executions that they start would then reuse their uids (ADR 0627). */
+static int task_status(struct tt_admission *admission, struct tt_object *task,
+                       const struct tt_object *old, struct tt_err *err)
+{
+    bool is_reset = tt_json_mut_get(old->root, "spec.publisher") != NULL &&
+                    tt_json_mut_get_text(old->root, "status.phase").len > 0 &&
+                    tt_json_mut_get_text(task->root, "status.phase").len == 0;
+    return is_reset ? TT_FAIL(err, TT_EFORBIDDEN, "%s has published its events: keep status.phase",
+                              admission_title(task, admission->arena))
+                    : TT_OK;
+}
+
 const struct tt_admission_plugin admission_put_events_plugin = {
     .name = "PutEvents",
     .resources = {ADMISSION_RESOURCE(TT_WORKFLOW_GROUP, "tasks")},
     .on_create = task_create,
+    .on_status_update = task_status,
 };

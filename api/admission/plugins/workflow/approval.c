@@ -1,6 +1,7 @@
-/* Ensures that an Approval is decided only once, by one of its assignees, and records that user's
- * name. */
+/* Ensures that an Approval is decided only once, by one of its assignees, before its deadline.
+ * Records that user's name. */
 #include "api/admission/plugin.h"
+#include "base/clock.h"
 
 static bool is_assignee(const struct tt_subject *subject, yyjson_mut_val *assignees)
 {
@@ -31,6 +32,14 @@ static int approval_status(struct tt_admission *admission, struct tt_object *app
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "approvals \"%.*s\" is forbidden: \"%.*s\" is not an assignee",
                        TT_STR_ARG(name), TT_STR_ARG(admission->subject->user));
+    }
+    /* A paused execution does not end its Approval in time. The deadline has whole seconds. */
+    struct tt_str deadline = tt_json_mut_get_text(old->root, "spec.deadline");
+    uint64_t deadline_ms = 0;
+    if (decision.len > 0 && tt_time_parse(deadline, &deadline_ms) &&
+        deadline_ms / 1000 < admission->now_ms / 1000) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "approvals \"%.*s\" expired at %.*s", TT_STR_ARG(name),
+                       TT_STR_ARG(deadline));
     }
     return decision.len == 0 || tt_json_set_str(approval->doc, approval->root, "status.by",
                                                 admission->subject->user)
