@@ -68,10 +68,12 @@ static const struct {
     const char *group, *kind, *action;
 } others[] = {
     {"batch", "CronJob", "starts the latest Job that was due since the backup"},
+    {"cost.tutti.dev", "Budget", "may stop its targets: the backup's costs have continued since"},
     {"cost.tutti.dev", "IdlePolicy", "stops or deletes idle resources, if configured to"},
     {"cost.tutti.dev", "Schedule", "stops and starts its external targets, if it has any"},
     {"delivery.tutti.dev", "GitRepository", "applies the newest commit"},
     {"events.tutti.dev", "Subscription", "delivers events"},
+    {"events.tutti.dev", "Topic", "deletes the events that are past their retention"},
     {"events.tutti.dev", "WorkflowSchedule", "starts the ticks that are due or missed"},
     {"secrets.tutti.dev", "CredentialClaim", "rotates its credential when due"},
     {"secrets.tutti.dev", "CredentialLease", "issues, renews or revokes its credential"},

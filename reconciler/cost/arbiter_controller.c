@@ -1,6 +1,7 @@
 /* The arbiter resolves the ScalingBounds of each target into its status.scaling, deletes expired
  * bounds, follows the target through Stopping, Stopped, Starting and Running, and measures how long
  * it takes to start. A key is "<namespace>/<kind>/<name>". */
+#include "base/clock_filter.h"
 #include "lib/json/build.h"
 #include "model/object/ready.h"
 #include "model/object/selector.h"
@@ -21,6 +22,7 @@ struct arbiter {
     struct tt_controller base;
     struct tt_index *bounds; /* owned; from a target's key to the names of its bounds */
     struct tt_rbac *rbac;    /* referenced; may be NULL */
+    struct tt_clock_filter clock;
 };
 
 /* ---- observing ---- */
@@ -86,6 +88,7 @@ struct collector {
     struct arbitration *rec;
     struct tt_str ns;
     bool has_expired;
+    uint64_t earliest_ms; /* lower bound of the true time */
     int r;
     struct tt_err *err;
 };
@@ -128,7 +131,8 @@ static void collect_bound(void *ctx, struct tt_str name)
     }
 }
 
-/* Deletes an expired bound, unless the arbitration has already written it. */
+/* Deletes an expired bound, unless the arbitration has already written it. Waits after a clock
+ * step, so that the bound applies again if the clock is corrected. */
 static void delete_if_expired(void *ctx, struct tt_str name)
 {
     struct collector *collector = ctx;
@@ -141,7 +145,12 @@ static void delete_if_expired(void *ctx, struct tt_str name)
     if (view.root != NULL && !tt_view_is_deleting(&view) &&
         tt_time_parse(tt_view_str(&view, "spec.expires"), &expires_ms) &&
         expires_ms <= pass->now_ms && !tt_pass_has_written(pass, view.item->key)) {
-        collector->r = tt_pass_delete(pass, &view, -1, collector->err);
+        if (expires_ms <= collector->earliest_ms) {
+            collector->r = tt_pass_delete(pass, &view, -1, collector->err);
+        } else {
+            tt_pass_requeue_after(
+                pass, tt_u64_min(expires_ms - collector->earliest_ms, TT_CLOCK_STEPOUT_MS));
+        }
     }
 }
 
@@ -391,7 +400,9 @@ static int reconcile_target(struct tt_controller *base, struct tt_pass *pass, st
 {
     struct arbiter *self = (struct arbiter *)base;
     struct arbitration rec = {.pass = pass, .rbac = &self->rbac, .since_ms = pass->now_ms};
-    struct collector collector = {.rec = &rec, .err = err};
+    struct tt_time_bounds now =
+        tt_clock_filter_update(&self->clock, pass->now_ms, pass->monotonic_ms);
+    struct collector collector = {.rec = &rec, .earliest_ms = now.earliest_ms, .err = err};
     struct tt_str name = key, kind;
     if (!tt_str_cut(&name, '/', &collector.ns) || !tt_str_cut(&name, '/', &kind)) {
         return TT_OK;

@@ -431,6 +431,7 @@ static void budget_free(struct tt_controller *base)
 static const struct tt_controller declaration = {
     .name = "budget",
     .component = "budget-controller",
+    .is_pausable = true, /* a restored ledger charges for objects that may no longer exist */
     /* The status follows the clock, so its own write must not start the next pass. */
     .resource = {.group = TT_COST_GROUP,
                  .plural = "budgets",

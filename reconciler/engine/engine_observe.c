@@ -4,6 +4,7 @@
  * created or deleted, or the cluster was resumed. */
 #include "reconciler/engine/engine_internal.h"
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "reconciler/engine/effects/effects.h"
 #include "store/pause.h"
@@ -316,4 +317,6 @@ void engine_follow_wall_clock(struct tt_engine *engine)
             tt_key_queue_advance(engine->lanes[i].queue, (uint64_t)step_ms, now);
         }
     }
+    /* Schedules have computed their next time, or have ended, by the wrong clock. */
+    engine->resync_due |= step_ms < -TT_CLOCK_TOLERANCE_MS;
 }

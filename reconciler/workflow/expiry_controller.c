@@ -446,6 +446,7 @@ struct tt_executions_kept tt_executions_kept_max(uint64_t memory)
 static const struct tt_controller declaration = {
     .name = "expiry",
     .component = "workflow-controller",
+    .is_pausable = true,
     .observe = expiry_observe,
     .reconcile = reconcile_expiry,
     .is_cpu_exempt = true, /* it must keep up with new executions, and its passes are bounded */

@@ -4,6 +4,7 @@
 Usage: clocks_test.py [--seed N] [unittest arguments]
 """
 import glob
+import json
 import os
 import re
 import subprocess
@@ -13,6 +14,8 @@ from unittest import mock
 
 from cluster import HANG_S, Cluster, free_ports, run_tests, wait_for
 from identity_test import NODES, Agent
+from operator_errors_test import workload
+from restore_test import create
 from security_test import openssl
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -51,6 +54,33 @@ class Clocks(unittest.TestCase):
         agent.start()
         self.addCleanup(agent.stop)
         return agent
+
+    def test_a_bound_applies_again_after_a_clock_step(self):
+        def set_clock(offset):
+            with open(f"{cluster.dir}/next", "w", encoding="ascii") as handle:
+                handle.write(offset)
+            os.rename(f"{cluster.dir}/next", f"{cluster.dir}/clock")
+
+        def is_bounded():
+            return '"keep"' in json.dumps(cluster.call("GET", f"{apps}/web").get("status"))
+
+        cluster = self.enterContext(Cluster(count=1))
+        apps = "/apis/apps/v1/namespaces/default/deployments"
+        cluster.servers["s1"].stop()
+        set_clock("+0")
+        cluster.servers["s1"].start([
+            "env", f"LD_PRELOAD={FAKETIME[0]}", "DONT_FAKE_MONOTONIC=1",
+            "FAKETIME_CACHE_DURATION=1",
+            f"FAKETIME_TIMESTAMP_FILE={cluster.dir}/clock"], wait=True)  # fmt: skip
+        create(cluster, apps, "web", workload())
+        create(cluster, "/apis/cost.tutti.dev/v1/namespaces/default/scalingbounds", "keep", {
+            "targetRef": {"kind": "Deployment", "name": "web"}, "min": 2,
+            "expires": time.strftime("%FT%TZ", time.gmtime(time.time() + 1800))})  # fmt: skip
+        wait_for("the bound applies", is_bounded)
+        set_clock("+3600")
+        wait_for("the bound expires", lambda: not is_bounded())
+        set_clock("+0")
+        wait_for("the bound applies again", is_bounded)
 
     def test_skew_is_reported(self):
         with Cluster(3) as cluster:

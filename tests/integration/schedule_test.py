@@ -292,7 +292,8 @@ class Schedules(unittest.TestCase):
         self.assertRegex(self.run_ctl("why", "deploy/web"), r"wins: +Override.*\n +loses: Budget")
         self.step("13:00", nudge=[("Deployment", "web")])
         self.wait_phase("Deployment", "web", "Stopped")
-        self.assertEqual(self.send("GET", "ScalingBound", "override-deployment-web").code, 404)
+        # The expired bound remains for an hour, because a step of the clock may be wrong.
+        self.assertEqual(self.send("GET", "ScalingBound", "override-deployment-web").code, 200)
         self.call("DELETE", "ScalingBound", "cap")
         self.run_ctl("wake", "deploy/web", "--until", "never")
         self.run_pods("web", 4)

@@ -53,6 +53,17 @@ class StackRecovery(unittest.TestCase):
         wait_for("the Stack rolls back", lambda: "failure" in self.status("s"))
         self.assertGreater(time.monotonic() - end, 4)
 
+    def test_budgets_wait_for_the_review(self):
+        budgets = "/apis/cost.tutti.dev/v1/namespaces/default/budgets"
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        restore(self.cluster)
+        create(self.cluster, budgets, "month", {"amount": 1})
+        self.create("later", a=DATA)
+        self.assertIn("may stop its targets", self.cluster.ctl("cluster", "plan", code=2))
+        self.assertNotIn("NoPrices", str(self.cluster.call("GET", budgets)))
+        self.cluster.ctl("cluster", "resume", "--yes")
+        wait_for("the evaluation", lambda: "NoPrices" in str(self.cluster.call("GET", budgets)))
+
     def test_deletions_and_rollbacks_wait_for_the_review(self):
         cluster = self.cluster
         self.create("prunes", a=DATA, old=DATA, revoked=ACCOUNT)
