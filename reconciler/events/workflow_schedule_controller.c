@@ -23,6 +23,7 @@ enum {
     RESYNC_MS = 60000,       /* notices a clock jump, a deleted target or a revoked permission */
     CATCH_UP_S = 30 * 86400, /* with missed: All */
     AHEAD_S_MAX = 3600,      /* of status.processedTime; more means that a clock was wrong */
+    SKEW_S_MAX = 5,          /* the same for spec.at, which has no ticks that could repeat */
     NAME_PREFIX_SIZE = 40,   /* the name of an Execution must be a DNS label */
     NEXT_TIMES = 3,
 };
@@ -365,7 +366,8 @@ static int advance(struct schedule_pass *rec, struct tt_rbac **rbac, struct tt_e
     rec->every_s = seconds_of(rec->view, "spec.every");
     rec->at = time_of(rec->view, "spec.at");
     bool has_run_once = rec->at > 0 && rec->at == rec->started;
-    if (rec->processed > rec->now + AHEAD_S_MAX && !has_run_once) {
+    int64_t margin_s = rec->at > 0 ? SKEW_S_MAX : AHEAD_S_MAX;
+    if (rec->processed > rec->now + margin_s && !has_run_once) {
         tt_pass_event(rec->pass, rec->view, TT_EVENT_WARNING, "ClockMovedBack",
                       "Resuming from the present instead of %s", text_of(rec, rec->processed));
         rec->processed = rec->now;

@@ -123,9 +123,21 @@ static void a_wrong_clock_neither_repeats_nor_blocks_ticks(void **state)
     finish(world, "01T01:00 01T02:00 01T04:00 ");
 }
 
+static void a_one_time_tick_that_a_wrong_clock_skipped_still_runs(void **state)
+{
+    struct world *world =
+        begin("2026-01-01T00:30:00Z", "'at':'2026-01-01T01:00:00Z','missed':'Skip'");
+    (void)state;
+    at(world, "2026-02-01T00:00:00Z");
+    at(world, "2026-01-01T00:40:00Z");
+    at(world, "2026-01-01T01:00:00Z");
+    finish(world, "01T01:00 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_one_time_tick_that_a_wrong_clock_skipped_still_runs),
         cmocka_unit_test(each_day_has_one_tick_when_clocks_change),
         cmocka_unit_test(policies_select_the_ticks_after_an_outage),
         cmocka_unit_test(forbid_skips_a_tick_for_good),
