@@ -22,6 +22,7 @@
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
+#include "store/pause.h"
 
 enum {
     TAKEN_MAX = 64,               /* executions per pass */
@@ -360,6 +361,10 @@ static int reconcile_expiry(struct tt_controller *self, struct tt_pass *pass, st
         (void)tt_map_remove(expiry->queues, key); /* found above */
         return TT_OK;
     }
+    /* The passes must run during a pause, because they release the stale entries. */
+    if (tt_version_is_paused(pass->version)) {
+        return TT_OK; /* the listing after the resume enqueues the namespace */
+    }
     int r = remove_many(queue, pass, surplus_of(expiry, pass, key, queue), earliest_ms, err);
     pass->requeue_after_ms = requeue_after_of(queue, pass->now_ms, earliest_ms);
     return r;
@@ -446,7 +451,6 @@ struct tt_executions_kept tt_executions_kept_max(uint64_t memory)
 static const struct tt_controller declaration = {
     .name = "expiry",
     .component = "workflow-controller",
-    .is_pausable = true,
     .observe = expiry_observe,
     .reconcile = reconcile_expiry,
     .is_cpu_exempt = true, /* it must keep up with new executions, and its passes are bounded */

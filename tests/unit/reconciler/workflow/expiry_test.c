@@ -28,6 +28,24 @@ static void expired_executions_are_deleted_in_one_commit(void **state)
     assert_int_equal(world->index - before, 1);
 }
 
+static void a_pause_defers_deletions_but_not_passes(void **state)
+{
+    struct world *world = *state;
+    const struct tt_str key = TT_STR("shop");
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 16);
+    tt_buf_c(&row, "{}");
+    run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60");
+    struct tt_pass *pause = world_pass(world);
+    assert_int_equal(tt_pass_put_row(pause, TT_STR("cluster"), TT_STR("pause"), &row, NULL), TT_OK);
+    world_commit(world, pause);
+    world->now_ms += 120000;
+    assert_false(world->controllers[1]->is_pausable); /* only a pass releases old versions */
+    TT_AUTO(tt_pass) pass = world_pass_for(world, 1, key);
+    assert_int_equal(tt_controller_reconcile(world->controllers[1], pass, key, NULL), TT_OK);
+    assert_int_equal(pass->write_count, 0);
+}
+
 /* The limit is three executions and their TTL is a week. One that has just finished is kept, so
  * that clients can read its result. */
 static void oldest_executions_are_evicted_over_the_limit(void **state)
@@ -291,6 +309,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(short_lived_executions_do_not_block_eviction, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_pause_defers_deletions_but_not_passes, setup, teardown),
         cmocka_unit_test_setup_teardown(size_limit_also_causes_eviction, setup, teardown),
         cmocka_unit_test_setup_teardown(executions_are_evicted_before_they_fill_the_share, setup,
                                         teardown),
