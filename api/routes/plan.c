@@ -292,6 +292,18 @@ static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val
     return r ? r : tt_map_set(pending->items, tt_buf_view(&key), pending->preview->last, err);
 }
 
+/* Marks a change as not previewed, for a request that must not call providers. */
+static int skip_preview(void *ctx, const struct tt_stack_change *step, yyjson_val **ret_plan,
+                        struct tt_err *err)
+{
+    const struct planning *planning = ctx;
+    const struct tt_preview_item skipped = {
+        .has_response = true, .code = TT_EFORBIDDEN, .text = TT_STR("the provider was not called")};
+    (void)step;
+    *ret_plan = plan_of(planning->arena, &skipped);
+    return *ret_plan ? TT_OK : api_no_memory(err);
+}
+
 static int read_body(struct api_request *rq, yyjson_val **ret_root, struct tt_err *err)
 {
     struct tt_str json;
@@ -314,6 +326,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
                   {"stacks", YYJSON_TYPE_ARR, "a list of names"},
                   {"destroy", YYJSON_TYPE_BOOL, "true or false"},
                   {"replace", YYJSON_TYPE_BOOL, "true or false"},
+                  {"preview", YYJSON_TYPE_BOOL, "true or false"},
                   {"whole", YYJSON_TYPE_BOOL, "true or false"}};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         if (tt_str_eq_c(name, fields[i].name)) {
@@ -325,7 +338,7 @@ static int check_field(struct tt_str name, yyjson_val *val, struct tt_err *err)
     }
     return TT_FAIL(err, TT_EBADREQUEST,
                    "unknown field \"%.*s\": supported fields are objects, stacks, namespace, "
-                   "destroy, replace and whole",
+                   "destroy, preview, replace and whole",
                    TT_STR_ARG(tt_utf8_head(name, 64)));
 }
 
@@ -466,7 +479,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
         .admit_delete = admit_delete,
         .is_destroy = yyjson_is_true(yyjson_obj_get(body, "destroy")),
         .replaces = yyjson_is_true(yyjson_obj_get(body, "replace")),
-        .preview = add_preview,
+        .preview = yyjson_is_false(yyjson_obj_get(body, "preview")) ? skip_preview : add_preview,
         .ctx = &planning};
     r = r ? r : api_plan_reviewed(rq, &source, doc, &plan, err);
     if (!r &&

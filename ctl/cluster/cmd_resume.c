@@ -413,10 +413,11 @@ static void print_sections(struct plan *plan)
         if (count > 0) {
             tt_buf_printf(&text, "\n%s:\n", sections[i].title);
             ctl_table_write(plan->tables[i], &text);
+            ctl_print_buf(&text);
+            tt_buf_reset(&text);
         }
     }
     tt_buf_c(&summary, ".\n");
-    ctl_print_buf(&text);
     ctl_print_buf(&summary);
 }
 

@@ -1,16 +1,20 @@
 /* Requests the same plans as tuttictl plan. A rollback is planned as a replacement of the Stack's
- * spec with its last ready revision. */
+ * spec with its last ready revision. The plans call no provider, because a preview would pass
+ * a tenant's arguments and Secret references to it with the administrator's permissions. */
 #include "ctl/cluster/resume_stacks.h"
 
 #include <ctype.h>
 
-#include "base/elide.h"
+#include "base/clock.h"
+#include "base/elided.h"
 #include "ctl/common/listing.h"
 #include "ctl/stack/plan.h"
 #include "ctl/stack/stored.h"
 #include "model/object/ready.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 256 << 20 };
+/* One namespace must not delay the resume, or displace the rows of others. */
+enum { NAMESPACE_MS_MAX = 5000, NAMESPACE_CHANGES_MAX = 20000, DETAIL_SIZE_MAX = 500 };
 
 bool ctl_resume_record(struct tt_map *listed, const char *section, struct tt_str kind,
                        yyjson_val *named)
@@ -35,7 +39,7 @@ static void add_named(struct ctl_table *table, struct tt_str kind, yyjson_val *n
     ctl_table_c(table, "");
     ctl_table_cell(table, ns.len > 0 ? ns : TT_STR("-"));
     ctl_table_c(table, label);
-    ctl_table_c(table, detail);
+    ctl_table_cell(table, TT_ELIDED(tt_str_c(detail), DETAIL_SIZE_MAX));
 }
 
 /* Returns the first element of `list` whose `field` equals `value`, or NULL. */
@@ -67,23 +71,43 @@ static void add_change(struct ctl_resume_stacks *plan, yyjson_val *change, bool 
                      is_rollback ? "the rollback of " : "", TT_STR_ARG(stack),
                      policy.len > 0 ? ", which sets driftPolicy " : "", TT_STR_ARG(policy),
                      why.len > 0 ? ": " : "", TT_STR_ARG(why));
-    if (stack.len > 0 &&
-        ctl_resume_record(plan->listed, is_destructive ? "deletions" : "changes", kind, change)) {
+    if (tt_str_eq_c(action, "update") && tt_str_starts(why, TT_STR("cannot preview"))) {
+        TT_AUTO_FREE char *warning = tt_xasprintf(
+            "update or replacement by Stack %.*s: run \"tuttictl plan\" on its manifest",
+            TT_STR_ARG(stack));
+        add_named(plan->unplanned, kind, change, warning);
+    } else if (stack.len > 0 &&
+               ctl_resume_record(plan->listed, is_destructive ? "deletions" : "changes", kind,
+                                 change)) {
         add_named(is_destructive ? plan->deletions : plan->changes, kind, change, detail);
     }
+}
+
+static int check_time(const struct ctl_resume_stacks *plan, struct tt_err *err)
+{
+    return tt_clock_ms(tt_clock_real()) - plan->ns_start_ms <= NAMESPACE_MS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETIMEOUT, "its namespace took too long: run \"tuttictl plan\"");
 }
 
 static int add_changes(struct ctl_resume_stacks *plan, const struct ctl_plan_request *request,
                        struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
-    int r = ctl_plan_fetch(plan->session, request, &response, err);
+    struct ctl_plan_request local = *request;
+    local.skips_previews = true;
+    int r = check_time(plan, err);
+    r = r ? r : ctl_plan_fetch(plan->session, &local, &response, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_arr_iter changes =
         yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(response.doc), "changes"));
     for (yyjson_val *change; (change = yyjson_arr_iter_next(&changes)) != NULL;) {
+        if (plan->ns_change_count++ >= NAMESPACE_CHANGES_MAX) {
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "its namespace has too many changes: run \"tuttictl plan\"");
+        }
         add_change(plan, change, request->replaces);
     }
     return TT_OK;
@@ -104,7 +128,8 @@ static int add_rollback(struct ctl_resume_stacks *plan, yyjson_val *stack, const
     TT_AUTO_BUF struct tt_buf path;
     struct ctl_object object = {.source = name};
     ctl_infra_path(&path, ns, "stackrevisions", tt_str_c(name));
-    int r = ctl_get_mutable(plan->session, &path, arena, &object.doc, err);
+    int r = check_time(plan, err);
+    r = r ? r : ctl_get_mutable(plan->session, &path, arena, &object.doc, err);
     if (r != TT_OK) {
         return r;
     }
@@ -170,7 +195,14 @@ static int add_stack_page(void *ctx, yyjson_val *root, struct tt_err *err)
     (void)err;
     for (yyjson_val *stack; (stack = yyjson_arr_iter_next(&stacks)) != NULL;) {
         struct tt_err cause;
+        struct tt_str ns = tt_json_get_str(stack, "metadata.namespace");
         tt_err_init(&cause);
+        if (plan->ns == NULL || !tt_str_eq_c(ns, plan->ns)) { /* the list is sorted */
+            tt_free(plan->ns);
+            plan->ns = tt_str_xdup(ns);
+            plan->ns_start_ms = tt_clock_ms(tt_clock_real());
+            plan->ns_change_count = 0;
+        }
         if (add_stack(plan, stack, &cause) != TT_OK) {
             TT_AUTO_FREE char *text = tt_err_text(&cause);
             add_named(plan->unplanned, TT_STR("Stack"), yyjson_obj_get(stack, "metadata"), text);
@@ -183,5 +215,7 @@ int ctl_resume_add_stacks(struct ctl_resume_stacks *plan, struct tt_err *err)
 {
     const struct ctl_listing listing = {
         .path = TT_STR("/apis/infra.tutti.dev/v1/stacks?"), .page = add_stack_page, .ctx = plan};
-    return ctl_list_pages(plan->session, &listing, err);
+    int r = ctl_list_pages(plan->session, &listing, err);
+    tt_free(TT_TAKE(plan->ns));
+    return r;
 }

@@ -15,6 +15,9 @@ struct ctl_resume_stacks {
     struct ctl_session *session;
     struct ctl_table *deletions, *changes, *rollbacks, *unplanned;
     struct tt_map *listed; /* the changes that have a row */
+    char *ns;              /* owned; the namespace being planned; initially NULL */
+    uint64_t ns_start_ms;  /* monotonic */
+    size_t ns_change_count;
 };
 /* Records a change for the table `section`. Returns false if it was already recorded. `named` has
  * the object's name and namespace. */

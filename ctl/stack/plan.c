@@ -43,6 +43,9 @@ int ctl_plan_fetch(struct ctl_session *session, const struct ctl_plan_request *r
     if (request->is_destroy) {
         tt_json_bool(&w, "destroy", true);
     }
+    if (request->skips_previews) {
+        tt_json_bool(&w, "preview", false);
+    }
     if (request->replaces) {
         tt_json_bool(&w, "replace", true);
     }

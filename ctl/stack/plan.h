@@ -16,10 +16,11 @@ struct ctl_plan_request {
     const struct ctl_manifest *manifest; /* objects to apply; may be NULL */
     const struct tt_str *stacks;         /* names of stored Stacks to plan */
     size_t stack_count;
-    struct tt_str ns; /* empty: the session's namespace */
-    bool is_destroy;  /* plan the deletion of the objects and Stacks */
-    bool replaces;    /* plan a PUT of each object instead of a merge */
-    bool is_whole;    /* include unchanged resources and dependencies */
+    struct tt_str ns;    /* empty: the session's namespace */
+    bool is_destroy;     /* plan the deletion of the objects and Stacks */
+    bool replaces;       /* plan a PUT of each object instead of a merge */
+    bool is_whole;       /* include unchanged resources and dependencies */
+    bool skips_previews; /* call no provider */
 };
 /* Requests a plan (the changes that applying the request's objects and Stacks would make) from the
  * API server. The plan is the root of ret->doc. Pass a zeroed `ret`, and release it even on

@@ -53,6 +53,21 @@ class StackRecovery(unittest.TestCase):
         wait_for("the Stack rolls back", lambda: "failure" in self.status("s"))
         self.assertGreater(time.monotonic() - end, 4)
 
+    def test_plan_bounds_its_rows_and_network_policies_remain(self):
+        policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
+                  "spec": {"podSelector": {}}}  # fmt: skip
+        self.create("isolated", a=DATA, deny=policy)
+        self.create("verbose", b=DATA)
+        self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")
+        restore(self.cluster)
+        self.update("isolated", resources(a=DATA))
+        spec = {"provider": "${first.status.address}", "driftPolicy": "x" * 10000}
+        self.update("verbose", resources(b=DATA, first=SERVER, second={**SERVER, "spec": spec}))
+        plan = self.cluster.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, "networkpolicy/deny +delete")
+        self.assertIn("server/second", plan)
+        self.assertLess(len(plan), 5000)
+
     def test_budgets_wait_for_the_review(self):
         budgets = "/apis/cost.tutti.dev/v1/namespaces/default/budgets"
         self.cluster.ctl("cluster", "backup", f"{self.cluster.dir}/backup")

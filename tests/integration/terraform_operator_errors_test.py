@@ -45,6 +45,15 @@ class OperatorErrors(ProvidersTest):
             self.remove(path)
             self.cluster.call("DELETE", f"{providers}/{name}")
 
+    def test_a_plan_can_skip_the_provider(self):
+        spec = {"provider": "fixture", "arguments": {"name": "planned", "content": "data"}}
+        manifest = stack("planned", {"name": "planned", "object": {
+            "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile", "spec": spec}})
+        for preview in True, False:
+            body = {"objects": [manifest], "preview": preview}
+            plan = self.cluster.call("POST", "/tutti/v1/plan", body)
+            self.assertEqual("the provider was not called" in str(plan), not preview, plan)
+
     def provide_account(self, name):
         """Creates a Provider whose Secret selects the folder, and an unused folder `name`."""
         os.mkdir(f"{self.files}/{name}")

@@ -11,7 +11,6 @@ static const struct {
     {"", "serviceaccounts"},
     {"apps", "daemonsets"},
     {"apps", "deployments"},
-    {"networking.k8s.io", "networkpolicies"},
     {"cost.tutti.dev", "idlepolicies"},
     {"events.tutti.dev", "workflowschedules"},
 };
