@@ -491,7 +491,8 @@ int default_quotas_check_enabled(struct tt_pass *pass, struct tt_str ns, bool *r
         tt_str_eq_c(tt_node_annotation(own.root, TT_TENANTS_ANNOTATION), "true")) {
         setting = tt_node_annotation(system.root, TT_DEFAULT_QUOTA_ANNOTATION);
     }
-    *ret_is_enabled = tt_str_eq_c(setting, "enabled");
+    /* The annotation of kube-system is the cluster's default, not that namespace's setting. */
+    *ret_is_enabled = !tt_namespace_is_system(ns) && tt_str_eq_c(setting, "enabled");
     return TT_OK;
 }
 

@@ -266,6 +266,19 @@ static void devices_are_limited_to_a_share_of_at_least_one(void **state)
     world_free(world);
 }
 
+static void kube_system_can_use_all_devices(void **state)
+{
+    struct world *world = cluster_new(SETTING("enabled"));
+    (void)state;
+    add_node(world, "g", ",\"a.io/gpu\":\"8\"");
+    world_create(world, "v1", "Pod", "kube-system",
+                 "{\"metadata\":{\"name\":\"all\"},\"spec\":{\"containers\":[{\"name\":\"c\","
+                 "\"image\":\"i\",\"resources\":{\"limits\":{\"a.io/gpu\":\"8\"}}}]}}");
+    settle(world);
+    assert_true(world_has_event(world, "Pod/all Normal Scheduled"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +291,7 @@ int main(void)
         cmocka_unit_test(annotations_select_the_namespaces),
         cmocka_unit_test(dedicated_node_counts_only_for_its_namespace),
         cmocka_unit_test(devices_are_limited_to_a_share_of_at_least_one),
+        cmocka_unit_test(kube_system_can_use_all_devices),
         cmocka_unit_test(only_shared_pools_add_capacity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
