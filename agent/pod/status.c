@@ -304,9 +304,24 @@ static bool awaits_containers(const struct writer *w)
            (reason == NULL || strcmp(reason, STATUS_DEADLINE_EXCEEDED) == 0);
 }
 
-static const char *phase_of(const struct writer *w)
+/* Reports whether an active pod has the phase Running. As in Kubernetes, it enters that phase only
+ * once every container has started, because clients then request their logs. */
+static bool has_started(const struct writer *w)
 {
     const struct pod *pod = w->in->pod;
+    bool has_any = false, has_all = true;
+    for (size_t i = pod->init_count; i < pod->main_end; i++) {
+        const struct rt_container *newest = instance(w, i, 0);
+        bool is_started = newest != NULL && newest->state != RT_CREATED;
+        has_any |= is_started;
+        has_all &= is_started;
+    }
+    return has_any &&
+           (has_all || tt_str_eq_c(tt_json_get_str(w->in->previous, "phase"), "Running"));
+}
+
+static const char *phase_of(const struct writer *w)
+{
     bool is_active = awaits_containers(w);
     if (w->in->rejected_reason != NULL && !is_active) {
         return "Failed";
@@ -322,13 +337,7 @@ static const char *phase_of(const struct writer *w)
     case PLAN_ACTIVE:
         break;
     }
-    for (size_t i = pod->init_count; i < pod->main_end; i++) {
-        const struct rt_container *newest = instance(w, i, 0);
-        if (newest != NULL && newest->state != RT_CREATED) {
-            return "Running";
-        }
-    }
-    return "Pending";
+    return has_started(w) ? "Running" : "Pending";
 }
 
 static yyjson_val *previous_condition(const struct writer *w, const char *type)

@@ -232,6 +232,39 @@ static void status_lists_pending_containers(void **state)
     pod_unref(pod);
 }
 
+static void pod_is_pending_until_all_containers_have_started(void **state)
+{
+    (void)state;
+    static const char json[] =
+        "{\"metadata\":{\"uid\":\"u\",\"namespace\":\"d\",\"name\":\"p\"},\"spec\":{"
+        "\"containers\":[{\"name\":\"a\"},{\"name\":\"b\"}]}}";
+    struct rt_container running[2] = {{.id = "1",
+                                       .sandbox_id = "s",
+                                       .pod_uid = "u",
+                                       .name = "a",
+                                       .state = RT_RUNNING,
+                                       .reason = "",
+                                       .message = "",
+                                       .image_ref = "i"}};
+    running[1] = running[0];
+    running[1].name = "b";
+    const struct status_container containers[2] = {{.ready = false}};
+    struct pod *pod = NULL;
+    assert_int_equal(pod_new(TT_STR(json), &pod, NULL), TT_OK);
+    for (size_t count = 1; count <= 2; count++) {
+        const struct status_input input = {
+            .pod = pod,
+            .observed = {.containers = running, .container_count = count},
+            .containers = containers,
+            .host_ip = "10.0.0.1"};
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 1 << 16);
+        status_write(&input, &text);
+        assert_non_null(strstr(text.ptr, count == 1 ? "\"Pending\"" : "\"Running\""));
+    }
+    pod_unref(pod);
+}
+
 static void start_error_does_not_quote_an_expanded_command(void **state)
 {
     (void)state;
@@ -431,6 +464,7 @@ int main(void)
         cmocka_unit_test(status_lines_are_read_strictly),
         cmocka_unit_test(host_port_conflicts_are_detected),
         cmocka_unit_test(status_lists_pending_containers),
+        cmocka_unit_test(pod_is_pending_until_all_containers_have_started),
         cmocka_unit_test(start_error_does_not_quote_an_expanded_command),
         cmocka_unit_test(status_size_is_bounded),
         cmocka_unit_test(runtime_response_allocation_is_bounded),
