@@ -197,8 +197,7 @@ class Instances(unittest.TestCase):
         self.until("the override wins", lambda: self.all_are("Running", "db"))
         self.assertRegex(self.why("rdsinstance/db"), "wins: +Override .*\n +loses: Budget")
         self.advance(3 * HOUR)
-        wait_for("the override expires",
-                 lambda: not any(each["metadata"]["name"].startswith("over") for each in bounds()))
+        self.until("the override expires", lambda: self.all_are("Stopped", "db"))
         self.cluster.call("DELETE", f"{COST}/namespaces/default/budgets/monthly")
         self.until("only the Schedule remains", lambda: self.all_are("Running", "db") and
                    [each["source"] for each in self.listed()["db"]["bounds"]] == ["Schedule"])
