@@ -56,6 +56,8 @@ class Cost(unittest.TestCase):
         cls.offset_s = 0
         cls.step(0)
         cls.server.stop()
+        # A renewal after a step would be dated in the future, and clients would reject it.
+        cls.cluster.issue("server", "s1", "--hours", "240")
         cls.start()
         cls.ctl.ok("apply", "-f", "-", stdin=json.dumps(BOOK))
 
@@ -68,7 +70,7 @@ class Cost(unittest.TestCase):
 
     @classmethod
     def step(cls, hours):
-        """Steps the server's clock. All steps together stay within its certificate's 24 hours."""
+        """Steps the server's clock."""
         cls.offset_s += hours * 3600
         with open(f"{cls.cluster.dir}/clock.new", "w", encoding="ascii") as file:
             file.write(f"{cls.offset_s:+d}")
