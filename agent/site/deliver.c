@@ -392,7 +392,8 @@ void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text
         }
     }
     if (count > ORPHANS_NAMED_MAX) {
-        tt_buf_printf(text, " and %zu more", count - ORPHANS_NAMED_MAX);
+        tt_buf_printf(text, " and %s%zu more", count >= ORPHANS_MAX ? "at least " : "",
+                      count - ORPHANS_NAMED_MAX);
     }
 }
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/elide.h"
 #include "lib/json/json.h"
 #include "model/view/doctor/doctor_metrics.h"
 #include "model/view/doctor/doctor_quotas.h"
@@ -21,7 +22,8 @@ enum {
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
     TEXT_SIZE_MAX = 64 << 10,
-    POOLS_MAX = 100, /* tenants can create pools */
+    POOLS_MAX = 100,
+    NAMESPACE_POOLS_MAX = 10, /* so that one tenant cannot hide the pools of others */
     CA_WARN_S = 30 * 24 * 3600,
 };
 #define DISK_FREE_MIN (UINT64_C(2) << 30)
@@ -33,7 +35,13 @@ struct findings {
     yyjson_val *lease; /* the first that is not before the current node; NULL at the end */
     bool is_outage;    /* the next finding is a failure instead of a warning */
     bool is_store_checked;
-    size_t pool_count; /* pools with retained servers */
+};
+/* Counts of the pools with retained servers, which are visited by namespace. */
+struct pool_findings {
+    struct findings *findings; /* borrowed */
+    char ns[64];               /* of the previous pool */
+    size_t ns_count;           /* in that namespace */
+    size_t reported, omitted;
 };
 
 static void TT_PRINTF(3, 0)
@@ -430,10 +438,24 @@ static void check_node(struct findings *findings, yyjson_val *node)
     }
 }
 
+/* Counts a pool of namespace `ns`, and reports whether it gets its own finding. */
+static bool count_pool(struct pool_findings *pools, struct tt_str ns)
+{
+    if (!tt_str_eq_c(ns, pools->ns)) {
+        (void)snprintf(pools->ns, sizeof pools->ns, "%.*s", TT_STR_ARG(ns));
+        pools->ns_count = 0;
+    }
+    bool is_reported = pools->ns_count++ < NAMESPACE_POOLS_MAX && pools->reported < POOLS_MAX;
+    pools->reported += is_reported;
+    pools->omitted += !is_reported;
+    return is_reported;
+}
+
 /* Reports a ServerPool's retained servers, in one finding. */
 static int check_pool(void *ctx, yyjson_val *pool, struct tt_err *err)
 {
-    struct findings *findings = ctx;
+    struct pool_findings *pools = ctx;
+    struct findings *findings = pools->findings;
     struct tt_str ns = tt_json_get_str(pool, "metadata.namespace");
     struct tt_str name = tt_json_get_str(pool, "metadata.name");
     yyjson_val *member;
@@ -444,13 +466,32 @@ static int check_pool(void *ctx, yyjson_val *pool, struct tt_err *err)
         count += yyjson_is_true(yyjson_obj_get(member, "retained")) &&
                  yyjson_is_true(yyjson_obj_get(member, "hasVolumes"));
     }
-    if (count > 0 && findings->pool_count++ < POOLS_MAX) {
+    if (count > 0 && count_pool(pools, ns)) {
         add_finding(findings, "serverpool %.*s/%.*s retains %zu server%s with persistent volumes",
                     TT_STR_ARG(ns), TT_STR_ARG(name), count, count == 1 ? "" : "s");
         add_hint(findings, "copy the data, then delete each Server: "
                            "docs/guides/infrastructure/server-pool-volumes.md");
     }
     return TT_OK;
+}
+
+static void check_pools(struct findings *findings, const struct tt_view_reader *reader)
+{
+    const struct tt_view_list list = {TT_STR("infra.tutti.dev/v1"), TT_STR("serverpools"),
+                                      .mentions = TT_STR("retained")};
+    struct pool_findings pools = {.findings = findings};
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = reader->each(reader->ctx, &list, check_pool, &pools, &err);
+    if (r != TT_OK && r != TT_EFORBIDDEN) {
+        TT_AUTO_FREE char *cause = tt_err_text(&err);
+        add_finding(findings, "not all serverpools were checked for retained servers: %s", cause);
+    } else if (pools.omitted > 0) {
+        add_finding(findings, "further serverpools that retain servers: %zu", pools.omitted);
+    } else {
+        return;
+    }
+    add_hint(findings, "tuttictl get serverpools -A -o yaml");
 }
 
 /* ---- controllers ---- */
@@ -514,10 +555,7 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
         check_node(&findings, value);
     }
     if (input->reader != NULL && input->nodes != NULL) {
-        const struct tt_view_list pools = {TT_STR("infra.tutti.dev/v1"), TT_STR("serverpools"),
-                                           .mentions = TT_STR("retained")};
-        /* The caller may lack the permission. */
-        TT_IGNORE(input->reader->each(input->reader->ctx, &pools, check_pool, &findings, NULL));
+        check_pools(&findings, input->reader);
     }
 }
 

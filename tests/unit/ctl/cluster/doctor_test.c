@@ -111,6 +111,50 @@ static void metrics_above_their_thresholds_are_findings(void **state)
     }
 }
 
+/* Visits 200 pools of namespace "a" and one of "b", and then returns the code in *ctx. */
+static int visit_pools(void *ctx, const struct tt_view_list *list, tt_view_visit visit,
+                       void *visit_ctx, struct tt_err *err)
+{
+    const int *code = ctx;
+    assert_true(tt_str_eq_c(list->plural, "serverpools"));
+    for (int i = 0; i <= 200; i++) {
+        TT_AUTO_FREE char *text =
+            tt_xasprintf("{\"metadata\":{\"namespace\":\"%s\",\"name\":\"p%d\"},"
+                         "\"status\":{\"members\":[{\"retained\":true,\"hasVolumes\":true}]}}",
+                         i < 200 ? "a" : "b", i);
+        yyjson_doc *doc = yyjson_read(text, strlen(text), 0);
+        assert_int_equal(visit(visit_ctx, yyjson_doc_get_root(doc), err), TT_OK);
+        yyjson_doc_free(doc);
+    }
+    return *code == TT_OK ? TT_OK : TT_FAIL(err, *code, "the list failed");
+}
+
+static bool has_pool_finding(int code, const char *expected)
+{
+    const struct tt_view_reader reader = {.each = visit_pools, .ctx = &code};
+    yyjson_doc *nodes = yyjson_read("[]", 2, 0);
+    const struct tt_doctor_input input = {.nodes = yyjson_doc_get_root(nodes), .reader = &reader};
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, GOLDEN_SIZE_MAX);
+    tt_doctor_write(&input, &text);
+    yyjson_doc_free(nodes);
+    return tt_str_find_str(tt_buf_view(&text), tt_str_c(expected)) >= 0;
+}
+
+static void one_namespace_cannot_hide_the_pools_of_another(void **state)
+{
+    (void)state;
+    assert_true(has_pool_finding(TT_OK, "serverpool b/p200 retains"));
+    assert_true(has_pool_finding(TT_OK, "that retain servers: 190"));
+}
+
+static void a_failed_list_of_pools_is_a_finding_unless_forbidden(void **state)
+{
+    (void)state;
+    assert_true(has_pool_finding(TT_ETOOLARGE, "the list failed"));
+    assert_false(has_pool_finding(TT_EFORBIDDEN, "the list failed"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -119,6 +163,8 @@ int main(void)
         cmocka_unit_test(findings_suggest_next_command),
         cmocka_unit_test(leaderless_cluster_reports_what_is_missing),
         cmocka_unit_test(metric_names_of_previous_release_are_read),
+        cmocka_unit_test(one_namespace_cannot_hide_the_pools_of_another),
+        cmocka_unit_test(a_failed_list_of_pools_is_a_finding_unless_forbidden),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
