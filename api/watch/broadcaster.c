@@ -5,8 +5,8 @@
  * returns the watch to catching and blocks it until drained; missed events are reread from history.
  * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
  * not stall the loop.
- * Compacted history ends a watch with ERROR 410, unless the collection is unchanged (ADR 0622). The
- * expired scan (store/scan.h) of a tenant's slow listing also ends it.
+ * Compacted history ends a watch with ERROR 410, as does the expired scan (store/scan.h) of a
+ * tenant's slow listing, unless the collection is unchanged (ADR 0622).
  * Being blocked for STALL_MS ends it with a final BOOKMARK. A watch that is
  * cancelled during a list traversal is freed afterwards. */
 #include "api/watch/broadcaster.h"
@@ -308,13 +308,23 @@ static int seek_after(const struct tt_version *version, uint64_t revision,
     return tt_history_seek(version, revision, ret_cursor, err);
 }
 
+/* Advances the watch to `version` if its collection has not changed. Returns whether it did. */
+static bool skip_unchanged(struct tt_watch *watch, const struct tt_version *version)
+{
+    if (watch->sink.is_unchanged == NULL ||
+        !watch->sink.is_unchanged(watch->sink.ctx, version, watch->bucket->keys, watch->sent)) {
+        return false;
+    }
+    watch->sent = tt_version_revision(version);
+    return true;
+}
+
 /* Seeks to the changes that the watch has not processed. */
 static int seek_unsent(struct tt_watch *watch, const struct tt_version *version,
                        struct tt_history_cursor *ret_cursor, struct tt_err *err)
 {
-    if (watch->sent < tt_version_compacted(version) && watch->sink.is_unchanged != NULL &&
-        watch->sink.is_unchanged(watch->sink.ctx, version, watch->bucket->keys, watch->sent)) {
-        watch->sent = tt_version_revision(version);
+    if (watch->sent < tt_version_compacted(version)) {
+        (void)skip_unchanged(watch, version); /* otherwise, the seek fails */
     }
     return seek_after(version, watch->sent, ret_cursor, err);
 }
@@ -605,17 +615,9 @@ static int seek_start(struct tt_watch *watch, const struct tt_watch_config *conf
         tt_version_unref(version);
         return r;
     }
-    TT_AUTO_BUF struct tt_buf to;
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX + 1);
-    struct tt_str from = watch->bucket->keys;
-    if (tt_str_ends(from, TT_STR("/"))) {
-        tt_key_prefix_end(from, &to);
-    } else {
-        tt_buf_str(&to, from);
-        tt_buf_char(&to, '\0');
-    }
+    struct tt_str keys = watch->bucket->keys;
     watch->sent = watch->list_revision = tt_version_revision(config->version);
-    return tt_scan_new(config->version, from, tt_buf_view(&to), 0, &watch->scan, err);
+    return watch_scope_scan(keys, config->version, keys, &watch->scan, err);
 }
 
 static int join(struct tt_watch *watch, const struct tt_watch_config *config, struct tt_err *err)
@@ -732,11 +734,21 @@ static bool is_bookmark_due(const struct tt_watch *watch, uint64_t now_ms)
                watch->resume_revision - broadcaster->compacted;
 }
 
+/* Continues the listing in `version`, and releases the previous one. Returns false on failure. */
+static bool reopen_scan(struct tt_watch *watch, struct tt_version *version)
+{
+    TT_AUTO(tt_scan) previous = TT_TAKE(watch->scan);
+    const struct tt_item *next = watch->pending ? TT_TAKE(watch->pending) : tt_scan_next(previous);
+    struct tt_str from = next != NULL ? next->key : TT_STR("");
+    return watch_scope_scan(watch->bucket->keys, version, from, &watch->scan, NULL) == TT_OK;
+}
+
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 {
     if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms) {
         TT_AUTO(tt_version) newest = tt_store_version(watch->broadcaster->store);
-        if (tt_scan_is_expired(watch->scan, newest)) {
+        if (tt_scan_is_expired(watch->scan, newest) &&
+            !(skip_unchanged(watch, newest) && reopen_scan(watch, newest))) {
             expire(watch, tt_version_compacted(newest));
             return;
         }

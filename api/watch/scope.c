@@ -33,3 +33,18 @@ int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, s
     }
     return r;
 }
+
+int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_str from,
+                     struct tt_scan **ret_scan, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf end;
+    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX + 1);
+    if (tt_str_ends(keys, TT_STR("/"))) {
+        tt_key_prefix_end(keys, &end);
+    } else {
+        tt_buf_str(&end, keys);
+        tt_buf_char(&end, '\0');
+    }
+    struct tt_str to = tt_buf_view(&end);
+    return tt_scan_new(version, from.len > 0 ? from : to, to, 0, ret_scan, err);
+}

@@ -2,11 +2,12 @@
  *
  * Ownership: the caller owns the buffers.
  * Thread: any.
- * Errors: those of model/object/keys.h. */
+ * Errors: those of model/object/keys.h and tt_scan_new. */
 #ifndef API_WATCH_SCOPE_H
 #define API_WATCH_SCOPE_H
 
 #include "api/watch/event.h"
+#include "store/version.h"
 
 /* Completes the scope of one node's pods in all namespaces: "o/core/pods/", a NUL and the node
  * name. */
@@ -15,5 +16,9 @@ void watch_scope_add_node(struct tt_buf *scope, struct tt_str node);
  * scope is dropped, so large objects are not parsed just for their name. */
 int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, struct tt_str ns,
                       struct tt_buf *scope, struct tt_err *err) TT_MUST_USE;
+/* Opens a scan of the key or key prefix `keys` that starts at the key `from`. If `from` is empty,
+ * the scan is at its end. The caller owns the scan. */
+int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_str from,
+                     struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -10,6 +10,7 @@ import api_test
 from api_test import CONFIGMAPS
 from cluster import HANG_S, wait_for
 
+OTHER_MAPS = "/api/v1/namespaces/kube-public/configmaps"
 SECRETS = "/api/v1/namespaces/default/secrets"
 
 
@@ -48,16 +49,26 @@ class SlowLists(api_test.ApiTest):
         self.call("GET", f"{CONFIGMAPS}?watch=true&resourceVersion={newest}&timeoutSeconds=1")
         self.server.compact(newest)
 
-    def test_compaction_aborts_a_tenants_slow_list(self):
+    def test_compaction_aborts_a_tenants_slow_list_of_a_changed_collection(self):
         """An open list retains every object that is replaced meanwhile."""
         for i in range(12):
             self.create(f"big{i}", a="x" * 900_000)
+            metadata = {"name": f"big{i:02}", "labels": {"size": "big"}}
+            body = {"metadata": metadata, "data": {"a": "x" * 900_000}}
+            self.assertEqual(self.call("POST", OTHER_MAPS, body).code, 201)
+        small = [f"small{i:02}" for i in range(60)]  # enough objects for a label index
+        for name in small:
+            self.assertEqual(self.call("POST", OTHER_MAPS, {"metadata": {"name": name}}).code, 201)
+        unchanged = [self.begin("reader", OTHER_MAPS + q) for q in ("", "?labelSelector=size=big")]
         admin, tenant = self.begin("admin"), self.begin("reader")
         self.compact("later")
         aborted = 'tutti_api_requests_total{verb="list",code="0"}'
         wait_for("the abort", lambda: aborted in self.call("GET", "/metrics").text, HANG_S, 0.2)
         self.assertIn(b"big11", admin.read())
         self.assertRaises((http.client.HTTPException, OSError), tenant.read)
+        for response, rest in zip(unchanged, (small, [])):
+            names = [item["metadata"]["name"] for item in json.load(response)["items"]]
+            self.assertEqual(names, [f"big{i:02}" for i in range(12)] + rest)
 
     def test_pages_and_watches_of_an_unchanged_collection_survive_compaction(self):
         for i in range(3):

@@ -15,8 +15,8 @@
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
  * the current revision. A tenant's slow stream is aborted once its scan has expired
- * (store/scan.h), which bounds what the pinned versions retain together. The token of an unchanged
- * collection survives a compaction (ADR 0622). */
+ * (store/scan.h), which bounds what the pinned versions retain together. Neither applies while the
+ * collection is unchanged (ADR 0622). */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
@@ -703,6 +703,31 @@ static int lister_open(struct tt_api_worker *worker, void **ret_state, struct tt
     return TT_OK;
 }
 
+/* Continues the list of an unchanged collection in `version`, and releases the previous one.
+ * Returns false if the list cannot continue. A newestFirst page borrows all its items. */
+static bool reopen_scan(struct list_op *op, struct tt_version *version)
+{
+    if (op->newest != NULL || !is_unchanged(op, version)) {
+        return false;
+    }
+    bool is_pending = op->pending != NULL;
+    struct tt_str from = op->from; /* candidates keep their own position, and are never pending */
+    struct tt_scan *scan;
+    if (op->found == NULL) {
+        const struct tt_item *next = next_item(op);
+        from = next != NULL ? next->key : op->to;
+    }
+    if (tt_scan_new(version, from, op->to, 0, &scan, NULL) != TT_OK) {
+        return false;
+    }
+    tt_scan_free(op->scan);
+    op->scan = scan;
+    op->version = version;
+    op->at_revision = 0;
+    op->pending = is_pending ? tt_scan_next(scan) : NULL;
+    return true;
+}
+
 static void lister_tick(void *state, struct tt_version *version)
 {
     struct lister *lister = state;
@@ -710,9 +735,10 @@ static void lister_tick(void *state, struct tt_version *version)
     tt_change_tracker_tick(lister->worker->api->changes, version, now_ms);
     for (struct tt_list *node = lister->streams.next, *next; node != &lister->streams;
          node = next) {
-        const struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);
+        struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);
         next = node->next;
-        if (now_ms >= op->slow_ms && tt_scan_is_expired(op->scan, version)) {
+        if (now_ms >= op->slow_ms && tt_scan_is_expired(op->scan, version) &&
+            !reopen_scan(op, version)) {
             api_stream_abort(op->rq);
         }
     }

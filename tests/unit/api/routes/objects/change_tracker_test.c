@@ -1,4 +1,4 @@
-/* Tests the change tracker. */
+/* Tests the change tracker, and the watches that it lets continue after a compaction. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "api/serve/history/change_tracker.h"
+#include "api/watch/broadcaster.h"
+#include "base/cpu_share.h"
 #include "tests/support/store_fixture.h"
 
 #define MAPS "o/core/configmaps/"
@@ -15,6 +17,7 @@ struct bench {
     struct store_fixture fixture;
     struct tt_change_tracker *tracker;
     uint64_t now_ms;
+    unsigned events, events_max; /* that the watch has sent, and that its client accepts */
 };
 
 static int setup(void **state)
@@ -104,6 +107,79 @@ static void a_snapshot_installation_counts_as_a_change(void **state)
     assert_false(is_unchanged(bench, MAPS "a/", revision));
 }
 
+static int client_write(void *ctx, const struct tt_http_part *part, bool last)
+{
+    struct bench *bench = ctx;
+    assert_false(last);
+    if (bench->events == bench->events_max) {
+        return TT_EBUSY;
+    }
+    bench->events++;
+    part->release(part->owner);
+    return TT_OK;
+}
+
+static bool client_is_unchanged(void *ctx, const struct tt_version *version, struct tt_str scope,
+                                uint64_t revision)
+{
+    return tt_change_tracker_is_unchanged(((struct bench *)ctx)->tracker, version, scope, revision);
+}
+
+static void client_ended(void *ctx)
+{
+    assert_null(ctx); /* the watch must not end */
+}
+
+static uint64_t bench_ns(void *ctx)
+{
+    return ((struct bench *)ctx)->now_ms * 1000000;
+}
+
+static void slow_initial_events_survive_compaction(void **state)
+{
+    enum { OBJECTS = 10 };
+    struct bench *bench = *state;
+    const struct tt_clock clock = {bench_ns, bench_ns, bench};
+    struct tt_cpu_share *cpu = tt_cpu_share_new(&clock, 10);
+    struct tt_broadcaster *broadcaster =
+        tt_broadcaster_new(bench->fixture.store, NULL, &clock, cpu, 0);
+    struct tt_registry *registry;
+    struct tt_watch *watch;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    for (int i = 0; i < OBJECTS; i++) {
+        TT_AUTO_FREE char *key = tt_xasprintf(MAPS "a/%d", i);
+        (void)put(bench, key);
+    }
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    const struct tt_watch_config config = {
+        .kinds = kinds,
+        .kind = tt_kinds_resource(kinds, TT_STR(""), TT_STR("v1"), TT_STR("configmaps")),
+        .ns = TT_STR("a"),
+        .start = TT_WATCH_LIST_FIRST,
+        .version = tt_store_version(bench->fixture.store),
+        .client = TT_STR("u"),
+        .account = tt_cpu_account(TT_STR("a")),
+        .sink = {.write = client_write,
+                 .ended = client_ended,
+                 .is_unchanged = client_is_unchanged,
+                 .ctx = bench}};
+    assert_int_equal(tt_watch_start(broadcaster, &config, &watch, NULL), TT_OK);
+    tt_version_unref(config.version);
+    tt_watch_run(watch);
+    while (bench->events_max++ <= OBJECTS) {
+        churn(bench);
+        tt_broadcaster_tick(broadcaster, bench->now_ms);
+        tt_watch_drained(watch);
+        (void)tt_broadcaster_work(broadcaster);
+    }
+    assert_int_equal(bench->events, OBJECTS);
+    assert_true(tt_watch_is_visited(watch));
+    tt_broadcaster_free(broadcaster);
+    tt_kinds_unref(kinds);
+    tt_registry_free(registry);
+    tt_cpu_share_free(cpu);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
@@ -112,6 +188,7 @@ int main(void)
         TEST(revisions_expire_within_five_minutes),
         TEST(unread_revisions_count_as_changes),
         TEST(a_snapshot_installation_counts_as_a_change),
+        TEST(slow_initial_events_survive_compaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
