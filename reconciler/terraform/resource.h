@@ -69,8 +69,16 @@ bool resource_record_provider(struct resource_pass *res) TT_MUST_USE;
  * res->pass. */
 bool resource_has_same_provider(const struct resource_pass *res);
 /* Sets res->is_provider_changed, and adjusts res->state to block the next action, if the resource
- * is missing or would be replaced since its Provider changed. Requires res->pass. */
+ * is missing or would be replaced, or a data source has another result, since its Provider
+ * changed. Requires res->pass. */
 void resource_check_provider(struct resource_pass *res);
+/* Reports whether the object represents a data source. */
+bool resource_is_data(const struct resource_pass *res);
+/* Reports whether a data source keeps its published attributes in spite of the last read. */
+bool resource_keeps_attributes(const struct resource_pass *res);
+/* Records the Provider of a data source's successful read in the status, or reports a held result
+ * as drift. Returns false if the arena is full. */
+bool resource_record_read(struct resource_pass *res) TT_MUST_USE;
 /* Returns the explanation for res->is_provider_changed. */
 struct tt_str resource_provider_message(const struct resource_pass *res);
 

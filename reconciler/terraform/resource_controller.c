@@ -125,11 +125,6 @@ static enum resource_pending pending(const struct resource_pass *res)
                                             : PENDING_NOTHING;
 }
 
-static bool is_data(const struct resource_pass *res)
-{
-    return tt_str_starts(tt_view_str(&res->view, "spec.type"), TT_STR(TF_DATA_PREFIX));
-}
-
 /* Returns the provider's error if the resource exists but its create failed (it is tainted),
  * otherwise "". A refresh cannot detect this. Replacing or importing the resource clears it. */
 static struct tt_str taint_of(const struct resource_pass *res)
@@ -209,7 +204,7 @@ static void evaluate(struct resource_pass *res)
     bool was_unconfirmed = yyjson_is_true(yyjson_obj_get(res->run.request, "unsure"));
     res->state = (struct resource_state){
         .is_deleting = tt_view_is_deleting(&res->view),
-        .is_retained = is_data(res) || field_equals(res, "spec.deletionPolicy", "Retain"),
+        .is_retained = resource_is_data(res) || field_equals(res, "spec.deletionPolicy", "Retain"),
         .exists = res->tf_state.len > 0,
         .existed = res->lost_state.len > 0,
         .is_unconfirmed = res->tf_state.len == 0 && (is_lost || was_unconfirmed),
@@ -322,7 +317,7 @@ static int report_retained(struct resource_pass *res, struct tt_err *err)
 static int release(struct resource_pass *res, struct tt_err *err)
 {
     bool may_exist = res->state.exists || res->state.existed || res->state.is_unconfirmed;
-    if (res->state.is_retained && may_exist && !is_data(res) &&
+    if (res->state.is_retained && may_exist && !resource_is_data(res) &&
         tt_retention_is_counted(res->pass->version, &res->view.ref)) {
         return report_retained(res, err);
     }
@@ -477,8 +472,8 @@ static bool write_drift(struct resource_pass *res)
     size_t i, n;
     yyjson_val *name, *changes = yyjson_obj_get(res->run.result, "changes");
     bool is_drift = action != TT_DRIFT_ACTION_NONE && action != TT_DRIFT_ACTION_APPLY, ok = true;
-    if (!res->state.has_succeeded || is_data(res)) {
-        return true;
+    if (!res->state.has_succeeded || resource_is_data(res)) {
+        return !res->state.has_succeeded || resource_record_read(res);
     }
     if (action == TT_DRIFT_ACTION_NONE) {
         ok = tt_drift_set_applied(res->pass, &res->view, &res->object, configuration_of(res));
@@ -515,7 +510,7 @@ static int update_status(struct resource_pass *res, struct tt_err *err)
     const struct tt_condition ready = ready_condition(res);
     bool ok = tt_json_set(doc, res->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));
-    if (ok && res->run.result != NULL && yyjson_is_obj(res->run.result)) {
+    if (ok && yyjson_is_obj(res->run.result) && !resource_keeps_attributes(res)) {
         ok = copy_result(res, "attributes", "status.attributes") &&
              copy_result(res, "sensitiveVersion", "status.sensitiveVersion") &&
              copy_result(res, "changes", "status.changes") &&
@@ -590,7 +585,7 @@ static int act(struct resource_pass *res, struct tt_err *err)
     }
     switch (resource_decide(&res->state)) {
     case RESOURCE_REFRESH:
-        return run(res, is_data(res) ? "read" : "look", err);
+        return run(res, resource_is_data(res) ? "read" : "look", err);
     case RESOURCE_APPLY:
         return change(res, "apply", err);
     case RESOURCE_DELETE:

@@ -3,10 +3,18 @@
  *
  *   providerHash        the hash of the Provider for this run
  *   foundProviderHash   that of the last run that found the resource and planned no replacement
- *   missing             the last successful refresh did not find the resource */
+ *   missing             the last successful refresh did not find the resource
+ *
+ * A data source records the hash for its published attributes in status.appliedHash (ADR 0641). */
 #include "base/hash.h"
 #include "model/object/repair.h"
 #include "reconciler/terraform/resource.h"
+#include "reconciler/terraform/schema.h"
+
+bool resource_is_data(const struct resource_pass *res)
+{
+    return tt_str_starts(tt_view_str(&res->view, "spec.type"), TT_STR(TF_DATA_PREFIX));
+}
 
 static uint64_t secret_revision(const struct resource_pass *res, yyjson_val *entry)
 {
@@ -40,7 +48,8 @@ static int64_t provider_hash(const struct resource_pass *res)
     }
     yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.secrets"), i, count, entry)
     {
-        hash += secret_revision(res, entry);
+        /* Some results, such as the caller's identity, change with each rotation. */
+        hash += resource_is_data(res) ? 0 : secret_revision(res, entry);
     }
     return (int64_t)(hash % INT64_MAX) + 1;
 }
@@ -98,12 +107,71 @@ static bool must_find(const struct resource_pass *res)
                                resource_is_exposed(res, tt_view_str(&res->view, "spec.type")));
 }
 
+/* Returns the hash of the Provider that the last read of a data source used. */
+static struct tt_str read_hash(const struct resource_pass *res)
+{
+    return tt_drift_text(res->pass, yyjson_obj_get(res->run.request, "providerHash"));
+}
+
+/* Reports whether a data source has published attributes for its current spec. */
+static bool is_published(const struct resource_pass *res)
+{
+    return tt_view_i64(&res->view, "status.appliedGeneration", 0) ==
+           tt_view_i64(&res->view, "metadata.generation", -1);
+}
+
+/* Reports whether the last read changes a published attribute, and adds their names to `drift`
+ * unless it is NULL. Ignores new attributes, which a provider upgrade can add. */
+static bool changes_attributes(const struct resource_pass *res, struct tt_drift *drift)
+{
+    yyjson_val *read = yyjson_obj_get(res->run.result, "attributes"), *name, *old;
+    bool is_changed = false;
+    size_t i, count;
+    yyjson_obj_foreach(tt_json_get(res->view.root, "status.attributes"), i, count, name, old)
+    {
+        yyjson_val *now = yyjson_obj_get(read, yyjson_get_str(name));
+        if (now == NULL ? !yyjson_is_null(old) : !tt_json_iequal(old, now)) {
+            is_changed |=
+                drift == NULL || tt_drift_add(drift, tt_json_str_of(name), TT_STR(""), TT_STR(""));
+        }
+    }
+    return is_changed;
+}
+
+static bool is_read_held(const struct resource_pass *res)
+{
+    return res->state.has_succeeded && is_published(res) &&
+           !tt_str_eq(read_hash(res), tt_view_str(&res->view, "status.appliedHash")) &&
+           !tt_repair_is_requested(res->view.root) && changes_attributes(res, NULL);
+}
+
+bool resource_keeps_attributes(const struct resource_pass *res)
+{
+    return resource_is_data(res) && is_published(res) &&
+           (res->is_provider_changed || !res->state.has_succeeded);
+}
+
+bool resource_record_read(struct resource_pass *res)
+{
+    yyjson_mut_doc *doc = res->object.doc;
+    struct tt_drift drift = {.doc = doc};
+    int64_t generation = tt_view_i64(&res->view, "metadata.generation", 0);
+    bool ok = res->is_provider_changed
+                  ? changes_attributes(res, &drift)
+                  : tt_json_set_str(doc, res->object.root, "status.appliedHash", read_hash(res)) &&
+                        tt_json_set(doc, res->object.root, "status.appliedGeneration",
+                                    yyjson_mut_sint(doc, generation));
+    return ok && tt_drift_write(res->pass, &res->view, &res->object, &drift);
+}
+
 void resource_check_provider(struct resource_pass *res)
 {
     struct resource_state *state = &res->state;
     bool may_replace =
         state->may_replace || yyjson_is_true(yyjson_obj_get(res->run.request, "mayReplace"));
-    if (state->is_deleting) {
+    if (resource_is_data(res)) {
+        res->is_provider_changed = is_read_held(res);
+    } else if (state->is_deleting) {
         state->must_find = has_changed(res) && must_find(res);
         res->is_provider_changed = state->must_find;
     } else if ((state->existed || (may_replace && plans_replacement(res))) && has_changed(res)) {
@@ -116,6 +184,11 @@ void resource_check_provider(struct resource_pass *res)
 
 struct tt_str resource_provider_message(const struct resource_pass *res)
 {
+    if (resource_is_data(res)) {
+        return TT_STR("the data source has another result after its Provider changed: revert that "
+                      "change, or run \"tuttictl drift --repair\" to accept the result, which may "
+                      "replace the resources that use it");
+    }
     if (res->state.is_deleting) {
         return TT_STR("the resource was not found after its Provider changed, and may still exist: "
                       "revert that change to delete it, or set spec.deletionPolicy: Retain to "

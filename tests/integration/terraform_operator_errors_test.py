@@ -98,6 +98,33 @@ class OperatorErrors(ProvidersTest):
         self.cluster.ctl("drift", "--repair")
         wait_for("the repair", lambda: all(self.read(f"west/{name}") == "edited" for name in names))
 
+    def test_a_changed_provider_changes_a_data_source_only_on_request(self):
+        def resource(name, kind, **spec):
+            return {"name": name, "object": {"apiVersion": "terraform.tutti.dev/v1", "kind": kind,
+                                             "spec": spec}}  # fmt: skip
+
+        os.mkdir(f"{self.files}/south")
+        self.write("zone", "disk-north")
+        self.write("south/zone", "disk-south")
+        self.provide("fixture", [], "lookup", configuration={"folder": self.files}, secrets=[TOKEN])
+        self.cluster.call("POST", STACKS, stack(
+            "zoned",
+            resource("zone", "DataFixtureFile", provider="lookup", arguments={"name": "zone"}),
+            resource("disk", "FixtureFile", provider="fixture", replace="WhenNeeded", arguments={
+                "name": "${zone.status.attributes.content}", "content": "data"})), codes=(201,))
+        wait_for("the resource", lambda: self.read("disk-north"))
+        for folder, expected in (("/south", CHANGED), ("", ("True", "Synced")),
+                                 ("/missing", ("False", "Failed")), ("/south", CHANGED)):
+            self.cluster.call("PATCH", "/apis/infra.tutti.dev/v1/providers/lookup",
+                              {"spec": {"configuration": {"folder": self.files + folder}}}, MERGE)
+            wait_for(str(expected), lambda: not self.read("disk-north") or
+                     self.ready("datafixturefiles/zone") == expected)  # fmt: skip
+            self.assertEqual(self.read("disk-north"), "data")
+            attributes = self.status("datafixturefiles/zone")["attributes"]
+            self.assertEqual(attributes["content"], "disk-north")
+        self.cluster.ctl("drift", "--repair")
+        wait_for("the replacement", lambda: self.read("disk-south"))
+
     def test_deletion_waits_for_the_previous_provider(self):
         self.provide_account("east")
         paths = [self.make("FixtureFile", name, {"name": name, "content": "data"}, provider="east")
