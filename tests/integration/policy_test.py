@@ -427,6 +427,35 @@ class Plans(Base):
         self.await_stack("s", "PlanDenied")
         self.assertEqual(self.names(f"{self.apps}/deployments"), set())
 
+    def test_deleted_policy_does_not_release_a_destructive_plan(self):
+        self.policy("keep", "plan.summary.delete == 0")
+        for name in "st":
+            self.call("POST", self.stacks, stack(name, config_map(name, {})), code=201)
+            self.await_stack(name)
+        self.edit(stack("s", config_map("other", {})))
+        self.call("DELETE", f"{self.stacks}/t")
+
+        def await_both(reason):
+            def is_stopped():
+                self.assertLessEqual(set("st"), self.names(self.maps))
+                return all(reason in str(self.call("GET", f"{self.stacks}/{n}")) for n in "st")
+
+            wait_for(reason, is_stopped)
+
+        await_both("PlanDenied")
+        self.call("DELETE", f"{POLICY}/planpolicies/keep")
+        await_both("AwaitingApproval")
+        self.policy("keep", "plan.summary.delete == 0")
+        await_both("PlanDenied")
+        self.assertEqual(self.names(self.approvals), set())
+        self.call("DELETE", f"{POLICY}/planpolicies/keep")
+        self.edit(stack("s", config_map("unrelated", {})))
+        self.decide("s", "Approved")
+        self.exempt("teardown", "keep", kinds=["Stack"], names=["t"])
+        wait_for("the deletions", lambda: not set("st") & self.names(self.maps))
+        self.edit(stack("s", config_map("later", {})))
+        self.await_stack("s")
+
     def test_broken_policy_stops_stacks_until_it_is_deleted(self):
         self.create(f"{POLICY}/planpolicies", "p", 422, spec={"validations": [{"expression": "x"}]})
         self.policy("broken", "plan.typo == 1")

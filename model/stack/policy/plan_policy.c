@@ -23,6 +23,22 @@ static int read_json(struct tt_arena *arena, const struct tt_item *item, yyjson_
     return r;
 }
 
+int tt_plan_is_exempt(const struct tt_plan_subject *subject, yyjson_val *policy,
+                      bool *ret_is_exempt, struct tt_err *err)
+{
+    yyjson_mut_doc *labels = NULL;
+    int r = subject->labels != NULL ? tt_json_mutable(subject->arena, subject->labels, &labels, err)
+                                    : TT_OK;
+    const struct tt_exception_query query = {.policy = tt_json_get_str(policy, "metadata.name"),
+                                             .kind = TT_STR("Stack"),
+                                             .ns = subject->stack.ns,
+                                             .name = subject->stack.name,
+                                             .labels = yyjson_mut_doc_get_root(labels),
+                                             .now_ms = subject->now_ms};
+    *ret_is_exempt = tt_exceptions_find(subject->version, &query).len > 0;
+    return r;
+}
+
 static int applies(const struct tt_plan_subject *subject, yyjson_val *policy, bool *ret_applies,
                    struct tt_err *err)
 {
@@ -31,23 +47,15 @@ static int applies(const struct tt_plan_subject *subject, yyjson_val *policy, bo
                                       subject->stack.ns};
     yyjson_val *terms = tt_json_get(policy, "spec.namespaceSelector"), *ns = NULL;
     const struct tt_label_selector *selector = NULL;
-    yyjson_mut_doc *labels = NULL;
+    bool is_exempt = false;
     int r =
         terms != NULL ? read_json(subject->arena, tt_world_item(&world, &ref), &ns, err) : TT_OK;
-    if (r == TT_OK && subject->labels != NULL) {
-        r = tt_json_mutable(subject->arena, subject->labels, &labels, err);
-    }
-    const struct tt_exception_query query = {.policy = tt_json_get_str(policy, "metadata.name"),
-                                             .kind = TT_STR("Stack"),
-                                             .ns = subject->stack.ns,
-                                             .name = subject->stack.name,
-                                             .labels = yyjson_mut_doc_get_root(labels),
-                                             .now_ms = subject->now_ms};
+    r = r == TT_OK ? tt_plan_is_exempt(subject, policy, &is_exempt, err) : r;
     /* A selector that cannot be read selects everything. */
     *ret_applies = (terms == NULL ||
                     tt_label_selector_ifrom(subject->arena, terms, &selector, NULL) != TT_OK ||
                     tt_label_selector_imatch(selector, tt_json_get(ns, "metadata.labels"))) &&
-                   tt_exceptions_find(subject->version, &query).len == 0;
+                   !is_exempt;
     return r;
 }
 

@@ -26,6 +26,9 @@ struct tt_plan_policy {
     struct tt_str violation; /* the messages of the failed validations, or "" */
 };
 
+/* Sets *ret_is_exempt to whether a PolicyException exempts the Stack from the policy. */
+int tt_plan_is_exempt(const struct tt_plan_subject *subject, yyjson_val *policy,
+                      bool *ret_is_exempt, struct tt_err *err) TT_MUST_USE;
 /* Lists the PlanPolicies that select the Stack's namespace, except those from which a
  * PolicyException exempts the Stack. A missing or invalid namespaceSelector selects all. *ret_first
  * is NULL if there are none. */

@@ -24,6 +24,7 @@
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/prices.h"
+#include "reconciler/infrastructure/stack/stack_blocked.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, RETRY_MS = 30000, LISTED_MAX = 100 };
@@ -717,9 +718,14 @@ int stack_check_plan(struct stack_pass *stack, struct tt_identity *identity, str
     struct tt_err cause;
     tt_err_init(&cause);
     int r = tt_plan_policies_select(&gate.subject, &gate.policies, &cause);
+    r = r ? r : stack_add_fallback_policies(stack->pass, &gate.subject, &gate.policies, &cause);
     if (r == TT_OK && gate.policies != NULL && !is_namespace_deleted(stack)) {
         tt_arena_hold_secret(arena);
         r = decide(&gate, &cause);
+    }
+    if (r == TT_OK) {
+        r = stack_record_blocking_policies(
+            stack->pass, &gate.subject, stack->plan_reason != NULL ? gate.policies : NULL, &cause);
     }
     if (r == TT_EBUSY || r == TT_EPENDING) {
         *err = cause;
