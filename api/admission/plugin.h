@@ -67,6 +67,7 @@ struct tt_admission_plugin {
     X(admission_service_plugin)                                                                    \
     X(admission_service_address_plugin)                                                            \
     X(admission_virtual_host_plugin)                                                               \
+    X(admission_load_balancer_plugin)                                                              \
     X(admission_address_pool_plugin)                                                               \
     X(admission_ingress_plugin)                                                                    \
     X(admission_storage_protection_plugin)                                                         \

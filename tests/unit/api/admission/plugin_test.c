@@ -106,6 +106,7 @@ static const struct {
     {"StateMachine", NULL},
     /* Their plugins authorize no field that a manifest can restore. */
     {"Activator", NULL},
+    {"LoadBalancer", NULL},
     {"AddressPool", NULL},
     {"CredentialClaim", NULL},
     {"CredentialLease", NULL},
