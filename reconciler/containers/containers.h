@@ -32,6 +32,8 @@ struct tt_controller *tt_scheduler_controller_new(void);
 struct tt_controller *tt_volume_controller_new(void);
 /* Creates the controller that creates the claims of pods' generic ephemeral volumes. */
 struct tt_controller *tt_ephemeral_controller_new(void);
+/* Creates the controller that gives unbound claims without a class the default StorageClass. */
+struct tt_controller *tt_default_class_controller_new(void);
 
 /* Creates the controller that taints unreachable and not-ready nodes, and evicts the pods that do
  * not tolerate a node's NoExecute taints. */

@@ -31,6 +31,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = allocation_gate_controller_new},
     {TT_ENGINE_MAIN, .create = tt_volume_controller_new},
     {TT_ENGINE_MAIN, .create = tt_ephemeral_controller_new},
+    {TT_ENGINE_MAIN, .create = tt_default_class_controller_new},
     {TT_ENGINE_MAIN, .create = tt_node_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_pod_cidr},
     {TT_ENGINE_MAIN, .create = tt_endpoint_controller_new},

@@ -62,7 +62,22 @@ static void keep_annotated_class(struct rule_check *ctx, yyjson_mut_val *val, yy
     }
 }
 
-/* Rejects a change of the class annotation, and of spec.volumeName once it is set. */
+/* Rejects a change of spec.storageClassName, unless the claim is unbound and has no class yet. */
+static void keep_class(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
+{
+    const struct tt_field_path spec = {.name = TT_STR("spec")};
+    yyjson_mut_val *was = tt_json_mut_get(old, "spec.storageClassName");
+    yyjson_mut_val *now = tt_json_mut_get(val, "spec.storageClassName");
+    bool is_unset = was == NULL && annotated_class(old).len == 0 &&
+                    tt_json_mut_get_str(old, "spec.volumeName").len == 0;
+    if (!is_unset && !tt_json_equal(was, now)) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &spec, "storageClassName",
+                   "Invalid value: %s: field is immutable",
+                   now != NULL ? rule_format_value(ctx, now) : "null");
+    }
+}
+
+/* Rejects a change of the class, and of spec.volumeName once it is set. */
 static void validate_claim_update(struct rule_check *ctx, yyjson_mut_val *val, yyjson_mut_val *old)
 {
     struct tt_str was = tt_json_mut_get_str(old, "spec.volumeName");
@@ -71,6 +86,7 @@ static void validate_claim_update(struct rule_check *ctx, yyjson_mut_val *val, y
         rule_cause(ctx, TT_ISSUE_FORBIDDEN, &spec, "volumeName",
                    "Forbidden: the claim is already bound to volume %.*s", TT_STR_ARG(was));
     }
+    keep_class(ctx, val, old);
     keep_annotated_class(ctx, val, old);
 }
 
