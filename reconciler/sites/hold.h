@@ -1,5 +1,5 @@
-/* Holds a mass change at a site, or the deletion of data at a site that its labels exclude
- * (excluded.h), until a user confirms it.
+/* Holds a mass change at a site, or an indirect deletion of data (indirect.h), until a user
+ * confirms it.
  *
  * The count covers the workloads of one namespace at one site that would be deleted, stopped or
  * have their pods replaced. The user confirms a checksum of the site's whole desired state for the
@@ -20,24 +20,30 @@
 /* Prefix of the Site annotation, completed by a namespace, that holds the confirmed checksum. */
 #define HOLD_CONFIRM "confirm.site.tutti.dev/"
 
+struct tt_item;
+
 enum { HOLD_CODE_SIZE = 9 };
 struct hold {
-    struct tt_str site;        /* the site's name; borrowed */
-    uint32_t total;            /* the namespace's workloads at the site */
-    uint32_t disrupted;        /* those to be deleted, stopped or replaced */
-    uint32_t checksum;         /* of the desired state; computed only if needed */
-    char code[HOLD_CODE_SIZE]; /* the checksum as text */
-    bool is_held;              /* nothing is changed in this pass */
-    bool is_withdrawal_held;   /* only permissions are withdrawn in this pass */
-    const char *excluded;      /* a Delivery whose withdrawal needs confirmation, or NULL */
-    bool keeps_dependencies;   /* the update of a workload may wait for its wave */
+    struct tt_str site;           /* the site's name; borrowed */
+    uint32_t total;               /* the namespace's workloads at the site */
+    uint32_t disrupted;           /* those to be deleted, stopped or replaced */
+    uint32_t checksum;            /* of the desired state; computed only if needed */
+    char code[HOLD_CODE_SIZE];    /* the checksum as text */
+    bool is_held;                 /* nothing is changed in this pass */
+    bool is_withdrawal_held;      /* indirect deletions wait */
+    const char *indirect;         /* a Delivery whose change needs confirmation, or NULL */
+    const struct tt_item *source; /* the hub object of a withdrawn `indirect`, or NULL */
+    bool keeps_dependencies;      /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
  * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove
  * instances of its loops and conditions. */
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether withdrawing the manifest may delete data that the hub cannot restore. */
-bool hold_deletes_data(yyjson_val *manifest);
+bool hold_deletes_data(const struct tt_kinds *kinds, yyjson_val *manifest);
+/* Reports whether updating a Stack's spec from `before` to `now` may delete or replace a stateful
+ * resource: the resource differs, or a parameter or local that it references does. */
+bool hold_changes_data(const struct tt_kinds *kinds, yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
  * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of
  * them. */

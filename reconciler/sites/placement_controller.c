@@ -146,6 +146,17 @@ static bool is_placed(const struct placement_controller *self, const struct tt_o
     return strcmp(type, "events") != 0 && tt_map_get(self->cache.types, tt_str_c(type)) != NULL;
 }
 
+/* Reports whether the object may be placed, or its deletion may release a held withdrawal. In the
+ * second case, no Placement may be left that lists its kind. */
+static bool affects_deliveries(const struct placement_controller *self,
+                               const struct tt_change *change, const struct tt_object_ref *ref)
+{
+    if (tt_map_get(self->cache.held, ref->ns) != NULL) {
+        return is_placed(self, ref) || (change->item == NULL && ref->group.len > 0);
+    }
+    return tt_index_count(self->placements, ref->ns) > 0 && is_placed(self, ref);
+}
+
 /* Enqueues the Placements of `ns` soon, and the others late, because a tenant can repeat this. */
 static void observe_revocation(const struct placement_controller *self, struct tt_str ns,
                                struct tt_observer *observer)
@@ -177,7 +188,7 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, BATCH_MS);
     } else if (tt_predicate_revokes_locally(change, ref, observer)) {
         observe_revocation(self, ref->ns, observer);
-    } else if (tt_index_count(self->placements, ref->ns) > 0 && is_placed(self, ref)) {
+    } else if (affects_deliveries(self, change, ref)) {
         tt_observe_namespace(observer, ref->ns, self->delay_ms);
     }
 }
@@ -210,6 +221,7 @@ static void init_caches(struct placement_controller *self)
     self->placements = tt_index_new("Placements", PLACEMENTS_MAX);
     self->cache = (struct placement_cache){.since_ms = self->cache.since_ms,
                                            .settled = settled_new(),
+                                           .held = tt_map_new(PLACEMENTS_MAX, NULL),
                                            .types = tt_map_new(TYPES_MAX, NULL)};
 }
 
@@ -217,6 +229,7 @@ static void free_caches(struct placement_controller *self)
 {
     tt_index_free(self->placements);
     settled_free(self->cache.settled);
+    tt_map_free(self->cache.held);
     tt_map_free(self->cache.types);
     tt_rbac_unref(self->cache.rbac);
 }

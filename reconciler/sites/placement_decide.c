@@ -16,6 +16,7 @@
  * all namespaces share the thread. */
 #include "reconciler/sites/placement_decide.h"
 
+#include "base/crc32c.h"
 #include "base/intmath.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/object/selector.h"
@@ -167,9 +168,26 @@ static int apply_override(struct decider *decider, yyjson_val *change, yyjson_va
                : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }
 
-static int override(struct decider *decider, yyjson_val *site, yyjson_val *workload,
-                    yyjson_mut_val *manifest)
+/* Adds an override of a Stack to binding->overrides. */
+static void record_override(struct placement_binding *binding, yyjson_val *change)
 {
+    yyjson_val *sites = yyjson_obj_get(change, "sites");
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    if (strcmp(binding->resource, "stacks") != 0) {
+        return;
+    }
+    tt_buf_char(&text, ' ');
+    if (sites != NULL) {
+        tt_json_write(&text, sites);
+    }
+    binding->overrides = tt_crc32c(binding->overrides, text.ptr, text.len);
+}
+
+static int override(struct decider *decider, yyjson_val *site, yyjson_val *workload,
+                    struct placement_binding *binding)
+{
+    yyjson_mut_val *manifest = binding->object;
     yyjson_val *change;
     size_t index, count;
     yyjson_arr_foreach(tt_json_get(decider->placement, "spec.overrides"), index, count, change)
@@ -178,6 +196,7 @@ static int override(struct decider *decider, yyjson_val *site, yyjson_val *workl
         int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches,
                         decider->err);
         if (r == TT_OK && matches && is_target(decider, change, manifest)) {
+            record_override(binding, change);
             r = apply_override(decider, change, workload, manifest);
         }
         if (r != TT_OK) {
@@ -396,7 +415,7 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
     const struct candidate *site = &decider->candidates[at];
     const struct tt_placed *placed = tt_placed_plural(tt_str_c(decider->type));
     bool has_pods = placed != NULL && placed->readiness == TT_PLACED_PODS;
-    const struct placement_binding binding = {
+    struct placement_binding binding = {
         .site = name_of(decider->selected[at]),
         .group = decider->kind->group,
         .plural = decider->kind->plural,
@@ -415,7 +434,7 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
                                   yyjson_mut_sint(doc, site->replicas)))) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
-    int r = override(decider, decider->selected[at], workload, binding.object);
+    int r = override(decider, decider->selected[at], workload, &binding);
     if (r != TT_OK) {
         return r;
     }

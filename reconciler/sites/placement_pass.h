@@ -17,7 +17,7 @@ struct orphan {
     struct orphan *next;
     const struct hold *hold;    /* of its site */
     const struct tt_item *item; /* the Delivery */
-    bool is_permission;         /* a Role or RoleBinding */
+    bool is_exempt; /* only a mass change holds it: a permission or a deleted workload */
 };
 /* Identifies a binding's Delivery. */
 struct location {
@@ -29,6 +29,7 @@ enum comparison {
     NOT_COMPARED = 0, /* not compared yet */
     UP_TO_DATE,       /* up to date, or nothing to deliver */
     OUT_OF_DATE,      /* must be written */
+    DELETES_DATA,     /* must be written once a user has confirmed it */
 };
 struct placement_pass {
     struct tt_pass *pass;           /* borrowed */
@@ -55,12 +56,17 @@ struct placement_pass {
     size_t pause_steps;                 /* the work of pause_keeps so far */
     struct orphan *orphans;             /* in the arena */
     const char *held;                   /* message of a held change, or NULL; in the arena */
+    bool selects_by_label;              /* some Placement has terms in spec.sites */
+    bool holds_mass_change;             /* at any site */
     bool is_over_share;                 /* an Event reports an omitted Delivery */
 };
 
 /* Returns the reference of a site's Delivery. Its namespace is empty if the arena is full. */
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name);
+/* Sets run->results for a binding that differs from its Delivery, and adds the effects of the
+ * update to the hold of its site. */
+void placement_record_update(struct placement_pass *run, size_t at, const struct tt_view *delivery);
 /* Finds the Deliveries that are no longer desired. Deletes withdrawn ones whose object the site has
  * removed, and withdraws failover substitutes whose original site is back. Keeps those of paused
  * Placements, and dependencies at a site where an update waits for its wave. Adds the others to

@@ -17,6 +17,7 @@
 #include "model/stack/inventory.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/sites/delivery_share.h"
+#include "reconciler/sites/indirect.h"
 #include "reconciler/sites/manifest.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
@@ -231,7 +232,7 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, resource: %, local: %?}}",
                       TT_IN(ref->name), TT_IN(copy), TT_IN(binding->plural), TT_IN(binding->local));
-    if (root == NULL) {
+    if (root == NULL || !indirect_set_origin(binding, doc, root)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     yyjson_mut_doc_set_root(doc, root);
@@ -251,6 +252,7 @@ static bool is_delivered(const struct tt_view *view, const struct placement_bind
 {
     yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
+           (binding->primary != NULL || indirect_has_origin(binding, view->root)) &&
            (local == sent || tt_json_iequal(local, sent)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
            placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
@@ -288,7 +290,8 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.moved"); /* may be absent */
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
-    bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy);
+    bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy) &&
+              indirect_set_origin(binding, doc, object.root);
     yyjson_val *local = binding->local;
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
@@ -389,35 +392,6 @@ static int load_delivery(struct placement_pass *run, size_t at, struct delivery 
                : r;
 }
 
-/* Counts the workload as disrupted if its pods would be replaced or removed. Replicas that move to
- * other sites, or that the site controls, do not count. */
-static void count_disrupted(struct placement_pass *run, const struct placement_binding *binding,
-                            const struct tt_view *view)
-{
-    yyjson_mut_val *pods = tt_json_mut_get(binding->object, "spec.template");
-    yyjson_val *before = tt_json_get(view->root, "spec.object");
-    if (view->item == NULL || binding->object == NULL || run->tallies[binding->placement].paused) {
-        return;
-    }
-    bool replaces_pods =
-        pods != NULL && !placement_is_same_text(tt_json_get(before, "spec.template"), pods);
-    bool may_scale_to_zero = binding->has_no_share || placement_has_local_replicas(binding->local);
-    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    hold->disrupted +=
-        replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
-}
-
-/* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave,
- * because the delivered version may still use them. */
-static void keep_dependencies(struct placement_pass *run, const struct placement_binding *binding,
-                              const struct tt_view *view)
-{
-    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    hold->keeps_dependencies |= view->item != NULL && binding->object != NULL &&
-                                binding->wave > 0 &&
-                                run->tallies[binding->placement].paused == NULL;
-}
-
 /* Reports whether the objects that precede the binding in its Stack are ready at its site. */
 static bool has_ready_needs(const struct placement_pass *run,
                             const struct placement_binding *binding)
@@ -469,9 +443,7 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
         r = tt_map_set(run->returned, delivery->ref.name, run, err);
     }
     if (!is_same) {
-        run->results[at] = OUT_OF_DATE;
-        count_disrupted(run, binding, view);
-        keep_dependencies(run, binding, view);
+        placement_record_update(run, at, view);
     }
     return r;
 }
@@ -490,11 +462,13 @@ static int compare(struct placement_pass *run, size_t at, struct delivery *deliv
 }
 
 /* Reports whether the binding's wave has started and nothing holds, pauses or precedes it. */
-static bool may_deliver(const struct placement_pass *run, const struct placement_binding *binding)
+static bool may_deliver(const struct placement_pass *run, size_t at)
 {
+    const struct placement_binding *binding = &run->bindings.items[at];
     const struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
     const struct tally *tally = &run->tallies[binding->placement];
-    return binding->wave <= tally->wave && !hold->is_held && tally->paused == NULL &&
+    bool is_held = run->results[at] == DELETES_DATA ? hold->is_withdrawal_held : hold->is_held;
+    return binding->wave <= tally->wave && !is_held && tally->paused == NULL &&
            has_ready_needs(run, binding);
 }
 
@@ -504,7 +478,7 @@ static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
     struct delivery delivery;
     bool is_new = run->results[at] == NOT_COMPARED;
     int r = is_new ? compare(run, at, &delivery, err) : TT_OK;
-    if (r != TT_OK || run->results[at] != OUT_OF_DATE || !may_deliver(run, binding)) {
+    if (r != TT_OK || run->results[at] == UP_TO_DATE || !may_deliver(run, at)) {
         return r;
     }
     r = is_new ? TT_OK : load_delivery(run, at, &delivery, err);
@@ -674,6 +648,9 @@ static int update_statuses(struct placement_pass *run, struct tt_err *err)
     int r = TT_OK;
     for (size_t i = 0; r == TT_OK && i < run->rows.placements.count; i++) {
         const struct tt_view *placement = &run->rows.placements.views[i];
+        /* Its Stack waits for it before pruning the objects whose deletion ends the hold. */
+        run->tallies[i].tolerates_hold =
+            !run->holds_mass_change && tt_stack_mark(placement->root).len > 0;
         r = tally_count(&run->tallies[i], &sites, placement->root, err);
         if (r == TT_OK && !run->bindings.exceeds_matching_limit) {
             r = tally_selected(run, placement->root, &run->tallies[i], err);
@@ -782,6 +759,11 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     run.stacks = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     int r = tt_pass_check_memory(pass, reconcile_all(&run, err), err);
     watch_kinds(cache, &run);
+    if (run.held == NULL && r == TT_OK) {
+        (void)tt_map_remove(cache->held, key); /* may be absent */
+    } else if (run.held != NULL && tt_map_set(cache->held, key, cache, NULL) != TT_OK) {
+        tt_pass_requeue_after(pass, KIND_POLL_MS);
+    }
     if (!pass->is_pending) { /* a pending pass is rerun and must be identical */
         settled_set_cursor(cache->settled, key, r == TT_EBUSY ? run.cursor : 0);
     }

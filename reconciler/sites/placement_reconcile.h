@@ -13,6 +13,7 @@
 struct placement_cache {
     uint64_t since_ms;       /* Unix time of this leader's first pass; 0: none yet */
     struct settled *settled; /* owned by the controller */
+    struct tt_map *held;     /* the set of namespaces with a held change */
     struct tt_map *types;    /* owned by the controller; tt_placed_type of the listed kinds */
     struct tt_rbac *rbac;    /* owned by the controller; for tt_pass_identity */
 };

@@ -1,6 +1,6 @@
 /* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
 #include "model/object/strategy.h"
-#include "reconciler/sites/excluded.h"
+#include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
 
@@ -12,6 +12,55 @@ struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, st
                                   .resource = TT_STR("deliveries"),
                                   .ns = tt_str_c(ns),
                                   .name = tt_str_c(name)};
+}
+
+/* ---- updates ---- */
+
+/* Counts the workload as disrupted if its pods would be replaced or removed. Replicas that move to
+ * other sites, or that the site controls, do not count. */
+static void count_disrupted(struct placement_pass *run, const struct placement_binding *binding,
+                            const struct tt_view *view)
+{
+    yyjson_mut_val *pods = tt_json_mut_get(binding->object, "spec.template");
+    yyjson_val *before = tt_json_get(view->root, "spec.object");
+    if (view->item == NULL || binding->object == NULL || run->tallies[binding->placement].paused) {
+        return;
+    }
+    bool replaces_pods =
+        pods != NULL && !placement_is_same_text(tt_json_get(before, "spec.template"), pods);
+    bool may_scale_to_zero = binding->has_no_share || placement_has_local_replicas(binding->local);
+    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
+    hold->disrupted +=
+        replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
+}
+
+/* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave,
+ * because the delivered version may still use them. */
+static void keep_dependencies(struct placement_pass *run, const struct placement_binding *binding,
+                              const struct tt_view *view)
+{
+    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
+    hold->keeps_dependencies |= view->item != NULL && binding->object != NULL &&
+                                binding->wave > 0 &&
+                                run->tallies[binding->placement].paused == NULL;
+}
+
+void placement_record_update(struct placement_pass *run, size_t at, const struct tt_view *delivery)
+{
+    const struct placement_binding *binding = &run->bindings.items[at];
+    struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
+    run->results[at] = OUT_OF_DATE;
+    count_disrupted(run, binding, delivery);
+    keep_dependencies(run, binding, delivery);
+    if (delivery->item != NULL && binding->object != NULL &&
+        strcmp(binding->resource, "stacks") == 0 &&
+        run->tallies[binding->placement].paused == NULL &&
+        !indirect_has_origin(binding, delivery->root) &&
+        hold_changes_data(run->pass->kinds, tt_json_get(delivery->root, "spec.object.spec"),
+                          yyjson_mut_obj_get(binding->object, "spec"))) {
+        run->results[at] = DELETES_DATA;
+        hold->indirect = run->locations[at].ref.name.ptr;
+    }
 }
 
 /* ---- obsolete Deliveries ---- */
@@ -30,7 +79,7 @@ static bool is_workload(const struct placement_pass *run, const struct tt_view *
     return placed == NULL || placed->is_workload;
 }
 
-/* Reports whether a workload can depend on the object. Roles and RoleBindings are excluded, so that
+/* Reports whether a workload can depend on the object. Roles and RoleBindings are indirect, so that
  * a blocked rollout does not delay a revocation. */
 static bool may_be_dependency(const struct placement_pass *run, const struct tt_view *view)
 {
@@ -64,29 +113,46 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
     return r;
 }
 
-/* Sets hold->excluded if the site's labels cause the withdrawal, and either data would be deleted
- * or the Site was recreated without labels, as by a repeated invitation. */
-static int check_excluded(struct excluded *excluded, const struct tt_view *view, struct hold *hold,
-                          struct tt_err *err)
+/* Reports whether the Site was recreated without labels after the Delivery, as by a repeated
+ * invitation, and now gets nothing from a Placement that selects sites by label. */
+static bool has_lost_labels(const struct placement_pass *run, const struct hold *hold,
+                            const struct tt_item *delivery)
 {
-    const struct placement_pass *run = excluded->run;
     const struct tt_view *site = &run->rows.sites.views[hold - run->holds];
-    bool is_recreated = site->item->create_revision > view->item->create_revision &&
-                        yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0;
-    if (hold->excluded != NULL ||
-        !(is_recreated || hold_deletes_data(tt_json_get(view->root, "spec.object"))) ||
-        !excluded_by_labels(excluded, site, view)) {
+    return run->selects_by_label && site->item->create_revision > delivery->create_revision &&
+           yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0;
+}
+
+/* Sets hold->indirect if the orphan's withdrawal needs confirmation, and exempts a workload that a
+ * user has deleted. Invalidates `view`, the orphan's Delivery. */
+static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
+                            const struct tt_view *view, struct hold *hold, struct tt_err *err)
+{
+    const struct placement_pass *run = indirect->run;
+    const struct tt_item *source = NULL;
+    struct tt_str name = view->ref.name; /* points into the store key */
+    bool is_dependency = !is_workload(run, view);
+    bool is_guarded = hold->indirect == NULL &&
+                      ((!is_dependency && has_lost_labels(run, hold, view->item)) ||
+                       hold_deletes_data(run->pass->kinds, tt_json_get(view->root, "spec.object")));
+    if (is_dependency && !is_guarded) {
         return TT_OK;
     }
-    hold->excluded = tt_arena_strndup(run->pass->arena, view->ref.name.ptr, view->ref.name.len);
-    return hold->excluded != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
+    int r = indirect_find_source(indirect, hold->site, view->root, &source, err);
+    orphan->is_exempt = source == NULL && !is_dependency;
+    if (r != TT_OK || source == NULL || !is_guarded) {
+        return r;
+    }
+    hold->source = source;
+    hold->indirect = tt_arena_strndup(run->pass->arena, name.ptr, name.len);
+    return hold->indirect != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
  * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
  * Delivery loses spec.moved; that disrupts nothing. */
 static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
-                           struct hold *hold, struct excluded *excluded, struct tt_err *err)
+                           struct hold *hold, struct indirect *indirect, struct tt_err *err)
 {
     bool is_done = tt_str_eq_c(tt_view_str(view, "status.state"), "Removed") &&
                    tt_view_i64(view, "status.observedGeneration", 0) ==
@@ -113,15 +179,15 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
         (struct orphan){.next = run->orphans,
                         .hold = hold,
                         .item = view->item,
-                        .is_permission = !is_workload(run, view) && !may_be_dependency(run, view)};
+                        .is_exempt = !is_workload(run, view) && !may_be_dependency(run, view)};
     run->orphans = orphan;
     hold->disrupted += is_workload(run, view);
-    return check_excluded(excluded, view, hold, err);
+    return check_withdrawal(indirect, orphan, view, hold, err);
 }
 
 /* Scans this namespace's Deliveries for one site, whose names share the namespace as a prefix. */
 static int sweep_site(struct placement_pass *run, struct hold *hold, const struct tt_map *desired,
-                      struct excluded *excluded, struct tt_err *err)
+                      struct indirect *indirect, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
@@ -144,7 +210,7 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
         if (tt_map_get(desired, item->key) == NULL) {
             r = tt_pass_peek(run->pass, item, &view, err); /* all may not fit in a pass */
             if (r == TT_OK && view.root != NULL) {
-                r = handle_obsolete(run, &view, hold, excluded, err);
+                r = handle_obsolete(run, &view, hold, indirect, err);
             }
         }
     }
@@ -154,16 +220,20 @@ static int sweep_site(struct placement_pass *run, struct hold *hold, const struc
 static int sweep(struct placement_pass *run, struct tt_err *err)
 {
     struct tt_map *desired = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
-    struct excluded excluded = {.run = run};
+    struct indirect indirect = {.run = run};
     int r = TT_OK;
+    for (size_t i = 0; i < run->rows.placements.count; i++) {
+        run->selects_by_label |=
+            yyjson_obj_size(tt_json_get(run->rows.placements.items[i], "spec.sites")) > 0;
+    }
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
         r = run->locations[i].is_taken ? TT_OK
                                        : tt_map_set(desired, run->locations[i].key, run, err);
     }
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        r = sweep_site(run, &run->holds[i], desired, &excluded, err);
+        r = sweep_site(run, &run->holds[i], desired, &indirect, err);
     }
-    excluded_fini(&excluded);
+    indirect_fini(&indirect);
     tt_map_free(desired);
     return r;
 }
@@ -183,9 +253,9 @@ static int compute_checksum(const struct placement_pass *run, struct hold *hold,
     return TT_OK;
 }
 
-/* Computes the checksum of what excludes a site: its labels and the Placements. It omits the
- * workloads, whose writers could otherwise invalidate every confirmation. */
-static int compute_exclusion_checksum(const struct placement_pass *run, const struct tt_view *site,
+/* Computes the checksum of what selects a site's objects: its labels and the Placements. It omits
+ * the workloads, whose writers could otherwise invalidate every confirmation. */
+static int compute_selection_checksum(const struct placement_pass *run, const struct tt_view *site,
                                       struct hold *hold, struct tt_err *err)
 {
     yyjson_val *labels = tt_json_get(site->root, "metadata.labels");
@@ -213,16 +283,16 @@ static const char *describe_hold(struct tt_arena *arena, const struct hold *hold
                      arena, "%u of %u workloads at %.*s would be deleted, stopped or restarted",
                      hold->disrupted, hold->total, TT_STR_ARG(hold->site))
                : tt_arena_printf(arena,
-                                 "the labels of %.*s do not match a Placement's spec.sites, so "
-                                 "objects such as %s would be deleted there with their data",
-                                 TT_STR_ARG(hold->site), hold->excluded);
+                                 "a change of labels or Placements may delete objects and their "
+                                 "data at %.*s, such as %s",
+                                 TT_STR_ARG(hold->site), hold->indirect);
 }
 
 static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *err)
 {
     struct hold *hold = &run->holds[at];
     const struct tt_view *site = &run->rows.sites.views[at];
-    if (!hold_is_mass(hold) && hold->excluded == NULL) {
+    if (!hold_is_mass(hold) && hold->indirect == NULL) {
         return TT_OK;
     }
     const char *key = tt_arena_printf(run->pass->arena, HOLD_CONFIRM "%.*s", TT_STR_ARG(run->ns));
@@ -231,17 +301,25 @@ static int evaluate_hold(struct placement_pass *run, size_t at, struct tt_err *e
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     int r = hold_is_mass(hold) ? compute_checksum(run, hold, err)
-                               : compute_exclusion_checksum(run, site, hold, err);
+                               : compute_selection_checksum(run, site, hold, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_val *annotations = tt_json_get(site->root, "metadata.annotations");
     hold_evaluate(hold, tt_json_str_of(yyjson_obj_get(annotations, key)));
     if (hold->is_withdrawal_held) {
+        bool is_first = run->held == NULL;
+        struct tt_view source;
+        run->holds_mass_change |= hold->is_held;
         run->held = tt_arena_printf(
             run->pass->arena, "%s. To confirm, run: tuttictl site confirm %.*s %.*s=%s", effect,
             TT_STR_ARG(hold->site), TT_STR_ARG(run->ns), hold->code);
         tt_pass_event(run->pass, site, TT_EVENT_WARNING, "Held", "%s", run->held);
+        /* The namespace may have no Placement left to report it. */
+        if (is_first && hold->source != NULL &&
+            tt_pass_view(run->pass, hold->source, &source, NULL) == TT_OK && source.root != NULL) {
+            tt_pass_event(run->pass, &source, TT_EVENT_WARNING, "Held", "%s", run->held);
+        }
     }
     return TT_OK;
 }
@@ -266,7 +344,7 @@ int placement_remove_confirmations(struct placement_pass *run, struct tt_err *er
     const char *key = tt_arena_printf(run->pass->arena, HOLD_CONFIRM "%.*s", TT_STR_ARG(run->ns));
     int r = key != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
     for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
-        if (run->holds[i].disrupted == 0 && run->holds[i].excluded == NULL) {
+        if (run->holds[i].disrupted == 0 && run->holds[i].indirect == NULL) {
             r = remove_confirmation(run, &run->rows.sites.views[i], key, err);
         }
     }
@@ -280,7 +358,7 @@ int placement_sweep(struct placement_pass *run, struct tt_err *err)
         r = evaluate_hold(run, i, err);
     }
     for (struct orphan **link = &run->orphans, *orphan; (orphan = *link) != NULL;) {
-        if (orphan->is_permission ? orphan->hold->is_held : orphan->hold->is_withdrawal_held) {
+        if (orphan->is_exempt ? orphan->hold->is_held : orphan->hold->is_withdrawal_held) {
             *link = orphan->next;
         } else {
             link = &orphan->next;

@@ -295,7 +295,10 @@ int tally_update_status(const struct tally *tally, struct tt_pass *pass,
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_condition ready = ready_condition(tally, held);
+    struct tt_condition ready = ready_condition(tally, held);
+    if (tally->tolerates_hold && strcmp(ready_condition(tally, NULL).status, "True") == 0) {
+        ready.status = "True";
+    }
     const struct {
         const char *path;
         int64_t value;

@@ -25,6 +25,7 @@ struct tally {
     const char *stranded;              /* a lost site without a substitute */
     const char *dynamic;               /* dependencies that are known only at run time */
     const char *unknown;               /* a name in spec.siteNames without a Site */
+    bool tolerates_hold;               /* a held withdrawal leaves it Ready */
     bool has_no_site;                  /* it selects objects, but no site */
     struct tt_str last_heartbeat;      /* of the longest unreachable site; "" if none */
     yyjson_mut_val *unreachable_sites; /* status.unreachableSites; NULL: none */

@@ -26,6 +26,13 @@ def resource(name, api_version, kind, **members):
     return {"name": name, "object": {"apiVersion": api_version, "kind": kind, **members}}
 
 
+def claim_resource(storage_class="manual"):
+    metadata = {"annotations": {"site.tutti.dev/deletion-policy": "Delete"}}
+    return resource("data", "v1", "PersistentVolumeClaim", metadata=metadata, spec={
+        "storageClassName": storage_class, "accessModes": ["ReadWriteOnce"],
+        "resources": {"requests": {"storage": "1Gi"}}})  # fmt: skip
+
+
 class OperatorErrors(DeputyTest):
     def setUp(self):
         super().setUp()
@@ -184,6 +191,36 @@ class OperatorErrors(DeputyTest):
         self.assertEqual(self.send("DELETE", POOLS).code, 409)
         self.assertTrue(self.exists(f"{POOLS}/b"))
 
+    def test_load_balancer_in_use_is_kept(self):
+        balancers = "/apis/infra.tutti.dev/v1/loadbalancers"
+        self.call("POST", balancers, named("web", spec={
+            "server": "127.0.0.1:1", "backend": "web", "namespaces": ["*"]}))  # fmt: skip
+        self.call("POST", self.path("infra.tutti.dev", "loadbalancerbackends"),
+                  named("a", spec={"loadBalancer": "web", "address": "192.0.2.1", "port": 80}))
+        self.assertEqual(self.send("DELETE", f"{balancers}/web").code, 409)
+        self.call("PATCH", f"{balancers}/web", {"spec": {"namespaces": ["other"]}})
+        self.call("DELETE", f"{balancers}/web")
+
+    def test_claim_gets_a_later_default_class(self):
+        def set_default(value):
+            self.call("PATCH", "/apis/storage.k8s.io/v1/storageclasses/local", {"metadata": {
+                "annotations": {"storageclass.kubernetes.io/is-default-class": value}}})
+
+        claims = f"{self.core}/persistentvolumeclaims"
+        set_default("false")
+        for name, value in (("static", ""), ("unset", None)):
+            self.call("POST", claims, named(name, spec=claim_resource(value)["object"]["spec"]))
+        quotas = f"{self.core}/resourcequotas"
+        self.call("POST", quotas, named("q", spec={
+            "hard": {"gold.storageclass.storage.k8s.io/persistentvolumeclaims": "0"}}))
+        wait_for("the quota", lambda: self.status(f"{quotas}/q").get("used"))
+        for name, value, code in (("static", "other", 422), ("unset", "gold", 403)):
+            patch = {"spec": {"storageClassName": value}}
+            self.assertEqual(self.send("PATCH", f"{claims}/{name}", patch).code, code)
+        set_default("true")
+        wait_for("the class", lambda: ["", "local"] == [
+            claim["spec"].get("storageClassName") for claim in self.items(claims)])  # fmt: skip
+
     def test_expired_approval_rejects_a_decision(self):
         approvals = self.path("workflow.tutti.dev", "approvals")
         self.call("POST", approvals, named("late", spec={
@@ -244,13 +281,13 @@ class OperatorErrors(DeputyTest):
         self.confirm(site)
 
     def test_relabeled_site_keeps_data(self):
-        self.call("POST", self.stacks, stack("db", config_map("a"), suspend=True))
+        self.call("POST", self.stacks, stack("db", claim_resource(), suspend=True))
         site = self.place(1, kinds=["Stack"])
         self.call("PATCH", site, {"metadata": {"labels": {"kind": None}}})
         self.confirm(site)
 
     def test_workloads_keep_a_confirmation(self):
-        self.call("POST", self.stacks, stack("db", config_map("a"), suspend=True))
+        self.call("POST", self.stacks, stack("db", claim_resource(), suspend=True))
         site = self.place(1, kinds=["Stack"])
         placements = self.path(SITE, "placements")
         self.call("POST", placements, named("web", spec={"selector": {}, "sites": {}}))
@@ -270,6 +307,81 @@ class OperatorErrors(DeputyTest):
         site = self.place(1, kinds=["Stack"], expandStacks=True)
         self.call("PATCH", site, {"metadata": {"labels": None}})
         self.confirm(site)
+
+    def wait_held(self, has_data):
+        """Returns the arguments of tuttictl that confirm a held change."""
+        def command():
+            self.assertTrue(has_data())
+            return re.search(rf"site confirm \S+ {self.ns}=\w+", str(self.items("/api/v1/events")))
+
+        return wait_for("the hold", command)[0].split()
+
+    def test_changed_selector_keeps_data(self):
+        self.call("POST", self.stacks, stack("db", claim_resource(), suspend=True))
+        self.call("POST", self.stacks, stack("old", claim_resource(), suspend=True))
+        site = self.place(2, kinds=["Stack"])
+        self.call("PATCH", f"{self.path(SITE, 'placements')}/all",
+                  {"spec": {"selector": {"matchLabels": {"app": "typo"}}}})
+        self.wait_held(self.placed)
+        self.call("DELETE", f"{self.stacks}/old")
+        wait_for("the direct deletion", lambda: len(self.placed()) == 1)
+        self.confirm(site)
+
+    def test_deleted_placement_keeps_data_until_the_namespace_is_deleted(self):
+        self.call("POST", self.stacks, stack("db", claim_resource(), suspend=True))
+        self.place(1, kinds=["Stack"])
+        self.call("DELETE", f"{self.path(SITE, 'placements')}/all")
+        self.wait_held(self.placed)
+        self.assertTrue(self.items(f"{self.core}/events?fieldSelector=reason=Held"))
+        self.call("DELETE", self.core)
+        wait_for("the withdrawal", lambda: not self.placed() and not self.exists(self.core))
+
+    def test_stack_prunes_a_deselected_object(self):
+        def application(name, *more):
+            spec = {"kinds": ["StatefulSet"], "selector": {"matchLabels": {"app": name}},
+                    "sites": {"matchLabels": {"kind": self.ns}}}  # fmt: skip
+            return stack("app", resource("all", f"{SITE}/v1", "Placement", spec=spec), *more)
+
+        site = self.place(0, kinds=["Job"])
+        self.call("DELETE", f"{self.path(SITE, 'placements')}/all")
+        self.call("PATCH", f"{site}/status", {"status": {"heartbeat": 1}})
+        policy = {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}
+        self.call("POST", self.stacks, application("db", resource(
+            "db", "apps/v1", "StatefulSet", metadata={"labels": {"app": "db"}},
+            spec={**workload(), "replicas": 0, **policy})))  # fmt: skip
+        wait_for("the Delivery", self.placed)
+        self.call("PATCH", f"{self.stacks}/app", application("other"))
+        wait_for("the withdrawal", lambda: not self.placed())
+
+    def place_with_overrides(self, count, **spec):
+        data = {**claim_resource(), "when": "${locals.wanted}"}
+        config = resource("config", "v1", "ConfigMap", data={"v": "${parameters.version}"})
+        self.call("POST", self.stacks, stack(
+            "db", data, config, suspend=True, parameters={"disk": "none", "version": "stable"},
+            locals={"wanted": '${parameters.disk != "none"}'}))  # fmt: skip
+        return self.place(count, kinds=["Stack"], **spec, overrides=[
+            {"sites": {"matchLabels": {"region": "north"}},
+             "spec": {"parameters": {"disk": "ssd"}}},
+            {"sites": {"matchLabels": {"canary": "yes"}},
+             "spec": {"parameters": {"version": "beta"}}}])  # fmt: skip
+
+    def check_relabeling(self, site, has_data):
+        self.call("PATCH", site, {"metadata": {"labels": {"canary": "yes"}}})
+        wait_for("the harmless override", lambda: "beta" in str(self.placed()))
+        self.call("PATCH", site, {"metadata": {"labels": {"region": None}}})
+        self.cluster.ctl(*self.wait_held(has_data))
+        wait_for("the confirmed change", lambda: not has_data())
+
+    def test_override_keeps_data(self):
+        self.check_relabeling(self.place_with_overrides(1), lambda: "'ssd'" in str(self.placed()))
+
+    def test_override_keeps_expanded_data(self):
+        site = self.place_with_overrides(2, expandStacks=True)
+        self.check_relabeling(site, lambda: len(self.placed()) == 2)
+        self.call("PATCH", site, {"metadata": {"labels": {"region": "north"}}})
+        wait_for("the claim", lambda: len(self.placed()) == 2)
+        self.call("PATCH", f"{self.stacks}/db", {"spec": {"resources": [config_map("config")]}})
+        wait_for("the direct removal", lambda: len(self.placed()) == 1)
 
     def test_confirmation_needs_no_placement(self):
         for i in range(11):

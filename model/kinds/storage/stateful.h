@@ -1,4 +1,4 @@
-/* Identifies the objects that cannot be restored from their manifests.
+/* Classifies objects by what their deletion loses, for all safeguards against data loss.
  *
  * Ownership: arguments are borrowed.
  * Thread: any.
@@ -9,24 +9,11 @@
 #include "lib/json/json.h"
 #include "model/schema/schema.h"
 
-/* Reports whether deleting the object, a StatefulSet, also deletes its PersistentVolumeClaims. */
-static inline bool tt_object_deletes_claims(yyjson_val *object)
-{
-    yyjson_val *policy = tt_json_get(object, "spec.persistentVolumeClaimRetentionPolicy");
-    return tt_str_eq_c(tt_json_get_str(policy, "whenDeleted"), "Delete");
-}
-
-/* Reports whether deleting the object may delete a disk, a bucket or a custom resource's data. */
-static inline bool tt_object_is_stateful(const struct tt_kind *kind, yyjson_val *object)
-{
-    static const char *const kinds[] = {"PersistentVolume", "PersistentVolumeClaim", "S3Bucket",
-                                        "Server", "ServerPool"};
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (tt_str_eq_c(kind->kind, kinds[i])) {
-            return true;
-        }
-    }
-    return kind->defined_at != 0 || tt_object_deletes_claims(object);
-}
+/* Reports whether deleting the object may delete data, such as a disk, a bucket or a history.
+ * A custom resource may, and so may an object of an unknown kind (`kind` is NULL). */
+bool tt_object_is_stateful(const struct tt_kind *kind, yyjson_val *object);
+/* Reports whether objects of the resource type only grant access or run work. Their deletion loses
+ * nothing, even if no manifest describes them. */
+bool tt_resource_is_disposable(struct tt_str group, struct tt_str plural);
 
 #endif

@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "model/kinds/policy/exception.h"
 #include "model/kinds/policy/plan_expression.h"
+#include "model/kinds/storage/stateful.h"
 #include "model/object/repair.h"
 #include "model/schema/format.h"
 #include "model/stack/settled.h"
@@ -27,10 +28,10 @@
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
-#include "reconciler/infrastructure/stack/stack_pause.h"
 #include "reconciler/infrastructure/stack/stack_policy.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
 #include "reconciler/infrastructure/stack/stack_scope.h"
+#include "store/pause.h"
 
 enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
@@ -140,7 +141,8 @@ static bool has_lifted_protection(const struct stack_pass *stack, const struct t
  * that of a nested Stack's own edits. */
 static int check_delete(struct stack_pass *stack, const struct tt_view *view, struct tt_err *err)
 {
-    if (stack_deletion_is_paused(stack->pass, &view->ref)) {
+    if (tt_version_is_paused(stack->pass->version) &&
+        !tt_resource_is_disposable(view->ref.group, view->ref.resource)) {
         return TT_FAIL(err, TT_ECONFLICT, "the deletion waits until the restored cluster resumes");
     }
     const struct tt_protection_target target = {.ref = view->ref,

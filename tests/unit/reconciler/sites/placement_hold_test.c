@@ -135,7 +135,10 @@ static void held_withdrawal_allows_deliveries_and_deletion(void **state)
     struct world *world = *state;
     world_edit(world, ALL, include_stacks);
     world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
-                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"resources\":[]}}");
+                 "{\"metadata\":{\"name\":\"db\"},\"spec\":{\"resources\":[{\"name\":\"a\","
+                 "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\","
+                 "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                 "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}}]}}");
     settle(world);
     world_edit(world, NORTH, remove_labels);
     world_create(world, SITES, "Placement", "shop",
