@@ -79,7 +79,7 @@ static bool is_workload(const struct placement_pass *run, const struct tt_view *
     return placed == NULL || placed->is_workload;
 }
 
-/* Reports whether a workload can depend on the object. Roles and RoleBindings are indirect, so that
+/* Reports whether a workload can depend on the object. Roles and RoleBindings are excluded, so that
  * a blocked rollout does not delay a revocation. */
 static bool may_be_dependency(const struct placement_pass *run, const struct tt_view *view)
 {
