@@ -1,6 +1,4 @@
-/* See history.h. Compaction frees whole chunks. The changes of a partly compacted chunk stay in
- * memory until the rest is compacted, but versions with the new compaction revision do not expose
- * them. */
+/* See history.h. */
 #include "store/history.h"
 
 #include "base/intmath.h"
@@ -98,6 +96,18 @@ const struct store_change *store_history_get(const struct store_history *history
     return &store_history_chunk(history, revision)->changes[revision % STORE_CHUNK_CHANGES];
 }
 
+/* Retires the previous items of the chunk's changes before index `end`, which can take hundreds of
+ * MiB. A copy of the chunk takes them over. If they were retired as items, a snapshot would release
+ * them (store_clone_release_before) before it has written their changes. */
+static void retire_prefix(struct store_tree_writer *writer, struct store_chunk *chunk, uint32_t end)
+{
+    struct store_chunk *prefix = tt_xmalloc(sizeof *prefix);
+    *prefix = *chunk;
+    prefix->end = end;
+    chunk->first = end;
+    store_tree_retire(writer, &prefix->node);
+}
+
 uint64_t store_history_compact(struct store_history *history, struct store_tree_writer *writer,
                                uint64_t revision)
 {
@@ -112,6 +122,8 @@ uint64_t store_history_compact(struct store_history *history, struct store_tree_
         }
         if (at == next) { /* never true for the chunk being appended to */
             store_tree_retire(writer, &chunk->node);
+        } else {
+            retire_prefix(writer, chunk, (uint32_t)(at % STORE_CHUNK_CHANGES));
         }
     }
     history->compacted = revision;

@@ -22,7 +22,7 @@ struct store_change {
 struct store_chunk {
     struct store_node node; /* must be first; retired at compaction */
     uint64_t number;        /* first revision is number * STORE_CHUNK_CHANGES */
-    uint32_t first;         /* changes [first, end) are set */
+    uint32_t first;         /* writer only; the chunk owns the changes [first, end) */
     uint32_t end;           /* writer only; readers use their version's revision */
     uint64_t time_ms;       /* leader time of the newest change; writer only */
     /* [i] is revision number * STORE_CHUNK_CHANGES + i */
@@ -49,7 +49,7 @@ struct store_history {
 void store_history_append(struct store_history *history, struct store_tree_writer *writer,
                           const struct tt_item *item, struct store_item *prev, uint64_t time_ms);
 /* Drops the changes up to and including `revision`, where compacted < revision <=
- * history->revision, and retires the chunks that are fully dropped. Returns the sum of
+ * history->revision, and retires their previous items. Returns the sum of
  * store_history_bytes over the dropped changes. */
 uint64_t store_history_compact(struct store_history *history, struct store_tree_writer *writer,
                                uint64_t revision);

@@ -2,6 +2,7 @@
  * levels and invalid input. */
 #include "tests/unit/store/store_support.h"
 
+#include "store/item.h"
 #include "store/once.h"
 #include "store/usage.h"
 
@@ -271,6 +272,27 @@ static void compaction_expires_older_revisions(void **state)
                      TT_EINVALID);
 }
 
+static void compaction_within_a_chunk_releases_replaced_items(void **state)
+{
+    struct fixture *f = *state;
+    for (unsigned i = 0; i < 3; i++) {
+        (void)test_put(f->store, &f->index, TT_STR("a"), TT_STR("1"));
+    }
+    tt_store_publish(f->store);
+    struct tt_version *reader = tt_store_version(f->store);
+    struct tt_history_cursor cursor;
+    struct tt_change change;
+    assert_int_equal(tt_history_seek(reader, 1, &cursor, NULL), TT_OK);
+    assert_true(tt_history_next(reader, &cursor, &change));
+    struct store_item *replaced = store_item_of(tt_item_ref(change.prev));
+    (void)test_apply(f->store, &f->index, tt_command_compact(2), 0);
+    tt_store_publish(f->store);
+    assert_int_equal(atomic_load(&replaced->refs), 2);
+    tt_version_unref(reader);
+    assert_int_equal(atomic_load(&replaced->refs), 1);
+    tt_item_unref(&replaced->item);
+}
+
 static void revision_leap_expires_history_and_drops_a_prefix(void **state)
 {
     struct fixture *f = *state;
@@ -487,6 +509,7 @@ int main(void)
         T(failed_request_may_be_tried_again_under_its_id),
         T(leader_time_never_goes_back),
         T(compaction_expires_older_revisions),
+        T(compaction_within_a_chunk_releases_replaced_items),
         T(revision_leap_expires_history_and_drops_a_prefix),
         T(compaction_is_due_by_age),
         T(compaction_by_size_keeps_the_newest_changes),
