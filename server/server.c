@@ -409,15 +409,15 @@ static int open_api(struct server *server, struct tt_err *err)
     server->api = tt_api_new(&config);
     const char *extra_ip = server->options.extra_listen_ip;
     uint64_t extra = extra_ip != NULL ? 1 : 0; /* that address has one thread of its own */
-    uint64_t count = server->options.api_threads;
+    uint64_t count = server->options.api_threads, memory = server_memory("");
     if (count == 0) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
-        count = cores > 0 ? (uint64_t)cores : 1;
+        count = server_default_threads(cores > 0 ? (uint64_t)cores : 1, memory);
     }
     count = tt_u64_min(count, TT_API_WORKERS_MAX - extra) + extra;
     uint64_t listeners =
         count * (1u + (server->options.workflow_listen != NULL) + (server->console_tls != NULL));
-    const struct server_share share = server_share(server_descriptors(), listeners);
+    const struct server_share share = server_share(server_descriptors(), memory, listeners);
     while (r == TT_OK && server->thread_count < count) {
         r = open_thread(server, server->thread_count < count - extra ? NULL : extra_ip, &share,
                         err);

@@ -142,7 +142,7 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
         {"join", 0, TT_OPTION_STRING, &o->join, "URLS",
          "HTTPS URLs of a running cluster, used to join it and to rediscover it later"},
         {"api-threads", 0, TT_OPTION_U64, &o->api_threads, "COUNT",
-         "Number of API threads (default: one per core)"},
+         "Number of API threads (default: one per core and 384 MiB of memory)"},
         {"initial-feature-level", 0, TT_OPTION_U64, &o->initial_level, "N",
          "Feature level of a new cluster, for rolling back to a release (default: the highest)"},
         {"store-limit", 0, TT_OPTION_STRING, &o->store_limit, "SIZE",

@@ -41,7 +41,7 @@ struct server_options {
     uint64_t audit_retention_days, audit_system_retention_days;
     const char *log_level;          /* parsed into `level` */
     uint64_t initial_level;         /* feature level of a new cluster; 0: the highest */
-    uint64_t api_threads;           /* 0: one per core */
+    uint64_t api_threads;           /* 0: server_default_threads */
     uint64_t member_id;             /* from --bootstrap; assigned by the cluster on join */
     const char *join;               /* https URLs of a running cluster to join */
     struct backup_options backup;   /* --backup-* */

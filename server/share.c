@@ -19,6 +19,9 @@ enum {
     UNAUTHENTICATED_DIVISOR = 4, /* at most 1/N of the remaining descriptors */
     BODY_BYTES_MAX = 256,        /* MiB */
     RESPONSE_BYTES_MAX = 512,    /* MiB */
+    RETAINED_MAX = 128,          /* MiB per tenant and thread */
+    MEMORY_DIVISOR = 8,          /* each of these three gets at most 1/N of the memory */
+    THREAD_MEMORY = 384,         /* MiB of memory for each default thread */
     BYTES_MIN = 24,              /* MiB per thread; a Terraform state must fit in three quarters */
 };
 
@@ -41,12 +44,18 @@ uint64_t server_descriptors(void)
     return limit.rlim_cur;
 }
 
-static size_t bytes_per_thread(uint64_t mebibytes, uint64_t threads)
+uint64_t server_default_threads(uint64_t cores, uint64_t memory)
 {
+    return tt_u64_max(tt_u64_min(cores, (memory >> 20) / THREAD_MEMORY), 1);
+}
+
+static size_t bytes_per_thread(uint64_t mebibytes_max, uint64_t memory, uint64_t threads)
+{
+    uint64_t mebibytes = tt_u64_min(mebibytes_max, (memory >> 20) / MEMORY_DIVISOR);
     return (size_t)tt_u64_max(mebibytes / threads, BYTES_MIN) << 20;
 }
 
-struct server_share server_share(uint64_t descriptors, uint64_t threads)
+struct server_share server_share(uint64_t descriptors, uint64_t memory, uint64_t threads)
 {
     TT_ASSERT(threads > 0);
     uint64_t tunnels = tt_u64_min(TUNNELS_MAX, descriptors / TUNNELS_DIVISOR);
@@ -57,10 +66,11 @@ struct server_share server_share(uint64_t descriptors, uint64_t threads)
     return (struct server_share){
         .http = {.connections_max = (uint32_t)tt_u64_max(authenticated / threads, CONNECTIONS_MIN),
                  .unauth_max = (uint32_t)tt_u64_max(unauthenticated / threads, CONNECTIONS_MIN),
-                 .body_bytes_max = bytes_per_thread(BODY_BYTES_MAX, threads),
+                 .body_bytes_max = bytes_per_thread(BODY_BYTES_MAX, memory, threads),
                  .large_path = TT_API_TERRAFORM_PATH,
                  .large_body_size_max = TT_API_TERRAFORM_SIZE_MAX,
-                 .response_bytes_max = bytes_per_thread(RESPONSE_BYTES_MAX, threads)},
+                 .response_bytes_max = bytes_per_thread(RESPONSE_BYTES_MAX, memory, threads),
+                 .retained_max = bytes_per_thread(RETAINED_MAX * threads, memory, threads)},
         .tunnels_max = (uint32_t)tt_u64_max(tunnels / threads, TUNNELS_MIN),
     };
 }

@@ -54,7 +54,7 @@ void http_account_move(struct http_conn *conn, struct tt_str uri);
 /* Recomputes the memory that the exchange retains (arena, buffers and queued output), and updates
  * retained_bytes in its tenant's account by the difference. Checks no limit. */
 void http_exchange_charge(struct tt_http_exchange *ex);
-/* Reports whether the connection's tenant (see retained.h) retains less than HTTP_RETAINED_MAX plus
+/* Reports whether the connection's tenant (see retained.h) retains less than retained_max plus
  * `extra_bytes`. Always returns true if the client has a server, agent or site certificate. */
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
 

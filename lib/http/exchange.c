@@ -427,11 +427,12 @@ static void release_copy(const void *owner)
  * so a large write far beyond the tenant's memory limit aborts the connection. */
 static bool may_queue(struct tt_http_exchange *ex, size_t size)
 {
-    enum { SMALL_WRITE = 4096, MARGIN = HTTP_RETAINED_MAX / 2 };
+    enum { SMALL_WRITE = 4096 };
     const struct tt_http_limits *limits = &ex->server->limits;
     const struct http_account *account = ex->conn->account;
     bool may_retain = http_conn_may_retain(ex->conn, ex->retained_bytes);
-    if (size > SMALL_WRITE && !http_conn_may_retain(ex->conn, ex->retained_bytes + MARGIN)) {
+    if (size > SMALL_WRITE &&
+        !http_conn_may_retain(ex->conn, ex->retained_bytes + limits->retained_max / 2)) {
         http_conn_abort(ex->conn);
         return false;
     }

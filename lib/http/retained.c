@@ -18,8 +18,8 @@ void http_exchange_charge(struct tt_http_exchange *ex)
 
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes)
 {
-    return conn->is_component ||
-           http_account_owner(conn->account)->retained_bytes < HTTP_RETAINED_MAX + extra_bytes;
+    return conn->is_component || http_account_owner(conn->account)->retained_bytes <
+                                     conn->server->limits.retained_max + extra_bytes;
 }
 
 bool tt_http_may_allocate(struct tt_http_exchange *ex)

@@ -18,7 +18,7 @@
  * for a ServiceAccount, those of its namespace have reached a higher limit. The server checks this
  * when a request arrives; a handler that responds later checks it again. */
 bool tt_http_is_backlogged(const struct tt_http_exchange *ex);
-/* Reports whether the tenant's other exchanges retain less than HTTP_RETAINED_MAX. Always returns
+/* Reports whether the tenant's other exchanges retain less than retained_max. Always returns
  * true for a client with a server, agent or site certificate. Call it before each step that
  * allocates in the exchange's arena; the next call, for any exchange, charges that step. */
 bool tt_http_may_allocate(struct tt_http_exchange *ex);

@@ -24,8 +24,7 @@ enum {
     /* Fill limit of a TLS queue. It leaves space for one frame or response head and ensures that
      * `writable` is called. */
     HTTP_FILL_MAX = HTTP_QUEUE_MAX / 2 + 1,
-    HTTP_KEEP_MAX = 16 * 1024,     /* a pooled exchange keeps buffers up to this size */
-    HTTP_RETAINED_MAX = 128 << 20, /* per tenant; see retained.h */
+    HTTP_KEEP_MAX = 16 * 1024, /* a pooled exchange keeps buffers up to this size */
     HTTP_INLINE_PARTS = 6,
     HTTP_PARTS_MAX = 16 * 1024, /* parts queued on one stream */
     HTTP_RESPONSE_HEADERS_MAX = 24,
@@ -200,7 +199,7 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
 /* Reports whether the connection may start another request: its tenant retains less than
- * HTTP_RETAINED_MAX, and all unauthenticated clients (if it is one) are below exchanges_max. */
+ * retained_max, and all unauthenticated clients (if it is one) are below exchanges_max. */
 bool http_conn_may_begin(const struct http_conn *conn);
 /* Increments `counter`, which must be conn->budget_resets or conn->budget_frames; both reset every
  * second. Returns false if the count exceeds `max`, and leaves the reaction to the caller. */
