@@ -1,6 +1,9 @@
 #include "reconciler/core/deletion.h"
 
 #include "lib/json/find.h"
+#include "model/kinds/infra/power.h"
+#include "reconciler/engine/deputy.h"
+#include "store/pause.h"
 
 /* Reports whether one of the admission policies of the resource `policies` has this paramKind. */
 static bool has_policy(struct tt_pass *pass, const char *policies, const struct tt_object_ref *ref)
@@ -34,4 +37,33 @@ bool deletion_awaits_pods(struct tt_pass *pass, const struct tt_object_ref *ref)
     return !tt_str_eq_c(ref->resource, "pods") && deletion_has_pods(pass->version, ref->ns) &&
            (has_policy(pass, "validatingadmissionpolicies", ref) ||
             has_policy(pass, "mutatingadmissionpolicies", ref));
+}
+
+/* Reports whether a node has or had the Server's name (api/serve/names.h), or a restore may have
+ * lost that record. */
+static bool may_be_node(const struct tt_pass *pass, const struct tt_view *server)
+{
+    struct tt_str name = server->ref.name;
+    TT_AUTO_FREE char *node = tt_xasprintf("o/core/nodes//%.*s", TT_STR_ARG(name));
+    TT_AUTO_FREE char *identity = tt_xasprintf("t/identities/agent.%.*s", TT_STR_ARG(name));
+    const struct tt_item *resumed = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
+    return tt_version_get(pass->version, tt_str_c(node)) != NULL ||
+           tt_version_get(pass->version, tt_str_c(identity)) != NULL ||
+           tt_version_is_paused(pass->version) ||
+           (resumed != NULL && server->item->create_revision < resumed->mod_revision);
+}
+
+/* The check does not read the pool, which may be missing, or too large to read for each Server. */
+int deletion_check_cascade(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+{
+    struct tt_str pool, uid;
+    if (tt_str_eq_c(view->ref.resource, "servers") &&
+        tt_str_eq_c(view->ref.group, "infra.tutti.dev") && !tt_view_is_deleting(view) &&
+        tt_server_claimed_pool(view->root, &pool, &uid) && may_be_node(pass, view)) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "Server \"%.*s\" may store persistent volumes: unless its pool deletes it, "
+                       "copy the data and delete the Server",
+                       TT_STR_ARG(view->ref.name));
+    }
+    return tt_pass_check_protection(pass, view, err);
 }

@@ -2,7 +2,7 @@
  *
  * Ownership: the pass is borrowed.
  * Thread: the engine's.
- * Errors: none. */
+ * Errors: those of a pass. */
 #ifndef RECONCILER_CORE_DELETION_H
 #define RECONCILER_CORE_DELETION_H
 
@@ -24,6 +24,7 @@ static inline bool deletion_is_restriction(struct tt_str group, struct tt_str re
         {"", "resourcequotas"},
         {"cost.tutti.dev", "budgets"},
         {"cost.tutti.dev", "scalingbounds"},
+        {"infra.tutti.dev", "firewallrules"},
         {"network.tutti.dev", "networkisolations"},
         {"networking.k8s.io", "networkpolicies"},
     };
@@ -40,5 +41,9 @@ bool deletion_has_pods(const struct tt_version *version, struct tt_str ns);
 /* Reports whether the object's kind is the paramKind of an admission policy, and its namespace
  * still has pods that the policy may restrict. */
 bool deletion_awaits_pods(struct tt_pass *pass, const struct tt_object_ref *ref);
+/* Returns TT_ECONFLICT if the object must not be deleted with its owner or namespace: it is
+ * protected, or is a Server that its pool may have to retain (ADR 0657). */
+int deletion_check_cascade(struct tt_pass *pass, const struct tt_view *view,
+                           struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -264,7 +264,7 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_pass_check_protection(rec->pass, dependent, &why);
+    int r = deletion_check_cascade(rec->pass, dependent, &why);
     if (r == TT_OK) {
         r = authorize_deputy(rec, dependent, &why);
     }

@@ -66,7 +66,7 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
 {
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_pass_check_protection(rec->pass, view, &why);
+    int r = deletion_check_cascade(rec->pass, view, &why);
     if (r == TT_OK) {
         r = tt_pass_delete(rec->pass, view, -1, &why);
     }
