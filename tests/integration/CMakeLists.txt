@@ -130,6 +130,7 @@ tt_integration_test(git_fetch 10 NEEDS sshd)
 tt_integration_test(infrastructure_examples 60 ISOLATED NEEDS bind haproxy redis sshd)
 tt_integration_test(libvirt 60 NEEDS libvirt)
 tt_integration_test(node_autoscaling 60)
+tt_integration_test(pool_recovery 90 FULL)
 tt_integration_test(office_hours_example 130 FULL ISOLATED)
 tt_integration_test(openstack 30 FULL NEEDS terraform openstack) # its provider builds for minutes
 tt_integration_test(pool 70 ISOLATED NEEDS bind haproxy sshd)

@@ -139,6 +139,22 @@ static bool set_state(struct tt_object *node, yyjson_mut_val *annotations, const
     return true;
 }
 
+/* Returns the spec that determines the labels of the member's Node, or NULL. An outdated member has
+ * no template, but its Node can register again. */
+static yyjson_val *server_spec_of(const struct node_pool *pool, const struct pool_node *member)
+{
+    if (member->location >= 0) {
+        return tt_pool_location(pool->view.root, (size_t)member->location);
+    }
+    const struct tt_object_ref ref = {TT_STR(NODE_POOL_GROUP), TT_STR("servers"), pool->view.ref.ns,
+                                      member->name};
+    struct tt_view server;
+    return !pool_node_is_adopted(member) &&
+                   tt_pass_get(pool->scaler->pass, &ref, &server, NULL) == TT_OK
+               ? yyjson_obj_get(server.root, "spec")
+               : NULL;
+}
+
 static int update_node(const struct node_pool *pool, const struct pool_node *member,
                        const char *state, struct tt_err *err)
 {
@@ -160,7 +176,7 @@ static int update_node(const struct node_pool *pool, const struct pool_node *mem
     bool ok = annotations != NULL && server != NULL && set_state(&node, annotations, state) &&
               tt_json_put_str(node.doc, annotations, TT_STR(TT_NODE_SERVER_ANNOTATION),
                               tt_str_c(server)) &&
-              template_add_labels(pool, member->location, node.doc,
+              template_add_labels(pool, server_spec_of(pool, member), node.doc,
                                   metadata_map(&node, "metadata.labels"));
     return ok ? tt_pass_update(pass, &view, &node, TT_PART_MAIN, err)
               : TT_TOO_LARGE(err, "the Node");
@@ -223,12 +239,22 @@ static int collect_if_retained(struct tt_pass *pass, const struct tt_view *serve
     return r;
 }
 
+/* Polls for the Node of a retained member that a user has started. The member has no health check,
+ * so its registration does not change the pool. */
+static void await_node(const struct node_pool *pool, const struct pool_node *member)
+{
+    if (yyjson_is_true(yyjson_obj_get(member->member, "started"))) {
+        tt_pass_requeue_after(pool->scaler->pass, NODE_POOL_PERIOD_MS);
+    }
+}
+
 int drain_reconcile(const struct node_pool *pool, const struct pool_node *member,
                     struct tt_err *err)
 {
     const struct node_info *node = member->node;
     enum drain_goal goal = goal_of(pool, member);
     if (node == NULL) {
+        await_node(pool, member);
         return TT_OK;
     }
     bool is_empty = goal == GOAL_DRAINED && node->is_cordoned && drain_count(node) == 0;

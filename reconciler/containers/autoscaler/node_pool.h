@@ -71,10 +71,10 @@ struct tt_str autoscaler_now(const struct tt_pass *pass);
 
 /* ---- template.c ---- */
 
-/* Adds the pool's name and the location's provider, region, instance type and spot purchase option
- * to the node labels `labels`. Keeps existing labels, and skips empty or invalid values. Returns
- * false if `labels` is NULL or the arena is full. */
-bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_mut_doc *doc,
+/* Adds the pool's name, and the provider, region, instance type and spot purchase option of the
+ * Server spec `spec`, which may be NULL, to the node labels `labels`. Keeps existing labels, and
+ * skips empty or invalid values. Returns false if `labels` is NULL or the arena is full. */
+bool template_add_labels(const struct node_pool *pool, yyjson_val *spec, yyjson_mut_doc *doc,
                          yyjson_mut_val *labels);
 /* Records the allocatable resources and labels of each location's first ready Node as its node
  * template in pool->next. Keeps an earlier template until the location or spec.software changes,

@@ -11,10 +11,9 @@
 #define HOSTNAME_LABEL "kubernetes.io/hostname"
 enum { TEMPLATE_ENTRIES_MAX = 128 };
 
-bool template_add_labels(const struct node_pool *pool, int64_t location, yyjson_mut_doc *doc,
+bool template_add_labels(const struct node_pool *pool, yyjson_val *spec, yyjson_mut_doc *doc,
                          yyjson_mut_val *labels)
 {
-    yyjson_val *spec = location >= 0 ? tt_pool_location(pool->view.root, (size_t)location) : NULL;
     const struct tt_price_query query = tt_price_query_of_server(spec);
     const struct {
         const char *key;
@@ -159,7 +158,8 @@ static yyjson_mut_val *labels_of(const struct node_pool *pool, int64_t location,
 {
     yyjson_val *given = yyjson_obj_get(template_of(pool, location), "labels");
     yyjson_mut_val *labels = given != NULL ? yyjson_val_mut_copy(doc, given) : yyjson_mut_obj(doc);
-    bool ok = template_add_labels(pool, location, doc, labels) && dedicate(pool, doc, labels) &&
+    yyjson_val *server = location >= 0 ? tt_pool_location(pool->view.root, (size_t)location) : NULL;
+    bool ok = template_add_labels(pool, server, doc, labels) && dedicate(pool, doc, labels) &&
               tt_json_put_str(doc, labels, TT_STR("kubernetes.io/os"), TT_STR("linux")) &&
               tt_json_put_str(doc, labels, TT_STR(HOSTNAME_LABEL), tt_str_c(name));
     return ok ? labels : NULL;
