@@ -8,7 +8,6 @@
  * writes. */
 #include "base/elide.h"
 #include "base/json.h"
-#include "base/log.h"
 #include "base/share.h"
 #include "reconciler/engine/effects/allowed_networks.h"
 #include "reconciler/provider/probe.h"
@@ -26,6 +25,7 @@ enum {
 };
 #define HEALTHY   "Healthy"
 #define UNHEALTHY "Unhealthy"
+#define UNKNOWN   "Unknown"
 
 struct check_effector {
     struct tt_web_effector web;
@@ -36,7 +36,7 @@ struct work;
 struct target {
     struct work *work;
     yyjson_val *server;           /* from the request: name, address, optional port and path */
-    const char *health;           /* static; NULL if unknown */
+    const char *health;           /* static; NULL before the first result */
     uint32_t successes, failures; /* consecutive successes and failures */
     struct tt_probe *probe;       /* pending probe, or NULL */
     struct tt_share *share;       /* held by the pending probe */
@@ -54,7 +54,6 @@ struct work {
     unsigned rounds;      /* started so far */
     bool has_changes;     /* a server's health has changed */
     bool is_flapping;     /* a known health changed in the first round */
-    bool has_warned;      /* about a forbidden address */
     bool is_ending;       /* no new probes are started */
 };
 
@@ -114,27 +113,10 @@ static void finish(struct work *work)
 
 /* ---- rounds ---- */
 
-/* Reports whether a probe's failure must not count. A local limit is not the server's failure, and
- * a change of the allowed networks must not make a pool replace its healthy servers. */
-static bool is_inconclusive(const struct target *target, int code, const char *why)
-{
-    if (code != TT_EFORBIDDEN || target->health == NULL || strcmp(target->health, HEALTHY) != 0) {
-        return code == TT_EBUSY;
-    }
-    if (!target->work->has_warned) {
-        target->work->has_warned = true;
-        TT_LOG(TT_LOG_WARN, "reconciler", "skipping the health check of a Server",
-               TT_F_STR("namespace", target->work->call->ns),
-               TT_F_STR("name", tt_json_get_str(target->server, "name")),
-               TT_F_STR("err", tt_str_c(why)));
-    }
-    return true;
-}
-
 static void record_result(struct target *target, int code, const char *why)
 {
-    if (is_inconclusive(target, code, why)) {
-        return;
+    if (code == TT_EBUSY) {
+        return; /* a local limit is not the server's failure */
     }
     struct work *work = target->work;
     const char *health = target->health;
@@ -143,7 +125,11 @@ static void record_result(struct target *target, int code, const char *why)
     if (why != NULL) {
         (void)tt_elide(tt_str_c(why), target->why, sizeof target->why);
     }
-    if (target->successes >= option(work, "successThreshold")) {
+    /* A change of the allowed networks must not make a pool replace its healthy servers. */
+    if (code == TT_EFORBIDDEN && health != NULL && strcmp(health, UNHEALTHY) != 0) {
+        health = UNKNOWN;
+        target->failures = 0;
+    } else if (target->successes >= option(work, "successThreshold")) {
         health = HEALTHY;
     } else if (target->failures >= option(work, "failureThreshold")) {
         health = UNHEALTHY;
@@ -244,6 +230,7 @@ static const char *health_of(yyjson_val *server)
     struct tt_str health = tt_json_get_str(server, "health");
     return tt_str_eq_c(health, HEALTHY)     ? HEALTHY
            : tt_str_eq_c(health, UNHEALTHY) ? UNHEALTHY
+           : tt_str_eq_c(health, UNKNOWN)   ? UNKNOWN
                                             : NULL;
 }
 

@@ -300,7 +300,8 @@ class Kubelets(PoolTest):
         self.patch(self.pool_path, spec={"replicas": 2})
         self.create(f"{self.infra}/servers", "foreign", spec=location("small"), metadata={
             "labels": {"infra.tutti.dev/pool": "n1"}, "ownerReferences": [owner]})  # fmt: skip
-        self.until("two members serve", lambda: self.status().get("serving") >= 2)
+        self.until("the pool rejects the node or removes the surplus", lambda: "another namespace"
+                   in str(self.status()) or "foreign" not in self.servers())  # fmt: skip
         self.patch(self.pool_path, spec={"replicas": 0})
         self.until("only the protected member is left", lambda: [*self.servers()] == [member])
         self.until("a pod is evicted", lambda: self.events("Evicted"))
@@ -348,16 +349,40 @@ class Kubelets(PoolTest):
         self.assertEqual(self.members("retained"), [name])
         self.until("the Event", lambda: self.events("Retained"))
         self.assertIn("n1 retains 1 server", self.cluster.ctl("doctor", code=None))
-        for path in (self.pool_path, f"/api/v1/namespaces/{self.ns}"):
-            status = self.cluster.call("DELETE", path, codes=(409,))
-            self.assertIn("volumeRetentionPolicy to Delete", status["message"])
-        self.cluster.call("DELETE", f"{self.pool_path}?propagationPolicy=Orphan&dryRun=All")
         self.patch(self.pool_path, spec={"replicas": 1})
         self.until("the server is reused", lambda: self.members("step", "Serving") == [name])
         self.report_volumes(name)
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        self.create(f"{self.infra}/firewallrules", "ssh", spec={"servers": {}, "ports": [22]})
+        self.cluster.call("DELETE", namespace)
+        self.until("it is retained again", lambda: self.members("step", "Stopped") == [name])
+        self.until("the namespace reports it",
+                   lambda: "may store persistent" in str(self.cluster.call("GET", namespace)))
+        self.assertIn("ssh", self.items(f"{self.infra}/firewallrules"))
         self.patch(self.pool_path, spec={"volumeRetentionPolicy": "Delete"})
-        self.cluster.call("DELETE", self.pool_path)
-        self.until("the servers are deleted", lambda: not self.servers())
+        self.until("the namespace is deleted",
+                   lambda: self.ns not in self.items("/api/v1/namespaces"))
+
+    def test_terminating_pool_keeps_volumes_and_obeys_a_safety_stop(self):
+        def state():
+            return self.servers()[name]["status"]["powerState"]
+
+        self.create_pool(replicas=1, nodeDrainTimeoutSeconds=0)
+        self.until("a member serves", lambda: self.status().get("serving"))
+        (name,) = self.servers()
+        self.report_volumes(name)
+        self.cluster.call("DELETE", f"{self.pool_path}?propagationPolicy=Foreground")
+        self.until("it is retained", lambda: self.members("step", "Stopped"))
+        self.patch(f"{self.infra}/servers/{name}", spec={"powerState": "Running"})
+        self.until("it runs", lambda: state() == "Running")
+        self.create(f"/apis/cost.tutti.dev/v1/namespaces/{self.ns}/scalingbounds", "stop", spec={
+            "targetRef": {"kind": "ServerPool", "name": "n1"}, "max": 0, "source": "Safety"})
+        self.until("it is stopped", lambda: state() == "Stopped")
+        self.cluster.call("DELETE", f"{NODES}/{name}", codes=(200, 404))
+        self.patch(self.pool_path, metadata={"finalizers": None})
+        wait_for("the garbage collector decides",
+                 lambda: self.events("DeletionBlocked") or not self.servers())
+        self.assertNotIn("deletionTimestamp", self.servers()[name]["metadata"])
 
     def test_retained_machine_that_cannot_stop(self):
         def is_cordoned():
@@ -377,6 +402,10 @@ class Kubelets(PoolTest):
         self.until("its node is drained again", is_cordoned)
         self.report_volumes(name, ready="Unknown")
         self.until("its Node is deleted", lambda: name not in self.items(NODES))
+        self.patch(path, spec={"powerState": "Running"})
+        wait_for("it is started", lambda: self.members("started"))
+        self.until("the new Node has its labels",
+                   lambda: "metal" in self.items(NODES)[name]["metadata"]["labels"].values())
         self.cluster.call("DELETE", path)
         self.until("it is released", lambda: name not in self.servers())
 

@@ -371,9 +371,14 @@ class HealthChecks(ServerTest):
         set_tenants("true")
         self.addCleanup(set_tenants, "false")
         patch(f"{POOLS}/asked", spec={"replicas": 2})
-        wait_for("the rejection", lambda: "allowed-networks" in str(self.members()))
-        self.assertEqual(self.members()[first], ("Serving", ""))
+        wait_for("both rejections", lambda: str(self.members()).count("allowed-networks") == 2)
+        self.assertEqual(sorted(step for step, _ in self.members().values()),
+                         ["Joining", "Serving"])  # fmt: skip
+        status = self.call("GET", f"{POOLS}/asked")["status"]
+        self.assertIn((first, "Unknown"), [(m["name"], m["health"]) for m in status["members"]])
+        self.assertIn("1 not checked", str(status["conditions"]))
         patch(f"{POOLS}/asked", spec={"replicas": 1})
+        set_tenants("false")
         self.check_recovery_and_deletion()
 
     def test_without_a_path_the_check_only_connects(self):

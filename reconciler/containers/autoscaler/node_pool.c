@@ -4,16 +4,13 @@
 
 #include "model/cost/scaling.h"
 #include "model/kinds/core/system_namespace.h"
+#include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/time/downtime.h"
-
-enum { JOIN_TIMEOUT_MS = 900000 };
+#include "reconciler/engine/time/member_time.h"
 
 bool node_is_owned_by(struct tt_pass *pass, struct tt_str name, struct tt_str ns)
 {
-    const struct tt_item *owner = NULL;
-    return tt_namespace_is_system(ns) ||
-           (tt_pass_row(pass, TT_STR("name-owners"), name, &owner, NULL) == TT_OK &&
-            owner != NULL && tt_str_eq(owner->value.bytes, ns));
+    return tt_namespace_is_system(ns) || (ns.len > 0 && tt_str_eq(tt_node_owner(pass, name), ns));
 }
 
 bool pool_node_is(const struct pool_node *member, const char *step)
@@ -33,15 +30,16 @@ bool pool_node_is_overdue(const struct node_pool *pool, const struct pool_node *
     return !pool_node_is_retired(member) &&
            !yyjson_is_true(yyjson_obj_get(member->member, "served")) &&
            (yyjson_is_true(yyjson_obj_get(member->member, "stuck")) ||
-            autoscaler_age_ms(pool->scaler->pass, since) > JOIN_TIMEOUT_MS);
+            autoscaler_age_ms(pool->scaler->pass, since) > TT_MEMBER_JOIN_TIMEOUT_MS);
 }
 
 bool pool_node_has_failed_to_join(const struct node_pool *pool, const struct pool_node *member)
 {
     struct tt_pass *pass = pool->scaler->pass;
-    /* The machine may have joined without a server having recorded it. */
-    bool has_had_time = pass->now_ms - tt_pass_deadline_start(pass, 0) > JOIN_TIMEOUT_MS;
-    return has_had_time && pool_node_is_overdue(pool, member);
+    /* The machine may have joined during downtime, without a server having recorded it. */
+    uint64_t active_ms = tt_u64_max(tt_member_active_ms(pass, member->member),
+                                    pass->now_ms - tt_pass_deadline_start(pass, 0));
+    return active_ms > TT_MEMBER_JOIN_TIMEOUT_MS && pool_node_is_overdue(pool, member);
 }
 
 bool pool_node_is_adopted(const struct pool_node *member)

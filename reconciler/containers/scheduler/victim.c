@@ -5,6 +5,7 @@
 
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/force_remove.h"
+#include "reconciler/engine/nodes/lease.h"
 #include "reconciler/engine/pass_capacity.h"
 
 enum {
@@ -120,9 +121,7 @@ bool victim_is_awaited(const struct tt_pass *pass, const struct pod_info *preemp
 /* Reports whether the agent of the pod's node has renewed its Lease since the first call. */
 static bool has_heartbeat(const struct tt_pass *pass, struct pod_info *pod)
 {
-    TT_AUTO_FREE char *key =
-        tt_xasprintf("o/coordination.k8s.io/leases/kube-node-lease/%s", pod->node->name);
-    const struct tt_item *lease = tt_version_get(pass->version, tt_str_c(key));
+    const struct tt_item *lease = tt_node_lease(pass, tt_str_c(pod->node->name));
     if (lease != NULL && pod->evictions.lease_revision == 0) {
         pod->evictions.lease_revision = lease->mod_revision;
     }

@@ -35,9 +35,9 @@ static inline void tt_downtime_update(struct tt_downtime *downtime, uint64_t ter
     downtime->wall_ms = wall_ms;
 }
 
-/* Returns the wall time from which a deadline counts: start_ms, or the end of the last downtime if
- * that is later. The result is at most the time of the pass, and equals it during a pause. */
-static inline uint64_t tt_pass_deadline_start(const struct tt_pass *pass, uint64_t start_ms)
+/* Returns the wall time at which the pause after the last restore ended, or 0 if there was none.
+ * Returns the time of the pass during a pause. */
+static inline uint64_t tt_pass_resume_time(const struct tt_pass *pass)
 {
     if (tt_version_is_paused(pass->version)) {
         return pass->now_ms;
@@ -46,8 +46,16 @@ static inline uint64_t tt_pass_deadline_start(const struct tt_pass *pass, uint64
     uint64_t resumed_ms = 0;
     if (resumed != NULL && tt_str_to_u64(resumed->value.bytes, &resumed_ms) &&
         resumed_ms <= pass->now_ms + TT_DOWNTIME_GRACE_MS) { /* another server's clock wrote it */
-        start_ms = tt_u64_max(start_ms, resumed_ms);
+        return resumed_ms;
     }
+    return 0;
+}
+
+/* Returns the wall time from which a deadline counts: start_ms, or the end of the last downtime if
+ * that is later. The result is at most the time of the pass, and equals it during a pause. */
+static inline uint64_t tt_pass_deadline_start(const struct tt_pass *pass, uint64_t start_ms)
+{
+    start_ms = tt_u64_max(start_ms, tt_pass_resume_time(pass));
     return tt_u64_min(tt_u64_max(start_ms, pass->active_since_ms), pass->now_ms);
 }
 

@@ -28,17 +28,20 @@ struct member {
     struct tt_view software; /* item is NULL if there is no Software */
     struct tt_view backend;  /* item is NULL if there is no LoadBalancerBackend */
     struct tt_view node;     /* item is NULL if there is no Node */
+    yyjson_val *known;       /* its entry in the pool's last status, or NULL */
     struct tt_str name;
     struct tt_str address;      /* "" until known */
     struct tt_str message;      /* progress or error; may be empty */
     struct tt_str since;        /* start of the current step, as text */
-    struct tt_str health;       /* last port check: Healthy, Unhealthy or empty */
+    struct tt_str health;       /* last port check: Healthy, Unhealthy, Unknown or empty */
     struct tt_str failure;      /* why its health check fails; may be empty */
     struct tt_str interruption; /* when its machine will be reclaimed; may be empty */
     bool has_undrained_node;    /* its pods must be evicted before it is deleted */
-    bool is_node_ready;         /* its Node exists and is Ready */
+    bool has_foreign_node;      /* another namespace owns the node with its name */
+    bool is_node_ready;         /* its Node exists, is Ready and is not foreign */
     bool is_healthy;            /* passes its health checks, if any */
     bool is_health_known;       /* is_healthy is certain */
+    bool is_unchecked;          /* was healthy, but its address may no longer be probed */
     bool is_new_step;           /* the step changed in this pass */
     bool is_retained;           /* removed, but kept stopped with its disk */
     bool is_reusable;           /* had not failed when it was removed, and has not served since */

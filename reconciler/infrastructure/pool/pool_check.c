@@ -7,7 +7,7 @@
 #include "lib/json/build.h"
 #include "model/kinds/infra/node_pool.h"
 #include "reconciler/engine/effects/effect.h"
-#include "reconciler/engine/time/downtime.h"
+#include "reconciler/engine/time/member_time.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 enum { CHECK_MS = 600000, AGAIN_MS = 100 };
@@ -47,14 +47,10 @@ static void load_result(const struct pool *pool, struct member *member, yyjson_v
 /* Reports whether the member has been leaving or stopping for longer than a drain may take. */
 static bool is_drain_overdue(const struct pool *pool, yyjson_val *known)
 {
-    uint64_t since_ms;
     struct tt_str step = tt_json_get_str(known, "step");
     return (tt_str_eq_c(step, pool_step_names[POOL_LEAVING]) ||
             tt_str_eq_c(step, pool_step_names[POOL_STOPPING])) &&
-           tt_time_parse(tt_json_get_str(known, "since"), &since_ms) &&
-           tt_pass_deadline_start(pool->pass, since_ms) +
-                   tt_pool_drain_timeout_ms(pool->view.root) <=
-               pool->pass->now_ms;
+           tt_member_active_ms(pool->pass, known) >= tt_pool_drain_timeout_ms(pool->view.root);
 }
 
 /* Checks the member's Node. The node autoscaler drains only the Nodes that it has annotated. */
@@ -105,10 +101,14 @@ void pool_load_health(struct pool *pool, struct member *member, yyjson_val *know
     if (has_port) {
         load_result(pool, member, known);
     }
-    member->is_healthy = is_good && (!has_port || tt_str_eq_c(member->health, "Healthy"));
+    member->is_unchecked = is_good && tt_str_eq_c(member->health, "Unknown");
+    member->is_healthy =
+        is_good && (!has_port || member->is_unchecked || tt_str_eq_c(member->health, "Healthy"));
     member->is_health_known = !is_good || !has_port || member->health.len > 0;
     if (!is_good) {
-        member->failure = TT_STR("its agent does not report that the node is ready");
+        member->failure = member->has_foreign_node
+                              ? TT_STR("another namespace owns the node with its name")
+                              : TT_STR("its agent does not report that the node is ready");
     }
 }
 

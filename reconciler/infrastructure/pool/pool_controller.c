@@ -10,14 +10,17 @@
  *
  * Failure: the object that a step waits for reports the error and retries; the pool copies its
  * message. No member is removed in the meantime. */
+#include "base/intmath.h"
 #include "lib/json/build.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/object/deletion.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/time/member_time.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-enum { REJECTED_RETRY_MS = 5000 };
+enum { REJECTED_RETRY_MS = 5000, CHECKPOINT_MS = 60000 };
 #define FINALIZER "infra.tutti.dev/serverpool"
 
 struct pool_controller {
@@ -79,6 +82,43 @@ static bool report_retention(struct pool *pool, const struct member *member, yyj
             tt_json_set_str(doc, entry, "drainedTime", pool_time(pool, member->drained_ms)));
 }
 
+/* Returns the timeout of the member's step, or 0 if the step needs no checkpoints. */
+static uint64_t step_timeout_ms(const struct pool *pool, const struct member *member)
+{
+    enum pool_step step = member->state.step;
+    if (step == POOL_LEAVING || step == POOL_STOPPING) {
+        return member->check.has_agent ? tt_pool_drain_timeout_ms(pool->view.root) : 0;
+    }
+    bool is_joining = step <= POOL_JOINING || step == POOL_STARTING;
+    return is_joining && (member->check.has_agent || member->is_reusable)
+               ? TT_MEMBER_JOIN_TIMEOUT_MS
+               : 0;
+}
+
+/* Records the member's time in its step, from which the next leader continues. The checkpoint
+ * advances once a minute until it exceeds the timeout. */
+static bool report_checkpoint(struct pool *pool, const struct member *member, yyjson_mut_val *entry)
+{
+    uint64_t timeout_ms = step_timeout_ms(pool, member);
+    if (timeout_ms == 0) {
+        return true;
+    }
+    yyjson_val *known = member->is_new_step ? NULL : member->known;
+    uint64_t active_ms = tt_member_active_ms(pool->pass, known);
+    uint64_t stored_ms = (uint64_t)tt_json_get_i64(known, "activeSeconds", 0) * 1000;
+    struct tt_str time = tt_json_get_str(known, "checkpointTime");
+    bool has_restarted = active_ms < stored_ms;
+    if (has_restarted || (stored_ms <= timeout_ms && active_ms >= stored_ms + CHECKPOINT_MS)) {
+        stored_ms = active_ms;
+        time = pool_time(pool, pool->pass->now_ms);
+    }
+    pool_requeue(pool, CHECKPOINT_MS);
+    uint64_t seconds = tt_u64_min(stored_ms / 1000, INT32_MAX);
+    return seconds == 0 ||
+           (yyjson_mut_obj_add_uint(pool->object.doc, entry, "activeSeconds", seconds) &&
+            tt_json_set_str(pool->object.doc, entry, "checkpointTime", time));
+}
+
 static bool report_member(struct pool *pool, const struct member *member, yyjson_mut_val *list)
 {
     const char *step = pool_step_names[member->state.step];
@@ -103,7 +143,7 @@ static bool report_member(struct pool *pool, const struct member *member, yyjson
                       TT_IN(member->state.is_stuck), TT_IN(member->interruption),
                       TT_IN((int64_t)member->stopped_size), TT_IN(member->is_retained));
     return entry != NULL && report_retention(pool, member, entry) &&
-           yyjson_mut_arr_append(list, entry);
+           report_checkpoint(pool, member, entry) && yyjson_mut_arr_append(list, entry);
 }
 
 /* Reports whether the DNSRecordSet's status does not yet reflect the pool's desired records. */
@@ -146,8 +186,9 @@ static const char *with_count(const struct pool *pool, const char *text, int64_t
  * are ready. */
 static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
 {
-    int64_t replicas = (int64_t)pool->replicas, stopped = 0, retained = 0;
+    int64_t replicas = (int64_t)pool->replicas, stopped = 0, retained = 0, unchecked = 0;
     for (size_t i = 0; i < pool->count; i++) {
+        unchecked += pool->members[i].is_unchecked;
         retained += pool->members[i].is_retained;
         stopped += pool->members[i].state.step == POOL_STOPPED && !pool->members[i].is_retained;
     }
@@ -155,6 +196,7 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
     const char *text = tt_arena_printf(pool->pass->arena, "%lld of %lld serving",
                                        (long long)serving, (long long)replicas);
     text = with_count(pool, with_count(pool, text, stopped, "stopped"), retained, "retained");
+    text = with_count(pool, text, unchecked, "not checked");
     struct tt_condition ready = {"Ready", "True",
                                  stopped > 0 && replicas == 0 ? "Stopped" : "Serving",
                                  text != NULL ? tt_str_c(text) : TT_STR("")};

@@ -3,9 +3,11 @@
  * began to fail, whether it is leaving) comes from the pool's status. */
 #include "base/intmath.h"
 #include "model/cost/scaling.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
@@ -197,6 +199,15 @@ static struct tt_str stopping_message(const struct member *member)
                                         : ready_field(&member->server, "message");
 }
 
+static struct tt_str failure_message(const struct member *member)
+{
+    if (member->failure.len > 0 && !member->is_unchecked) {
+        return member->failure;
+    }
+    return ready_field(member->backend.item != NULL ? &member->backend : &member->server,
+                       "message");
+}
+
 /* Returns the message of the object that the member waits for. */
 static struct tt_str message_of(const struct member *member)
 {
@@ -215,11 +226,7 @@ static struct tt_str message_of(const struct member *member)
         return member->failure.len > 0 ? member->failure : ready_field(&member->backend, "message");
     case POOL_FAILING:
     case POOL_FAILED:
-        if (member->failure.len > 0) {
-            return member->failure;
-        }
-        return ready_field(member->backend.item != NULL ? &member->backend : &member->server,
-                           "message");
+        return failure_message(member);
     case POOL_LEAVING:
         return pool_leaving_message(member);
     case POOL_STOPPED:
@@ -227,7 +234,7 @@ static struct tt_str message_of(const struct member *member)
     case POOL_SERVING:
         break;
     }
-    return TT_STR("");
+    return member->is_unchecked ? member->failure : TT_STR("");
 }
 
 /* ---- timing ---- */
@@ -337,6 +344,17 @@ static int get_dependent(struct pool *pool, struct tt_str name, const char *reso
     return tt_pass_get(pool->pass, &ref, ret, err);
 }
 
+/* Determines whether the member's Node is foreign or ready. The volumes of a foreign Node still
+ * count, because a playbook may have named the wrong owner for the member's own machine. */
+static void evaluate_node(const struct pool *pool, struct member *member)
+{
+    struct tt_str ns = pool->view.ref.ns, owner = tt_node_owner(pool->pass, member->name);
+    member->has_foreign_node =
+        !tt_namespace_is_system(ns) && format_dns1123_label(owner) == NULL && !tt_str_eq(owner, ns);
+    member->is_node_ready = member->node.item != NULL && !member->has_foreign_node &&
+                            tt_view_condition_true(&member->node, "Ready", NULL);
+}
+
 static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct pool *pool = ctx;
@@ -364,14 +382,13 @@ static int load_member(void *ctx, const struct tt_view *view, struct tt_err *err
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *known = last_status(pool, member->server.ref.name);
+    yyjson_val *known = member->known = last_status(pool, member->server.ref.name);
     member->name = member->server.ref.name;
     member->address = tt_view_str(&member->server, "status.address");
     member->location = location_of(pool, member);
     member->state.has_served = yyjson_is_true(yyjson_obj_get(known, "served"));
     member->stopped_size = (size_t)tt_json_get_i64(known, "stoppedAtReplicas", 0);
-    member->is_node_ready =
-        member->node.item != NULL && tt_view_condition_true(&member->node, "Ready", NULL);
+    evaluate_node(pool, member);
     pool_load_volumes(pool, member, known);
     /* The pool cannot start a member that a Safety bound stops, and must not delete its disk. */
     member->is_retained = (yyjson_is_true(yyjson_obj_get(known, "retained")) ||

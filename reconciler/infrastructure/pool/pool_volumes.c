@@ -11,13 +11,13 @@
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/engine/condition.h"
-#include "reconciler/engine/time/downtime.h"
+#include "reconciler/engine/nodes/lease.h"
+#include "reconciler/engine/time/member_time.h"
 #include "reconciler/infrastructure/pool/pool.h"
 #include "store/pause.h"
 
 enum {
     RECLAIM_MS = 30000, /* for an agent to delete ephemeral volumes and to report that */
-    REJOIN_TIMEOUT_MS = 900000,
 };
 
 void pool_load_volumes(const struct pool *pool, struct member *member, yyjson_val *known)
@@ -71,9 +71,7 @@ static bool awaits_reclaim(const struct pool *pool, struct member *member)
  * resume. It may then store volumes that were created after the backup. */
 static bool has_unknown_volumes(const struct pool *pool, const struct member *member)
 {
-    TT_AUTO_FREE char *key =
-        tt_xasprintf("o/coordination.k8s.io/leases/kube-node-lease/%.*s", TT_STR_ARG(member->name));
-    const struct tt_item *lease = tt_version_get(pool->pass->version, tt_str_c(key));
+    const struct tt_item *lease = tt_node_lease(pool->pass, member->name);
     const struct tt_item *resumed = tt_version_get(pool->pass->version, TT_STR(TT_RESUMED_KEY));
     return resumed != NULL && member->server.item->create_revision < resumed->mod_revision &&
            (lease == NULL || lease->mod_revision < resumed->mod_revision);
@@ -136,16 +134,14 @@ void pool_reuse(struct pool *pool, struct pool_decision *choice)
 
 void pool_check_rejoin(const struct pool *pool, struct member *member)
 {
-    uint64_t since_ms, now_ms = pool->pass->now_ms;
     enum pool_step step = member->state.step;
     member->is_reusable &= step != POOL_SERVING;
-    if (!member->is_reusable || (step > POOL_JOINING && step != POOL_STARTING) ||
-        !tt_time_parse(member->since, &since_ms)) {
+    if (!member->is_reusable || (step > POOL_JOINING && step != POOL_STARTING)) {
         return;
     }
-    since_ms = tt_pass_deadline_start(pool->pass, since_ms);
-    if (now_ms < since_ms + REJOIN_TIMEOUT_MS) {
-        pool_requeue(pool, since_ms + REJOIN_TIMEOUT_MS - now_ms);
+    uint64_t active_ms = member->is_new_step ? 0 : tt_member_active_ms(pool->pass, member->known);
+    if (active_ms < TT_MEMBER_JOIN_TIMEOUT_MS) {
+        pool_requeue(pool, TT_MEMBER_JOIN_TIMEOUT_MS - active_ms);
     } else {
         member->state.is_outdated = true;
     }

@@ -125,9 +125,12 @@ static void data_without_an_object_keeps_its_node(void **state)
 
 static void list_joining_member(struct tt_object *pool)
 {
+    const char *old = "2020-01-01T00:00:00.000000Z";
     yyjson_mut_val *status = TT_JSON_BUILD(
-        pool->doc, "{members: [{name: %, step: %, since: %}], nodeAutoscaling: {replicas: %}}",
-        TT_IN("late"), TT_IN("Installing"), TT_IN("2020-01-01T00:00:00Z"), TT_IN((int64_t)1));
+        pool->doc,
+        "{members: [{name: %, step: %, since: %, activeSeconds: %, checkpointTime: %}],"
+        " nodeAutoscaling: {replicas: %}}",
+        TT_IN("late"), TT_IN("Installing"), TT_IN(old), TT_IN(600), TT_IN(old), TT_IN((int64_t)1));
     assert_true(tt_json_set(pool->doc, pool->root, "status", status));
 }
 
@@ -176,6 +179,17 @@ static void the_time_to_join_restarts_at_a_resume(void **state)
     tt_bytes_unref(command);
     add_restored_pool(world);
     world->now_ms += 14 * 60000;
+    assert_false(removes_late_member(world));
+    world->now_ms += 2 * 60000;
+    assert_true(removes_late_member(world));
+}
+
+static void the_time_to_join_continues_after_an_election(void **state)
+{
+    struct world *world = *state;
+    add_restored_pool(world);
+    world->active_since_ms = world_wall(world);
+    world->now_ms += 4 * 60000;
     assert_false(removes_late_member(world));
     world->now_ms += 2 * 60000;
     assert_true(removes_late_member(world));
@@ -412,6 +426,7 @@ int main(void)
         TEST(a_new_pod_cancels_the_removal_of_an_empty_node),
         TEST(data_without_an_object_keeps_its_node),
         TEST(a_node_without_an_owner_keeps_a_member_with_volumes),
+        TEST(the_time_to_join_continues_after_an_election),
         TEST(the_time_to_join_restarts_at_a_resume)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -196,11 +196,81 @@ static void a_heartbeat_after_a_restore_confirms_an_empty_disk(void **state)
     assert_int_equal(count(world, "servers"), 0);
 }
 
+/* Simulates an hour of downtime, followed by a term of the given length. */
+static void run_term(struct world *world, unsigned minutes)
+{
+    world->now_ms += 3600000;
+    world->active_since_ms = world_wall(world);
+    for (unsigned i = 0; i < minutes; i++) {
+        advance(world, 60000);
+    }
+}
+
+static void downtime_suspends_the_join_timeout(void **state)
+{
+    struct world *world = *state;
+    scale(world, 0);
+    advance(world, 30000);
+    world_delete(world, world_ref("", "nodes", "", first));
+    scale(world, 1);
+    report_status(world, "servers", "True", "");
+    run_term(world, 7);
+    run_term(world, 7);
+    assert_string_equal(steps(world), "Joining");
+    run_term(world, 2);
+    assert_int_equal(count(world, "servers"), 2);
+}
+
+static void adopt(struct tt_object *node)
+{
+    yyjson_mut_val *annotations = yyjson_mut_obj(node->doc);
+    set_empty(node);
+    assert_true(yyjson_mut_obj_add_str(node->doc, annotations, INFRA "/server", first));
+    assert_true(tt_json_set(node->doc, node->root, "metadata.annotations", annotations));
+}
+
+static void downtime_suspends_the_drain_timeout(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, world_ref("", "nodes", "", first), adopt);
+    scale(world, 0);
+    run_term(world, 7);
+    run_term(world, 7);
+    assert_string_equal(steps(world), "Leaving");
+    run_term(world, 2);
+    assert_int_equal(count(world, "servers"), 0);
+}
+
+static void set_owner(struct world *world, const char *owner)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, NAME_SIZE);
+    tt_buf_c(&text, owner);
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_put_row(pass, TT_STR("name-owners"), tt_str_c(first), &text, NULL), 0);
+    world_commit(world, pass);
+    advance(world, 5000);
+}
+
+static void the_node_of_another_namespace_does_not_make_a_member_healthy(void **state)
+{
+    struct world *world = *state;
+    set_owner(world, "an administrator");
+    assert_string_equal(steps(world), "Serving");
+    set_owner(world, "other");
+    assert_string_equal(steps(world), "Creating Failed");
+    join_replacement(world);
+    assert_string_equal(steps(world), "Serving Stopping");
+}
+
 #define NODE_TEST(name) cmocka_unit_test_setup_teardown(name, setup_nodes, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        NODE_TEST(downtime_suspends_the_join_timeout),
+        NODE_TEST(downtime_suspends_the_drain_timeout),
+        NODE_TEST(the_node_of_another_namespace_does_not_make_a_member_healthy),
         NODE_TEST(a_member_whose_node_is_deleted_is_retained_and_not_reused),
         NODE_TEST(a_member_without_a_heartbeat_after_a_restore_is_retained),
         NODE_TEST(a_heartbeat_after_a_restore_confirms_an_empty_disk),
