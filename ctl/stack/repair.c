@@ -8,7 +8,7 @@
 #include "ctl/common/output.h"
 #include "model/object/repair.h"
 
-enum { TEXT_SIZE_MAX = 8192 };
+enum { TEXT_SIZE_MAX = 8192, REQUEST_SIZE_MAX = 64 << 10, BODY_SIZE_MAX = 4 << 20 };
 
 struct repair {
     struct ctl_session *session;
@@ -29,7 +29,7 @@ static int annotate(const struct repair *repair, const struct subject *subject, 
     TT_AUTO_BUF struct tt_buf body;
     struct tt_json_writer w;
     tt_buf_init(&path, TEXT_SIZE_MAX);
-    tt_buf_init(&body, TEXT_SIZE_MAX);
+    tt_buf_init(&body, BODY_SIZE_MAX);
     int r = ctl_resources_kind(repair->resources, subject->version, subject->kind, &resource, err);
     if (r != TT_OK) {
         return r;
@@ -67,21 +67,51 @@ static void request_repair(struct repair *repair, const struct subject *subject)
     repair->first = repair->failed++ == 0 ? r : repair->first;
 }
 
-static void repair_stacks(struct repair *repair, yyjson_val *changes)
+/* Writes the annotation's value for the Stack `id`. Omits the changes that do not fit. */
+static void write_request(yyjson_val *plan, struct tt_str id, struct tt_buf *value)
 {
+    yyjson_arr_iter changes = yyjson_arr_iter_with(yyjson_obj_get(plan, "changes"));
+    struct tt_json_writer w;
+    tt_json_begin(&w, value);
+    tt_json_object(&w, NULL);
+    tt_json_i64(&w, "revision", tt_json_get_i64(plan, "revision", 0));
+    tt_json_object(&w, "resources");
+    for (yyjson_val *change; (change = yyjson_arr_iter_next(&changes)) != NULL;) {
+        const char *name = yyjson_get_str(yyjson_obj_get(change, "resource"));
+        if (name == NULL || !tt_str_eq(tt_json_get_str(change, "stack"), id)) {
+            continue;
+        }
+        if (value->len > REQUEST_SIZE_MAX) {
+            ctl_print_to(stderr,
+                         "Stack %.*s: too many changes for one request: repeat the command after "
+                         "this repair\n",
+                         TT_STR_ARG(id));
+            break;
+        }
+        tt_json_str(&w, name, tt_json_get_str(change, "action"));
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
+}
+
+static void repair_stacks(struct repair *repair, yyjson_val *plan)
+{
+    yyjson_val *changes = yyjson_obj_get(plan, "changes");
     struct tt_map *seen = tt_map_new(yyjson_arr_size(changes) + 1, NULL);
     yyjson_val *change;
     size_t i, n;
     yyjson_arr_foreach(changes, i, n, change)
     {
         struct tt_str id = tt_json_get_str(change, "stack");
-        struct subject subject = {.version = TT_STR("infra.tutti.dev/v1"),
-                                  .kind = TT_STR("Stack"),
-                                  .name = id,
-                                  .value = TT_STR("true")};
+        struct subject subject = {
+            .version = TT_STR("infra.tutti.dev/v1"), .kind = TT_STR("Stack"), .name = id};
         if (id.len > 0 && tt_map_get(seen, id) == NULL &&
             tt_map_set(seen, id, change, NULL) == TT_OK &&
             tt_str_cut(&subject.name, '/', &subject.ns)) {
+            TT_AUTO_BUF struct tt_buf value;
+            tt_buf_init(&value, BODY_SIZE_MAX);
+            write_request(plan, id, &value);
+            subject.value = tt_buf_view(&value);
             request_repair(repair, &subject);
         }
     }
@@ -100,7 +130,7 @@ int ctl_drift_repair(struct ctl_session *session, yyjson_val *plan, const struct
     yyjson_mut_val *entry;
     size_t i, n;
     (void)fflush(stdout); /* keeps the order if both streams go to one file */
-    repair_stacks(&repair, yyjson_obj_get(plan, "changes"));
+    repair_stacks(&repair, plan);
     yyjson_mut_arr_foreach(drift->list, i, n, entry)
     {
         request_repair(&repair, &(struct subject){tt_json_mut_get_text(entry, "apiVersion"),

@@ -20,6 +20,8 @@
 /* The reason that stack_delete_object reports if a later pass reviews the deletion. */
 #define STACK_DELETION_DEFERRED "waiting for admission"
 
+enum { STACK_POLL_MS = 2000 }; /* between the passes of a Stack that is waiting */
+
 /* A resource's step, as reported in status.resources. */
 enum stack_step {
     STACK_WAITING,  /* for a dependency or a value */
@@ -91,6 +93,8 @@ struct stack_pass {
     size_t placement_size;     /* of the parsed Placements */
     uint64_t placement_steps;  /* spent on matching them with objects */
     struct tt_map *retention;  /* owned; tt_retention_index of the Stack; may be NULL */
+    struct tt_map *repairs;    /* owned; requested actions by resource name; may be NULL */
+    uint64_t reviewed_at;      /* store revision at which those repairs were planned */
     struct tt_map *searches;   /* owned; the results of stack_search */
     struct tt_map *namespaces; /* owned; struct stack_namespace by name */
     struct tt_map *turns;      /* borrowed from the controller; stack_isolation.h */

@@ -5,13 +5,14 @@
  *   deleted: delete everything in reverse order → remove the finalizer
  *
  * Managed objects carry an annotation that enqueues their Stack when they change. Other
- * dependencies (an object with another owner, a value outside the Stack) are polled every POLL_MS,
- * or every RESYNC_MS once everything is ready.
+ * dependencies (an object with another owner, a value outside the Stack) are polled every
+ * STACK_POLL_MS, or every RESYNC_MS once everything is ready.
  *
  * Failure: a full pass commits its writes and continues in the next one. A new leader resumes the
  * remaining work, because each object commits together with its inventory row. */
 #include <stdarg.h>
 
+#include "api/admission/capacity.h"
 #include "api/admission/policy/mutating.h"
 #include "base/elide.h"
 #include "base/hash.h"
@@ -22,6 +23,7 @@
 #include "model/schema/format.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/audit/record.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
@@ -30,10 +32,11 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_policy.h"
 #include "reconciler/infrastructure/stack/stack_reading.h"
+#include "reconciler/infrastructure/stack/stack_repair.h"
 #include "reconciler/infrastructure/stack/stack_scope.h"
 #include "store/pause.h"
 
-enum { POLL_MS = 2000, RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
+enum { RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
 enum {
     LONG_MESSAGES_MAX = 128,
@@ -322,7 +325,7 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
         r = r == TT_OK ? stack_delete_history(stack, err) : r;
         return r == TT_OK ? remove_finalizer(stack, err) : r;
     }
-    stack->pass->requeue_after_ms = POLL_MS;
+    stack->pass->requeue_after_ms = STACK_POLL_MS;
     return stack_write_status(stack, TT_STR(""), err);
 }
 
@@ -333,6 +336,21 @@ static bool may_prune(const struct stack_pass *stack)
     bool is_final = stack->settled_count == stack->graph.resource_count ||
                     stack->last_ready == stack->generation || stack->failure.len > 0;
     return stack->is_acceptable && is_final && !stack->has_moved;
+}
+
+/* Returns TT_EBUSY if the pass has writes and the revision of a new spec may exceed a store limit.
+ * Deletions and the removal of protection then commit without the revision and the status. */
+static int commit_if_store_is_full(const struct stack_pass *stack, struct tt_err *err)
+{
+    const struct tt_item *item = stack->view.item;
+    const struct tt_capacity_request request = {
+        .ns = stack->id.ns,
+        .growth = (int64_t)item->value.bytes.len,
+        .priority = stack->last_ready == stack->generation ? TT_WRITE_PROGRESS : TT_WRITE_NEW};
+    return stack->pass->write_count > 0 && !pass_capacity_has_grown(stack->pass) &&
+                   tt_capacity_check(stack->pass->version, &request, NULL) != TT_OK
+               ? TT_FAIL(err, TT_EBUSY, "the store is full: continuing in the next pass")
+               : TT_OK;
 }
 
 static int apply_and_prune(struct stack_pass *stack, struct tt_err *err)
@@ -346,10 +364,11 @@ static int apply_and_prune(struct stack_pass *stack, struct tt_err *err)
     if (r == TT_OK && may_prune(stack)) {
         r = stack_prune(stack, &left, err);
     }
+    r = r == TT_OK ? commit_if_store_is_full(stack, err) : r;
     r = r == TT_OK ? stack_evaluate(stack, err) : r;
     bool is_done = stack->ready_count == stack->graph.resource_count && left == 0 &&
                    !stack->has_moved && !stack->awaits_parent;
-    stack->pass->requeue_after_ms = is_done ? RESYNC_MS : POLL_MS;
+    stack->pass->requeue_after_ms = is_done ? RESYNC_MS : STACK_POLL_MS;
     if (stack->has_queried_nested) { /* the responses enqueue only the nested Stack */
         stack->pass->requeue_after_ms = TEARDOWN_POLL_MS;
     }
@@ -369,31 +388,8 @@ static int reconcile_resources(struct stack_pass *stack, struct tt_err *err)
         return r ? r : apply_and_prune(stack, err);
     }
     stack->is_replacing = true;
-    stack->pass->requeue_after_ms = is_held ? POLL_MS : TEARDOWN_POLL_MS;
+    stack->pass->requeue_after_ms = is_held ? STACK_POLL_MS : TEARDOWN_POLL_MS;
     return stack_write_status(stack, idle, err);
-}
-
-/* Removes a request to repair drift once no resource waits for a repair. The removal needs a pass
- * that writes nothing else. */
-static int finish_repair(struct stack_pass *stack, struct tt_err *err)
-{
-    struct tt_object object;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        if (stack->states[i].is_drifted) {
-            return TT_OK;
-        }
-    }
-    if (stack->pass->write_count > 0) {
-        stack->pass->requeue_after_ms = POLL_MS;
-        return TT_OK;
-    }
-    int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
-                         TT_STR(TT_REPAIR_ANNOTATION));
-    return tt_pass_update(stack->pass, &stack->view, &object, TT_PART_MAIN, err);
 }
 
 /* Reconciles the resources on behalf of the Stack's identity, or pauses the Stack. */
@@ -426,10 +422,12 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         deputy.stack_uid = tt_view_uid(&stack->view);
         pass->deputy = &deputy;
     }
+    stack_read_repair(stack);
     r = reconcile_resources(stack, err);
+    tt_map_free(TT_TAKE(stack->repairs));
     pass->deputy = NULL;
     return r == TT_OK && !stack->is_replacing && tt_repair_is_requested(stack->view.root)
-               ? finish_repair(stack, err)
+               ? stack_finish_repair(stack, err)
                : r;
 }
 
@@ -451,15 +449,17 @@ static int read_latest_graph(const struct stack_pass *stack, struct tt_graph *re
                                                                  : TT_OK;
 }
 
-/* Records the protection that the spec of a suspended Stack adds to its objects. */
-static int protect_suspended(struct stack_pass *stack, struct tt_err *err)
+/* Records the protection that a new spec adds to existing objects, whether or not the Stack can
+ * apply that spec. */
+static int record_protection(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_pass *pass = stack->pass;
     struct tt_graph graph = {0};
     struct tt_inventory inventory = {0};
+    bool is_continued = stack->graph.resource_count > 0; /* an earlier pass got further */
     if (tt_view_i64(&stack->view, "status.observedGeneration", 0) ==
             tt_view_i64(&stack->view, "metadata.generation", 0) ||
-        !tt_retention_protects(stack->view.root, false)) {
+        is_continued || !tt_retention_protects(stack->view.root, false)) {
         return TT_OK;
     }
     int r = read_latest_graph(stack, &graph, err);
@@ -467,7 +467,7 @@ static int protect_suspended(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     r = tt_inventory_bind(pass->version, pass->arena, &stack->id, &graph, err);
-    r = r ? r : tt_inventory_read(pass->version, pass->arena, &stack->id, &inventory, err);
+    r = r ? r : tt_inventory_read(pass->version, stack->world.arena, &stack->id, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
         const struct tt_inventory_entry *entry = &inventory.items[i];
         const struct tt_stack_resource *resource = tt_graph_find_object(&graph, &entry->ref);
@@ -479,7 +479,12 @@ static int protect_suspended(struct stack_pass *stack, struct tt_err *err)
             tt_buf_c(&json, ",\"protect\":true}");
             r = stack_check_capacity(stack, err);
             r = r ? r : tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
+            pass->is_essential = true; /* a full store must not keep protection out */
         }
+    }
+    tt_arena_reset(stack->world.arena);
+    if (r == TT_OK && pass->write_count == 0) {
+        stack->graph = graph; /* a new generation has not failed, so this is the active spec */
     }
     return r;
 }
@@ -614,10 +619,13 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
         stack->pass->is_essential = true;
         return reconcile_deletion(stack, err);
     }
+    r = record_protection(stack, err);
+    if (r != TT_OK || stack->pass->write_count > 0) { /* a later failure would discard the rows */
+        return r ? r : TT_FAIL(err, TT_EBUSY, "protection recorded: continuing in the next pass");
+    }
     if (yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"))) {
         struct tt_str idle = TT_STR("spec.suspend is true: nothing is created, updated or deleted");
-        r = protect_suspended(stack, err);
-        return r ? r : stack_write_status(stack, idle, err);
+        return stack_write_status(stack, idle, err);
     }
     r = add_finalizer(stack, &is_changed, err);
     return r != TT_OK || is_changed ? r : reconcile_spec(stack, err);

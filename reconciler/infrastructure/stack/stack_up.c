@@ -7,13 +7,13 @@
 #include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
-#include "model/object/repair.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_readiness.h"
+#include "reconciler/infrastructure/stack/stack_repair.h"
 
 enum { ROW_SIZE_MAX = 2 * TT_STACK_NEEDS_SIZE_MAX + (16 << 10) };
 
@@ -665,7 +665,7 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
 static bool needs_repair_request(const struct stack_pass *stack,
                                  const struct tt_stack_change *change)
 {
-    return change->kind == TT_STACK_REPLACE && !tt_repair_is_requested(stack->view.root) &&
+    return change->kind == TT_STACK_REPLACE && !stack_repair_covers(stack, change) &&
            tt_object_is_stateful(change->resource->kind, change->stored);
 }
 
@@ -673,8 +673,11 @@ static bool needs_repair_request(const struct stack_pass *stack,
 static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
 {
+    struct tt_str policy = tt_view_str(&stack->view, "spec.driftPolicy");
     const struct tt_drift_state drift = {.differs = true,
-                                         .policy = tt_drift_policy_of(stack->view.root)};
+                                         .policy = stack_repair_covers(stack, change)
+                                                       ? TT_DRIFT_REPAIR
+                                                       : tt_drift_policy_from(policy)};
     enum tt_drift_action action = tt_drift_decide(&drift);
     bool exists = change->item != NULL;
     if (action == TT_DRIFT_ACTION_IGNORE && exists) {
