@@ -14,6 +14,7 @@
 
 #include "base/map.h"
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/infra/author.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
@@ -198,6 +199,23 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                : TT_TOO_LARGE(err, "the object");
 }
 
+/* Requests a takeover if the update changes the spec of an object that runs as its author. An edit
+ * by a less privileged user of the site would otherwise block all later deliveries. */
+static int take_over(yyjson_mut_doc *doc, yyjson_mut_val *merged, yyjson_mut_val *live,
+                     struct tt_err *err)
+{
+    struct tt_str group = tt_placed_group(tt_json_mut_get_text(live, "apiVersion"));
+    if (!tt_str_ends(group, TT_STR(".tutti.dev")) ||
+        tt_json_mut_get(live, "status.author") == NULL ||
+        tt_json_equal(yyjson_mut_obj_get(merged, "spec"), yyjson_mut_obj_get(live, "spec"))) {
+        return TT_OK;
+    }
+    return mark(doc, merged, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
+                tt_json_mut_get_text(live, "metadata.resourceVersion"))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the object");
+}
+
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
                  yyjson_mut_doc *desired_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
 {
@@ -250,6 +268,12 @@ static bool is_retained(const struct deliver_input *input, yyjson_mut_val *live)
             !has_deletion_policy(input, live, "Delete"));
 }
 
+static bool is_equivalent(const struct deliver_input *input, yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    return input->kind != NULL ? tt_object_equivalent(input->kind, input->arena, a, b)
+                               : tt_json_equal(a, b);
+}
+
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err)
 {
@@ -281,14 +305,13 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     if (r == TT_OK) {
         r = merge(input, live, desired, &merged, err);
     }
-    if (r == TT_OK) {
-        bool is_same = input->kind != NULL
-                           ? tt_object_equivalent(input->kind, input->arena, merged, object)
-                           : tt_json_equal(merged, object);
-        *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
-        *ret_body = merged;
+    if (r != TT_OK) {
+        return r;
     }
-    return r;
+    bool is_same = is_equivalent(input, merged, object);
+    *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
+    *ret_body = merged;
+    return is_same ? TT_OK : take_over(live, merged, object, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

@@ -25,6 +25,23 @@ struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, s
     return subject;
 }
 
+struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author)
+{
+    yyjson_val *list = yyjson_obj_get(author, "groups"), *group;
+    size_t i, count = yyjson_arr_size(list);
+    struct tt_subject *subject = tt_arena_alloc(arena, sizeof *subject);
+    struct tt_str *groups = tt_arena_alloc(arena, (count + 1) * sizeof *groups);
+    if (subject == NULL || groups == NULL) {
+        return NULL;
+    }
+    yyjson_arr_foreach(list, i, count, group)
+    {
+        groups[i] = tt_json_str_of(group);
+    }
+    tt_subject_from_names(tt_json_get_str(author, "username"), groups, (uint32_t)count, subject);
+    return subject;
+}
+
 int tt_authorize_account(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
                          struct tt_err *err)
 {
@@ -156,10 +173,15 @@ static bool sets_annotation(const struct tt_object *object, const struct tt_obje
     return value.len > 0 && !tt_str_eq(value, annotation_of(old, name));
 }
 
+bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old)
+{
+    return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION);
+}
+
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
                                const struct tt_object *old)
 {
-    return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION) ||
+    return admission_requests_takeover(object, old) ||
            (admission->subject != NULL && sets_annotation(object, old, TT_STACK_ANNOTATION));
 }
 
@@ -193,7 +215,7 @@ static bool has_members_of(yyjson_mut_val *other, yyjson_mut_val *spec)
     return true;
 }
 
-bool admission_only_operates(struct tt_admission *admission, const struct tt_object *object,
+bool admission_only_operates(const struct tt_admission *admission, const struct tt_object *object,
                              const struct tt_object *old)
 {
     if (old == NULL || tt_json_mut_get(old->root, "status.author") == NULL ||
@@ -202,8 +224,7 @@ bool admission_only_operates(struct tt_admission *admission, const struct tt_obj
     }
     yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     yyjson_mut_val *stored = yyjson_mut_obj_get(old->root, "spec");
-    return has_members_of(stored, spec) && has_members_of(spec, stored) &&
-           admission_is_superuser(admission);
+    return has_members_of(stored, spec) && has_members_of(spec, stored);
 }
 
 struct deputy_write {

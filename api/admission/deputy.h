@@ -1,7 +1,7 @@
 /* Deputies: objects such as Stacks and Schedules, whose controllers act on behalf of an identity.
  * That identity is the ServiceAccount in spec.serviceAccountName or else the object's author, the
  * user who last changed its spec. Admission records the author in status.author, which clients
- * cannot write. See ADR 0316.
+ * cannot write. See ADR 0316, and takeover.h for writers with more permissions than the author.
  *
  * Ownership: results live in the arena of the struct tt_admission or borrow from the arguments.
  * Thread: any.
@@ -10,10 +10,7 @@
 #define API_ADMISSION_DEPUTY_H
 
 #include "api/admission/object.h"
-
-/* A user who changes the value of this annotation becomes the author, as if they had changed the
- * spec. */
-#define TT_REAUTHORIZE_ANNOTATION "tutti.dev/reauthorize"
+#include "model/kinds/infra/author.h"
 
 /* The identity on whose behalf a controller writes. */
 struct tt_deputy {
@@ -25,6 +22,8 @@ struct tt_deputy {
 
 /* Returns the subject of a ServiceAccount, with its groups, or NULL if the arena is full. */
 struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, struct tt_str name);
+/* Returns the subject in a record like status.author, or NULL if the arena is full. */
+struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author);
 
 /* Runs `check` with admission->subject set to the identity that `object` will act as. That is its
  * ServiceAccount, which the writer must be allowed to use (tt_authorize_account), or else the
@@ -46,7 +45,9 @@ bool admission_writer_may(struct tt_admission *admission, const char *verb,
 int admission_record_author(struct tt_admission *admission, struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
 /* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
- * empty. Also returns true if a client, not a controller, so changes TT_STACK_ANNOTATION; it could
+ * empty. */
+bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old);
+/* Reports whether an update requests a takeover, or a client changes TT_STACK_ANNOTATION; it could
  * otherwise attach an object that a Stack has released to that Stack's later identity. */
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
                                const struct tt_object *old);
@@ -54,10 +55,9 @@ bool admission_is_reauthorized(const struct tt_admission *admission, const struc
  * changing the spec or reauthorizing the object. */
 bool admission_keeps_author(const struct tt_admission *admission, const struct tt_object *object,
                             const struct tt_object *old);
-/* Reports whether a cluster administrator updates the Stack `old`, which has an author, and changes
- * only how it operates, such as spec.suspend. That keeps the author, so that a tenant's resources
- * do not gain the administrator's permissions (ADR 0561). */
-bool admission_only_operates(struct tt_admission *admission, const struct tt_object *object,
+/* Reports whether an update of `old`, which has an author, changes only how it operates, such as
+ * spec.suspend (ADR 0561). */
+bool admission_only_operates(const struct tt_admission *admission, const struct tt_object *object,
                              const struct tt_object *old);
 /* Authorizes the spec of `object` for admission->subject. */
 typedef int admission_deputy_check(struct tt_admission *admission, const struct tt_object *object,

@@ -7,6 +7,7 @@
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
+#include "api/admission/plugins/auth/takeover.h"
 #include "api/admission/plugins/owners.h"
 #include "api/admission/protection.h"
 #include "api/admission/review.h"
@@ -357,6 +358,9 @@ int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
                     const struct tt_object *old, struct tt_err *err)
 {
     int r = admission_chain_update(admission, object, old, err);
+    if (r == TT_OK) {
+        r = admission_check_takeover(admission, object, old, err);
+    }
     if (r == TT_OK) {
         r = authorize_owners(admission, object, old, err);
     }

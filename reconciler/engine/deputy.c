@@ -267,23 +267,6 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
     return r;
 }
 
-static struct tt_subject *read_author(struct tt_arena *arena, yyjson_val *author)
-{
-    yyjson_val *list = yyjson_obj_get(author, "groups"), *group;
-    size_t i, count = yyjson_arr_size(list);
-    struct tt_subject *subject = tt_arena_alloc(arena, sizeof *subject);
-    struct tt_str *groups = tt_arena_alloc(arena, (count + 1) * sizeof *groups);
-    if (subject == NULL || groups == NULL) {
-        return NULL;
-    }
-    yyjson_arr_foreach(list, i, count, group)
-    {
-        groups[i] = tt_json_str_of(group);
-    }
-    tt_subject_from_names(tt_json_get_str(author, "username"), groups, (uint32_t)count, subject);
-    return subject;
-}
-
 /* Checks that the ServiceAccount exists, and sets its uid. An author without a uid was impersonated
  * and need not have existed. For a user, checks that their certificates were not revoked after they
  * became the `author`, which is NULL for a named ServiceAccount. */
@@ -387,9 +370,9 @@ int tt_pass_author(struct tt_pass *pass, struct tt_rbac **rbac, yyjson_val *auth
                    struct tt_identity *ret_identity, struct tt_err *err)
 {
     *ret_identity = no_identity(pass);
-    return author != NULL
-               ? assume(pass, rbac, read_author(pass->arena, author), author, ret_identity, err)
-               : TT_OK;
+    return author != NULL ? assume(pass, rbac, tt_deputy_subject(pass->arena, author), author,
+                                   ret_identity, err)
+                          : TT_OK;
 }
 
 yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_doc *doc)
@@ -413,8 +396,7 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
                             const struct tt_err *cause)
 {
     return tt_pass_pause_with_advice(
-        pass, identity, cause,
-        "take over by changing the spec or the annotation " TT_REAUTHORIZE_ANNOTATION);
+        pass, identity, cause, "take over by changing the annotation " TT_REAUTHORIZE_ANNOTATION);
 }
 
 struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_identity *identity,

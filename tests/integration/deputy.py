@@ -8,6 +8,7 @@ RBAC = "/apis/rbac.authorization.k8s.io/v1"
 INFRA, FLOW, SITE = (f"{group}.tutti.dev" for group in ("infra", "workflow", "site"))
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 MERGE = {"Content-Type": "application/merge-patch+json"}
+TAKEOVER = {"metadata": {"annotations": {"tutti.dev/reauthorize": "reviewed"}}}
 MISSING_OWNER = {"metadata": {"ownerReferences": [{
     "apiVersion": "v1", "kind": "ConfigMap", "name": "none",
     "uid": "00000000-0000-4000-8000-000000000001"}]}}  # fmt: skip

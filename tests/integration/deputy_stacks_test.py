@@ -8,8 +8,8 @@ import base64
 import json
 
 from cluster import run_tests, wait_for
-from deputy import (CRDS, FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map, config_map, machine,
-                    named, rule, stack)  # fmt: skip
+from deputy import (CRDS, FLOW, INFRA, MISSING_OWNER, RBAC, TAKEOVER, DeputyTest, a_map,
+                    config_map, machine, named, rule, stack)  # fmt: skip
 
 FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
@@ -47,6 +47,9 @@ class Stacks(DeputyTest):
 
     def edit(self, path, user="ann", **spec):
         return self.call("PATCH", path, {"spec": spec}, user)
+
+    def take_over(self, **spec):
+        self.call("PATCH", self.web, {"spec": spec} | TAKEOVER)
 
     def wait_blocked(self, text):
         """Waits until the Stack reports `text`, and fails as soon as it deletes `db` instead."""
@@ -346,7 +349,7 @@ class Stacks(DeputyTest):
         self.edit(self.web, suspend=True)
         set_task("PATCH", f"{self.maps}/source", "object:apply", stack("root"))
         self.call("POST", self.maps, a_map("taken"), "ann")
-        self.edit(self.web, "admin", suspend=None, resources=[config_map("taken")])
+        self.take_over(suspend=None, resources=[config_map("taken")])
 
         def is_planted():
             return "root" in self.call("GET", f"{self.machines}/flow")["spec"]["definition"]
@@ -359,7 +362,7 @@ class Stacks(DeputyTest):
         self.create(config_map("db"), user="ann")
         self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
         self.call("POST", self.maps, a_map("taken"))
-        self.edit(self.web, "admin", resources=[config_map("taken")])
+        self.take_over(resources=[config_map("taken")])
         wait_for("the pause", lambda: "the rollback" in str(self.status(self.web)["conditions"])
                  or "RolledBack" in str(self.status(self.web)))  # fmt: skip
         self.assertIn('runs as "ann"', self.wait_reason(self.web, "Ready"))
@@ -379,7 +382,7 @@ class Stacks(DeputyTest):
         self.call("POST", self.stacks, stack("web", planted), "ann")
         wait_for("the object", lambda: self.exists(self.inner))
         self.edit(self.web, suspend=True)
-        self.edit(self.web, "admin", resources=[reviewed])
+        self.take_over(resources=[reviewed])
 
     def test_nested_additions_inherit_no_identity(self):
         def inner(addresses=None, **spec):
@@ -422,7 +425,7 @@ class Stacks(DeputyTest):
                     user="ann")  # fmt: skip
         self.call("POST", self.path(FLOW, "statemachineversions"),
                   named("flow.1", spec={"stateMachine": "flow"}), "ann")  # fmt: skip
-        self.edit(self.web, "admin", resources=[flow(type="${'ClusterIP'}")])
+        self.take_over(resources=[flow(type="${'ClusterIP'}")])
         executions = self.path(FLOW, "executions")
         run = named("run", spec={"stateMachine": "flow", "version": 1})
         self.call("POST", executions, run, "ann")

@@ -8,8 +8,8 @@ import json
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
-from deputy import (CRDS, FLOW, INFRA, MERGE, MISSING_OWNER, RBAC, SITE, DeputyTest, a_map,
-                    config_map, machine, named, rule, stack)  # fmt: skip
+from deputy import (CRDS, FLOW, INFRA, MERGE, MISSING_OWNER, RBAC, SITE, TAKEOVER, DeputyTest,
+                    a_map, config_map, machine, named, rule, stack)  # fmt: skip
 from link import Link
 
 
@@ -486,7 +486,7 @@ class Deputies(DeputyTest):
                   named("old.1", spec={"stateMachine": "old"}), "ann")  # fmt: skip
         self.call("PATCH", web, {"spec": {"suspend": True}}, "ann")
         reviewed = [flow("old", "web"), kept, config_map("names")]
-        self.call("PATCH", web, {"spec": {"resources": reviewed}})
+        self.call("PATCH", web, {"spec": {"resources": reviewed}} | TAKEOVER)
 
         executions = self.path(FLOW, "executions")
         of_version = named("v1", spec={"stateMachine": "old", "version": 1})

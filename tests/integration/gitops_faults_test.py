@@ -185,9 +185,12 @@ class FaultTest(Base):
         self.assertEqual(self.configs(), {"a": "1", "b": "1", "c": "1"})
 
     def test_a_direct_edit_never_runs_as_the_service_account(self):
+        takeover = "/metadata/annotations/tutti.dev~1reauthorize"
+
         def edit(path, value):
             self.cluster.call("PATCH", f"{self.stacks}/git-app",
-                              [{"op": "add", "path": f"/spec/resources/{path}", "value": value}],
+                              [{"op": "add", "path": f"/spec/resources/{path}", "value": value},
+                               {"op": "add", "path": takeover, "value": path}],
                               {"Content-Type": "application/json-patch+json"})  # fmt: skip
 
         self.start({"a.json": config("a")}, prune=False)

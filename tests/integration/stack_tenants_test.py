@@ -7,7 +7,7 @@ Usage: stack_tenants_test.py [--seed N] [unittest arguments]
 import itertools
 
 from cluster import run_tests, wait_for
-from deputy import INFRA, RBAC, DeputyTest, config_map, named, stack
+from deputy import INFRA, RBAC, TAKEOVER, DeputyTest, config_map, named, stack
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 OWNER = "infra.tutti.dev/stack"
@@ -270,7 +270,7 @@ class Isolation(DeputyTest):
                     serviceAccountName="deployer", driftPolicy="Ignore")  # fmt: skip
         secret = {"name": "s", "object": {"apiVersion": "v1", "kind": "Secret"}}
         self.call("PATCH", f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks/team",
-                  {"spec": {"resources": [secret]}}, "ann")  # fmt: skip
+                  {"spec": {"resources": [secret]}} | TAKEOVER, "ann")  # fmt: skip
         path = f"/api/v1/namespaces/{self.hostile}/secrets/s"
         wait_for("the Secret", lambda: self.exists(path))
         self.update(settings(self.other, "2"))

@@ -44,6 +44,7 @@ struct checker {
     unsigned check_count;           /* permissions checked so far */
     size_t check_work;              /* the cost of checking one permission */
     bool ignores_limits;            /* of the namespace */
+    bool ignores_paths;             /* skips nonResourceURLs */
     int code;                       /* result for the bound role's parts */
     struct tt_err *err;             /* reports the first missing permission */
 };
@@ -141,7 +142,7 @@ static int check_verb(struct checker *checker, const struct rule *rule, struct t
     struct tt_rbac_request request = {.verb = verb, .ns = checker->ns};
     yyjson_arr_iter groups =
         yyjson_arr_iter_with(yyjson_arr_size(rule->resources) > 0 ? rule->groups : NULL);
-    yyjson_arr_iter paths = yyjson_arr_iter_with(rule->paths);
+    yyjson_arr_iter paths = yyjson_arr_iter_with(checker->ignores_paths ? NULL : rule->paths);
     yyjson_val *item;
     int r = TT_OK;
     while (r == TT_OK && (item = yyjson_arr_iter_next(&groups)) != NULL) {
@@ -511,6 +512,18 @@ int admission_authorize_role_removal(struct tt_admission *admission,
     return admission->subject == NULL || !is_role_resource(ref->resource) || may_escalate(&checker)
                ? TT_OK
                : check_managed(&checker, NULL);
+}
+
+bool admission_holds_role(struct tt_admission *admission, const struct tt_item *role,
+                          struct tt_str ns)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_doc *doc = NULL;
+    struct checker checker = {
+        .admission = admission, .ns = ns, .check_work = NAMESPACE_RULES_MAX, .ignores_paths = true};
+    return tt_key_parse(role->key, &checker.ref) &&
+           tt_json_read(scratch, role->value.bytes, &doc, NULL) == TT_OK &&
+           check_rules(&checker, yyjson_obj_get(yyjson_doc_get_root(doc), "rules")) == TT_OK;
 }
 
 const struct tt_admission_plugin admission_roles_plugin = {

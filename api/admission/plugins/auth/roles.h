@@ -1,4 +1,4 @@
-/* The parts of the RoleEscalation plugin that the plugins for Stacks use.
+/* The parts of the RoleEscalation plugin that other admission checks use.
  *
  * Ownership: borrows its arguments.
  * Thread: any.
@@ -17,5 +17,9 @@ int admission_authorize_grant(struct tt_admission *admission, const struct tt_ob
 int admission_authorize_role_removal(struct tt_admission *admission,
                                      const struct tt_object_ref *ref,
                                      struct tt_err *err) TT_MUST_USE;
+/* Reports whether admission->subject has every permission on resources that the stored `role`
+ * grants in `ns` ("" for cluster-wide). Returns false if the request exceeds its work limit. */
+bool admission_holds_role(struct tt_admission *admission, const struct tt_item *role,
+                          struct tt_str ns);
 
 #endif

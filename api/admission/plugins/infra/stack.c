@@ -731,7 +731,8 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
     r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
     edit.outputs = yyjson_obj_get(spec, "outputs");
     r = r ? r : admission_stack_edit(admission, object, old, &edit, err);
-    bool keeps_author = r != TT_OK || admission_only_operates(admission, object, old);
+    bool keeps_author = r != TT_OK || (admission_only_operates(admission, object, old) &&
+                                       admission_is_superuser(admission));
     return keeps_author ? r : admission_record_author(admission, object, err);
 }
 

@@ -294,6 +294,26 @@ static void the_rejection_of_a_secret_quotes_no_value(void **state)
     }
 }
 
+static void changed_spec_is_taken_over(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    yyjson_doc *doc = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    (void)state;
+    assert_int_equal(tt_json_read(arena, TT_STR("{\"spec\":{\"attempt\":1}}"), &doc, NULL), TT_OK);
+    const struct deliver_input input = {
+        .arena = arena,
+        .owner = TT_STR(OWNER),
+        .desired = yyjson_doc_get_root(doc),
+        .live = TT_STR("{\"apiVersion\":\"infra.tutti.dev/v1\",\"status\":{\"author\":{}},"
+                       "\"metadata\":{\"resourceVersion\":\"7\"," MARKED "}}")};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    yyjson_mut_val *annotations = tt_json_mut_get(body, "metadata.annotations");
+    assert_true(
+        yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "7"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +324,7 @@ int main(void)
         cmocka_unit_test(local_fields_are_owned_by_the_site),
         cmocka_unit_test(local_fields_remove_nothing_from_a_new_object),
         cmocka_unit_test(local_fields_are_limited),
+        cmocka_unit_test(changed_spec_is_taken_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,17 @@
+/* Keeps an edit from raising the permissions with which another user's spec runs (ADR 0651).
+ *
+ * Ownership: borrows its arguments.
+ * Thread: any.
+ * Errors: TT_EFORBIDDEN explains how to take the object over. */
+#ifndef API_ADMISSION_PLUGINS_AUTH_TAKEOVER_H
+#define API_ADMISSION_PLUGINS_AUTH_TAKEOVER_H
+
+#include "api/admission/object.h"
+
+/* Checks an update after the plugins have run. If they have replaced the identity of `old` with a
+ * more privileged writer who has not requested a takeover, restores the author for a cluster
+ * administrator or an operational change, and otherwise rejects the update. */
+int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
+                             const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+
+#endif
