@@ -204,6 +204,7 @@ static yyjson_val *plan_of(struct tt_arena *arena, const struct tt_preview_item 
         tt_json_begin(&w, &text);
         tt_json_object(&w, NULL);
         tt_json_c(&w, "action", is_refused ? "refuse" : "");
+        tt_json_bool(&w, "previewMissing", !is_refused);
         tt_json_c(&w, "why", why ? why : "cannot preview this change");
         tt_json_object_end(&w);
     }

@@ -71,7 +71,7 @@ static void add_change(struct ctl_resume_stacks *plan, yyjson_val *change, bool 
                      is_rollback ? "the rollback of " : "", TT_STR_ARG(stack),
                      policy.len > 0 ? ", which sets driftPolicy " : "", TT_STR_ARG(policy),
                      why.len > 0 ? ": " : "", TT_STR_ARG(why));
-    if (tt_str_eq_c(action, "update") && tt_str_starts(why, TT_STR("cannot preview"))) {
+    if (tt_str_eq_c(action, "update") && yyjson_is_true(yyjson_obj_get(change, "previewMissing"))) {
         TT_AUTO_FREE char *warning = tt_xasprintf(
             "update or replacement by Stack %.*s: run \"tuttictl plan\" on its manifest",
             TT_STR_ARG(stack));

@@ -78,7 +78,7 @@ bool ctl_import_correct_arguments(struct ctl_session *session, yyjson_mut_val *o
         struct tt_str why = tt_json_get_str(change, "why");
         if (!tt_str_eq_c(tt_json_get_str(change, "action"), "refuse") ||
             !remove_rejected(tt_json_mut_get(object, "spec.arguments"), why)) {
-            return !tt_str_starts(why, TT_STR("cannot preview"));
+            return !yyjson_is_true(yyjson_obj_get(change, "previewMissing"));
         }
     }
     return false;

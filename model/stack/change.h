@@ -30,6 +30,7 @@ struct tt_stack_change {
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
     bool is_kept;               /* a rollback keeps the protected immutable fields in `why` */
+    bool lacks_preview;         /* the provider has not planned it, so it may be a replacement */
     bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */
     struct tt_str kept;         /* if trimmed: the one unchanged resource kept, or "" */
     size_t unknown_count;       /* values known after apply; the change must wait */

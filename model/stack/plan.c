@@ -172,6 +172,7 @@ static int consult_provider(struct planner *planner, const struct tt_stack_world
     if (tt_str_eq_c(tt_json_get_str(plan, "action"), "refuse")) {
         change->kind = TT_STACK_REJECTED;
     }
+    change->lacks_preview = yyjson_is_true(yyjson_obj_get(plan, "previewMissing"));
     r = r == TT_OK ? tt_stack_change_refine(world, change, plan, err) : r;
     if (planner->is_torn_down) {
         tt_stack_change_check_order(change);

@@ -7,6 +7,7 @@
  *   {"summary": {"create": 1, ...}, "changes": [{"action": "create", "stack": "default/shop",
  *    "resource": "web", "apiVersion", "kind", "namespace", "name", "resourceVersion", "why",
  *    "successor": "web-2" (the replacement that is created before the deletion),
+ *    "previewMissing": true (the provider has not planned the change),
  *    "object": 0 (index of the input object that causes the change),
  *    "fields": [see diff.h], "moreFields": 0 (unlisted fields), "moreHash" (their hash),
  *    "within": ["network"] (for a refusal: the resources that are the enclosing nested Stacks),

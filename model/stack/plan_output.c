@@ -35,7 +35,7 @@ static bool put_names(struct tt_plan_output *output, yyjson_mut_val *item,
                                    tt_str_c(line->why),
                                    line->successor,
                                    tt_str_c(line->more_hash)};
-    bool ok = true;
+    bool ok = !line->lacks_preview || yyjson_mut_obj_add_true(output->doc, item, "previewMissing");
     for (size_t i = 0; ok && i < sizeof texts / sizeof texts[0]; i++) {
         ok = texts[i].len == 0 || tt_json_put_str(output->doc, item, tt_str_c(names[i]), texts[i]);
     }
@@ -313,6 +313,7 @@ int tt_plan_output_add_change(struct tt_plan_output *output, const struct tt_sta
                                 .ref = &resource->ref,
                                 .item = change->item,
                                 .why = change->why,
+                                .lacks_preview = change->lacks_preview,
                                 .successor = change->successor};
     int r = TT_OK;
     if (change->kind == TT_STACK_UPDATE && line.why == NULL) {

@@ -44,11 +44,12 @@ struct tt_plan_line {
     const struct tt_item *item; /* the stored item, or NULL */
     yyjson_mut_val *desired;    /* the object to write, or NULL */
     const char *why;            /* may be NULL */
-    struct tt_str successor;    /* may be empty */
-    yyjson_mut_val *fields;     /* may be NULL */
-    size_t more_fields;         /* number of unlisted fields */
-    const char *more_hash;      /* hash of the unlisted fields; may be NULL */
-    yyjson_mut_val *needs;      /* may be NULL */
+    bool lacks_preview;
+    struct tt_str successor; /* may be empty */
+    yyjson_mut_val *fields;  /* may be NULL */
+    size_t more_fields;      /* number of unlisted fields */
+    const char *more_hash;   /* hash of the unlisted fields; may be NULL */
+    yyjson_mut_val *needs;   /* may be NULL */
 };
 /* Counts the line's action, calls the source's visit callback, if any, appends the line to the
  * plan's list of changes and records its change in cost (plan_cost.h). An unchanged object is

@@ -53,6 +53,7 @@ class OperatorErrors(ProvidersTest):
             body = {"objects": [manifest], "preview": preview}
             plan = self.cluster.call("POST", "/tutti/v1/plan", body)
             self.assertEqual("the provider was not called" in str(plan), not preview, plan)
+            self.assertEqual("previewMissing" in str(plan), not preview, plan)
 
     def provide_account(self, name):
         """Creates a Provider whose Secret selects the folder, and an unused folder `name`."""
