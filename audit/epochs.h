@@ -1,6 +1,6 @@
 /* Translates between the stored IDs of audit records and the public IDs that the API shows.
- * Stored IDs are consecutive, so a restore reuses them. Each restore therefore starts an epoch,
- * whose public IDs begin at the advanced revision (ADR 0637).
+ * Stored IDs are consecutive, so a restore or a recovery reuses them. Each therefore starts an
+ * epoch, whose public IDs begin at the advanced revision (ADR 0637).
  *
  * Ownership: struct tt_audit_epochs holds copies.
  * Thread: any.

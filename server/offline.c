@@ -6,8 +6,13 @@
  * Unix time in seconds, and revisions no lower than the Unix time in microseconds; both advance
  * more slowly than that. A wrong clock defeats only this second safeguard. */
 #include "server/offline.h"
+
+#include <inttypes.h>
+
+#include "audit/epochs.h"
 #include "base/clock.h"
 #include "base/intmath.h"
+#include "model/events/offsets.h"
 #include "model/object/keys.h"
 
 enum { TERM_JUMP = 1000000 };
@@ -30,4 +35,30 @@ struct tt_bytes *offline_bump_command(void)
                                  .at_least = tt_u64_min(now_us, REVISION_FLOOR),
                                  .delete_prefix = tt_buf_view(&tokens)};
     return tt_command_leap(&leap);
+}
+
+int offline_epoch_command(const struct tt_version *version, uint64_t last_id,
+                          struct tt_bytes **ret_command, struct tt_err *err)
+{
+    uint64_t revision = tt_version_revision(version), start_ms = tt_version_time_ms(version) + 1;
+    TT_AUTO_FREE char *audit_key = tt_xasprintf(TT_AUDIT_EPOCH_PREFIX "%020" PRIu64, revision);
+    TT_AUTO_FREE char *audit = tt_xasprintf("%" PRIu64, last_id);
+    TT_AUTO_FREE char *offsets = tt_offset_add_epoch(version, start_ms, revision);
+    const struct tt_txn_op ops[] = {
+        {.kind = TT_OP_PUT,
+         .key = tt_str_c(audit_key),
+         .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(audit)}},
+        {.kind = TT_OP_PUT,
+         .key = TT_STR(TT_OFFSET_EPOCHS_KEY),
+         .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(offsets)}},
+    };
+    const struct tt_txn txn = {.ops = ops, .op_count = 2, .verb = TT_STR("update")};
+    int r = tt_txn_encode(&txn, ret_command, err);
+    if (r == TT_OK) {
+        /* Advances the store's clock into the epoch, even if the new leader's clock is behind. */
+        r = tt_command_stamp((uint8_t *)(uintptr_t)(*ret_command)->ptr, (*ret_command)->size,
+                             start_ms, err);
+        TT_ASSERT(r == TT_OK);
+    }
+    return r;
 }

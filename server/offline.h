@@ -20,6 +20,10 @@ uint64_t offline_term(uint64_t last_term);
 /* Returns the first store command of a recovered or restored cluster, which advances the revision
  * by at least 10^12 and deletes all join tokens. The caller releases it with tt_bytes_unref. */
 struct tt_bytes *offline_bump_command(void);
+/* Encodes the command that follows the bump, and starts new epochs of audit IDs and event offsets.
+ * `version` includes the bump. `last_id` is the stored ID of the last surviving audit record. */
+int offline_epoch_command(const struct tt_version *version, uint64_t last_id,
+                          struct tt_bytes **ret_command, struct tt_err *err) TT_MUST_USE;
 
 int offline_restore(int argc, char **argv, struct tt_err *err) TT_MUST_USE;
 int offline_recover(int argc, char **argv, struct tt_err *err) TT_MUST_USE;

@@ -7,21 +7,26 @@
  * acknowledged write that this server had survives. The ID is changed first: a crash in between
  * leaves a server that reaches no peer, and the command can be run again.
  *
+ * A last entry starts new epochs of audit IDs and event offsets. It depends on the state at the end
+ * of the log, so the snapshot and the log are first replayed in memory.
+ *
  * --dry-run only prints the position of the log. The server to recover is the one with the highest
  * last term, then the highest last index. */
 #include <inttypes.h>
 #include <raft.h>
 #include <stdio.h>
 
+#include "audit/epochs.h"
 #include "base/options.h"
 #include "raft/node/membership.h"
 #include "raft/node/node_store.h"
+#include "raft/node/packing.h"
 #include "raft/storage/datadir.h"
 #include "raft/storage/fence.h"
 #include "raft/storage/snapshot_file.h"
 #include "server/offline.h"
 
-enum { OPTION_COUNT = 5, WORDS_MAX = 64 };
+enum { OPTION_COUNT = 5, WORDS_MAX = 64, REPLAY_SIZE_MAX = 4 << 20 };
 
 struct recovery {
     const char *data_dir;     /* borrowed from argv */
@@ -34,6 +39,7 @@ struct recovery {
     struct tt_datadir_identity identity; /* cluster_id is the old one until it is replaced */
     struct tt_membership last;           /* the last configuration */
     uint64_t last_term;                  /* term of the last entry */
+    struct tt_bytes *bump, *epochs;      /* owned; the first commands of the new cluster */
 };
 
 static int parse(struct recovery *recovery, int argc, char **argv, struct tt_err *err)
@@ -160,6 +166,92 @@ static int open_all(struct recovery *recovery, struct tt_err *err)
     return r;
 }
 
+/* ---- replaying ---- */
+
+static int load_snapshot(const struct recovery *recovery, struct tt_store *store,
+                         struct tt_err *err)
+{
+    TT_AUTO(tt_snapshot_file) file = NULL;
+    TT_AUTO(tt_snapshot_reader) reader = tt_snapshot_reader_new(store);
+    const struct tt_wal_snapshot *named = &recovery->log.snapshot;
+    struct tt_str chunk;
+    int r = tt_snapshot_file_open(tt_disk_system(), tt_datadir_snapshot_dir(recovery->datadir),
+                                  named->index, named->term, &file, err);
+    while (r == TT_OK && (r = tt_snapshot_file_next(file, &chunk, err)) == TT_OK && chunk.len > 0) {
+        r = tt_snapshot_reader_feed(reader, chunk, err);
+    }
+    return r == TT_OK ? tt_snapshot_reader_finish(reader, err) : r;
+}
+
+static int replay_entry(struct tt_store *store, const struct tt_wal_entry *entry,
+                        struct tt_err *err)
+{
+    struct tt_str rest = entry->payload != NULL ? tt_bytes_view(entry->payload) : TT_STR("");
+    uint64_t sequence = tt_node_store_sequence(entry->index, 0);
+    struct packed_command packed = {.command = TT_STR("")};
+    struct tt_apply_result result;
+    int r = TT_OK;
+    if (entry->type == RAFT_CHANGE) {
+        r = tt_membership_split(rest, NULL, &packed.command, err);
+        return r == TT_OK && packed.command.len > 0
+                   ? tt_store_apply(store, sequence, packed.command, &result, err)
+                   : r;
+    }
+    while (r == TT_OK && entry->type == RAFT_COMMAND && rest.len > 0) {
+        r = packing_next(&rest, &packed) == 1
+                ? tt_store_apply(store, sequence++, packed.command, &result, err)
+                : TT_FAIL(err, TT_ECORRUPT, "entry %" PRIu64 " is malformed", entry->index);
+    }
+    return r;
+}
+
+/* Applies some entries from *index on, and advances *index past them. */
+static int replay_batch(const struct recovery *recovery, struct tt_store *store, uint64_t *index,
+                        struct tt_err *err)
+{
+    struct tt_wal_plan plan;
+    int r = tt_wal_plan(recovery->wal, *index, REPLAY_SIZE_MAX, &plan, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct tt_wal_entry *entries = tt_xcalloc(plan.count, sizeof *entries);
+    r = tt_wal_read(&plan, entries, err);
+    size_t count = r == TT_OK ? plan.count : 0;
+    for (size_t i = 0; i < count; i++) {
+        r = r == TT_OK ? replay_entry(store, &entries[i], err) : r;
+        tt_store_publish(store);
+        tt_bytes_unref(entries[i].payload);
+    }
+    *index += count;
+    tt_free(entries);
+    tt_wal_plan_fini(&plan);
+    return r;
+}
+
+/* Sets recovery->bump and recovery->epochs. */
+static int prepare_commands(struct recovery *recovery, struct tt_err *err)
+{
+    struct tt_store *store = tt_store_new();
+    struct tt_apply_result result;
+    uint64_t index = recovery->log.snapshot.index + 1;
+    int r = index > 1 ? load_snapshot(recovery, store, err) : TT_OK;
+    while (r == TT_OK && index <= recovery->log.last_index) {
+        r = replay_batch(recovery, store, &index, err);
+    }
+    recovery->bump = offline_bump_command();
+    if (r == TT_OK) {
+        r = tt_store_apply(store, tt_node_store_sequence(index, 0), tt_bytes_view(recovery->bump),
+                           &result, err);
+    }
+    if (r == TT_OK) {
+        tt_store_publish(store);
+        TT_AUTO(tt_version) version = tt_store_version(store);
+        r = offline_epoch_command(version, tt_audit_last_id(version), &recovery->epochs, err);
+    }
+    tt_store_free(store);
+    return r != TT_OK ? TT_WRAP(err, r, "replay the log (nothing was changed)") : TT_OK;
+}
+
 /* ---- writing ---- */
 
 static int append_config(struct recovery *recovery, const struct tt_member *survivor,
@@ -173,11 +265,12 @@ static int append_config(struct recovery *recovery, const struct tt_member *surv
     if (r != TT_OK) {
         return r;
     }
-    struct tt_bytes *command = offline_bump_command();
-    struct tt_bytes *bump = tt_node_store_entry(tt_str((const char *)command->ptr, command->size));
+    struct tt_bytes *bump = tt_node_store_entry(tt_bytes_view(recovery->bump));
+    struct tt_bytes *epochs = tt_node_store_entry(tt_bytes_view(recovery->epochs));
     const struct tt_wal_entry entries[] = {
         {.index = plan.index, .term = plan.term, .type = RAFT_CHANGE, .payload = plan.config},
         {.index = plan.index + 1, .term = plan.term, .type = RAFT_COMMAND, .payload = bump},
+        {.index = plan.index + 2, .term = plan.term, .type = RAFT_COMMAND, .payload = epochs},
     };
     r = tt_wal_stage_hard_state(recovery->wal, plan.term, survivor->id, err);
     for (size_t i = 0; r == TT_OK && i < sizeof entries / sizeof entries[0]; i++) {
@@ -187,7 +280,7 @@ static int append_config(struct recovery *recovery, const struct tt_member *surv
         r = tt_wal_stop(recovery->wal, err);
     }
     tt_bytes_unref(plan.config);
-    tt_bytes_unref(command);
+    tt_bytes_unref(epochs);
     tt_bytes_unref(bump);
     return r;
 }
@@ -209,6 +302,7 @@ static int rewrite_membership(struct recovery *recovery, struct tt_err *err)
         }
     }
     int r = tt_fence_check(tt_disk_system(), tt_datadir_member_dir(recovery->datadir), err);
+    r = r == TT_OK ? prepare_commands(recovery, err) : r;
     if (r != TT_OK) {
         return r;
     }
@@ -256,6 +350,8 @@ int offline_recover(int argc, char **argv, struct tt_err *err)
             "them before you start it (docs/ops/recovery.md)\n",
             recovery.identity.name, recovery.identity.cluster_id);
     }
+    tt_bytes_unref(recovery.bump);
+    tt_bytes_unref(recovery.epochs);
     tt_wal_free(recovery.wal);
     tt_datadir_free(recovery.datadir);
     return r;

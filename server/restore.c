@@ -153,32 +153,29 @@ static int apply(struct restore *restore, struct tt_bytes *command, struct tt_er
     return r;
 }
 
-/* Pauses the cluster, and starts an epoch of audit IDs at the revision, which has been advanced.
- * `last_id` is the stored ID of the backup's last audit record. */
+/* Starts the new epochs and pauses the cluster. `last_id` is the stored ID of the backup's last
+ * audit record. The restoreID is random, so that no object in the backup can contain it. */
 static int mark_restored(struct restore *restore, uint64_t last_id, struct tt_err *err)
 {
     TT_AUTO(tt_version) version = tt_store_version(restore->store);
-    TT_AUTO_FREE char *epoch_key =
-        tt_xasprintf(TT_AUDIT_EPOCH_PREFIX "%020" PRIu64, tt_version_revision(version));
-    TT_AUTO_FREE char *epoch = tt_xasprintf("%" PRIu64, last_id);
     TT_AUTO_BUF struct tt_buf value;
     struct tt_json_writer w;
+    char id[TT_UUID_TEXT_SIZE];
+    tt_uuid_v4(id);
     tt_buf_init(&value, HEADER_SIZE_MAX);
     tt_json_begin(&w, &value);
     tt_json_object(&w, NULL);
     tt_json_c(&w, "backupTime", restore->created);
+    tt_json_c(&w, "restoreID", id);
     tt_json_object_end(&w);
-    const struct tt_txn_op ops[] = {
-        {.kind = TT_OP_PUT,
-         .key = TT_STR(TT_PAUSE_KEY),
-         .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&value)}},
-        {.kind = TT_OP_PUT,
-         .key = tt_str_c(epoch_key),
-         .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(epoch)}},
-    };
-    const struct tt_txn txn = {.ops = ops, .op_count = 2, .verb = TT_STR("restore")};
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = TT_STR(TT_PAUSE_KEY),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&value)}};
+    const struct tt_txn txn = {.ops = &op, .op_count = 1, .verb = TT_STR("restore")};
     struct tt_bytes *command = NULL;
     int r = tt_txn_encode(&txn, &command, err);
+    r = r == TT_OK ? apply(restore, command, err) : r;
+    r = r == TT_OK ? offline_epoch_command(version, last_id, &command, err) : r;
     return r == TT_OK ? apply(restore, command, err) : r;
 }
 

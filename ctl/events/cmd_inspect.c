@@ -97,7 +97,10 @@ static uint64_t number_in(yyjson_val *object, const char *name)
 static uint64_t print_page(const struct options *options, yyjson_val *page, uint64_t offset)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(yyjson_obj_get(page, "items"));
-    if (number_in(page, "firstOffset") > offset) {
+    if (number_in(page, "firstOffset") > offset + UINT32_MAX) { /* a new epoch */
+        (void)fprintf(stderr,
+                      "warning: the cluster was restored or recovered; events may be lost\n");
+    } else if (number_in(page, "firstOffset") > offset) {
         (void)fprintf(stderr, "warning: %" PRIu64 " events were removed before they were read\n",
                       number_in(page, "firstOffset") - offset);
     }

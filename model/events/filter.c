@@ -35,7 +35,7 @@ static bool mark_delivery(const struct tt_candidate *candidate)
         (void)tt_json_remove(event, TT_STR(TT_EVENT_ERROR));
         (void)tt_json_remove(event, TT_STR(TT_EVENT_ATTEMPTS));
     } else if (!tt_json_put_str(doc, event, TT_STR(TT_EVENT_OFFSET),
-                                tt_str(digits, tt_u64_digits(candidate->record.offset, digits)))) {
+                                tt_str(digits, tt_u64_digits(candidate->public_offset, digits)))) {
         return false;
     }
     return tt_json_put_i64(doc, event, TT_STR(TT_EVENT_HOPS),

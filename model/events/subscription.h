@@ -89,6 +89,7 @@ int tt_event_filter_compile(struct tt_arena *arena, yyjson_val *root,
 /* A stored event, as it is offered to a Subscription. */
 struct tt_candidate {
     struct tt_stream_record record;
+    uint64_t public_offset; /* of the record (offsets.h) */
     enum tt_lane lane;
     bool is_replay;
     /* Set by tt_candidate_open: */

@@ -10,6 +10,7 @@
 #include "base/intmath.h"
 #include "base/share.h"
 #include "lib/json/find.h"
+#include "model/events/offsets.h"
 #include "model/schema/quantity.h"
 #include "store/usage.h"
 
@@ -163,7 +164,9 @@ int tt_topic_position(const struct tt_version *version, const struct tt_topic *t
         offset = tt_stream_find_time(version, tt_str_c(topic->stream), time_ms);
     } else if (tt_str_eq_c(text, "latest")) {
         offset = info.next;
-    } else if (!tt_str_eq_c(text, "earliest") && !tt_str_to_u64(text, &offset)) {
+    } else if (tt_str_to_u64(text, &offset)) {
+        offset = tt_offset_to_stored(version, tt_str_c(topic->stream), offset);
+    } else if (!tt_str_eq_c(text, "earliest")) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "from: \"%.*s\" must be earliest, latest, an offset or an RFC 3339 time",
                        TT_STR_ARG(tt_utf8_head(text, 64)));

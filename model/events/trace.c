@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/intmath.h"
+#include "model/events/offsets.h"
 #include "model/object/condition.h"
 
 enum { WINDOW = 2048, FOUND_MAX = 20, TEXT_SIZE_MAX = 32 << 10, SCRATCH_MAX = 64 << 20 };
@@ -82,7 +83,7 @@ static const char *dead_letter(struct trace *trace, const struct offer *offer)
     while (tt_stream_next(&reader, &record)) {
         yyjson_val *event = identify(trace, &record);
         if (tt_str_to_u64(tt_json_get_str(event, TT_EVENT_OFFSET), &offset) &&
-            offset == offer->record.offset) {
+            offset == tt_offset_of_record(in->version, &offer->record)) {
             found = record.offset;
             tt_buf_reset(&trace->detail);
             tt_buf_str(&trace->detail,
@@ -99,7 +100,10 @@ static const char *dead_letter(struct trace *trace, const struct offer *offer)
 static bool is_filtered_out(struct trace *trace, const struct offer *offer)
 {
     struct tt_event_filter filter;
-    struct tt_candidate candidate = {.record = offer->record, .lane = TT_LANE_TOPIC};
+    struct tt_candidate candidate = {.record = offer->record,
+                                     .public_offset =
+                                         tt_offset_of_record(trace->in->version, &offer->record),
+                                     .lane = TT_LANE_TOPIC};
     struct tt_pattern_result result;
     tt_arena_reset(trace->scratch);
     if (tt_event_filter_compile(trace->scratch, offer->subscription.root, &filter, NULL) != TT_OK ||
@@ -210,7 +214,7 @@ static void write_event(struct trace *trace, struct tt_str topic,
     char time[TT_TIME_TEXT_SIZE];
     tt_json_object(w, NULL);
     tt_json_str(w, "topic", topic);
-    tt_json_u64(w, "offset", record->offset);
+    tt_json_u64(w, "offset", tt_offset_of_record(trace->in->version, record));
     tt_json_str(w, "time", tt_str(time, tt_time_format_ms(record->time_ms, time)));
     tt_json_raw(w, "event", record->bytes);
     tt_json_array(w, "subscriptions");

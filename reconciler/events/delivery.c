@@ -14,6 +14,7 @@
 #include "base/elide.h"
 #include "base/hash.h"
 #include "base/intmath.h"
+#include "model/events/offsets.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/streams/publish.h"
 
@@ -83,6 +84,7 @@ static int examine(struct delivery *delivery, struct tt_candidate *candidate, bo
     struct tt_pattern_result result = {.is_match = false};
     tt_arena_reset(delivery->scratch);
     candidate->event = NULL;
+    candidate->public_offset = tt_offset_of_record(delivery->pass->version, &candidate->record);
     candidate->is_replay = candidate->record.offset < delivery->subscriber->progress.replay_end;
     int r = tt_candidate_open(delivery->scratch, &delivery->filter, candidate, err);
     if (r == TT_OK) {
@@ -123,6 +125,7 @@ static bool bury(struct delivery *delivery, const struct tt_candidate *candidate
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, candidate->record.bytes.len + DEAD_LETTER_EXTRA_SIZE);
     struct tt_candidate letter = *candidate; /* a failed filter may have filled the arena */
+    letter.public_offset = tt_offset_of_record(delivery->pass->version, &letter.record);
     const struct tt_event_filter plain = {.pattern = NULL};
     tt_arena_reset(delivery->scratch);
     bool is_annotated =

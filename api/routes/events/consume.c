@@ -9,6 +9,7 @@
 #include "api/serve/dialect.h"
 #include "base/intmath.h"
 #include "base/json.h"
+#include "model/events/offsets.h"
 
 enum {
     LIMIT_DEFAULT = 100,
@@ -121,15 +122,15 @@ static int respond_events(struct api_request *rq, struct tt_version *version, st
          i++) {
         char time[TT_TIME_TEXT_SIZE];
         tt_json_object(&w, NULL);
-        tt_json_u64(&w, "offset", record.offset);
+        tt_json_u64(&w, "offset", tt_offset_of_record(version, &record));
         tt_json_str(&w, "time", tt_str(time, tt_time_format_ms(record.time_ms, time)));
         tt_json_raw(&w, "event", record.bytes);
         tt_json_object_end(&w);
     }
     tt_json_array_end(&w);
-    tt_json_u64(&w, "continueFrom", reader.offset);
-    tt_json_u64(&w, "firstOffset", info.first);
-    tt_json_u64(&w, "nextOffset", info.next);
+    tt_json_u64(&w, "continueFrom", tt_offset_to_position(version, reader.offset));
+    tt_json_u64(&w, "firstOffset", tt_offset_to_position(version, info.first));
+    tt_json_u64(&w, "nextOffset", tt_offset_to_position(version, info.next));
     tt_json_object_end(&w);
     return respond(rq, &out, err);
 }
@@ -160,6 +161,7 @@ static void collect(struct api_request *rq, struct tt_version *version, struct p
     TT_AUTO(tt_arena) arena = tt_arena_new(API_SCRATCH_CHUNK_SIZE, API_SCRATCH_SIZE_MAX);
     for (size_t i = 1; !pull->is_truncated && tt_stream_next(&reader, &candidate.record); i++) {
         tt_arena_reset(arena);
+        candidate.public_offset = tt_offset_of_record(version, &candidate.record);
         candidate.is_replay = candidate.record.offset < pull->progress.replay_end;
         if (candidate.record.offset >= end ||
             tt_candidate_open(arena, &pull->filter, &candidate, NULL) != TT_OK ||

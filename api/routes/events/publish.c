@@ -16,6 +16,7 @@
 #include "api/serve/throttle.h"
 #include "base/intmath.h"
 #include "model/events/binding.h"
+#include "model/events/offsets.h"
 
 struct plan {
     struct tt_compare compares[2 + API_RBAC_ROWS_MAX];
@@ -114,7 +115,8 @@ static int replay(struct api_request *rq, struct tt_version *version,
     if (r == TT_OK) {
         tt_progress_seek(progress, offset);
         op->response = tt_arena_printf(
-            rq->arena, "{\"cursor\":%" PRIu64 ",\"count\":%" PRIu64 "}", offset,
+            rq->arena, "{\"cursor\":%" PRIu64 ",\"count\":%" PRIu64 "}",
+            tt_offset_to_position(version, offset),
             tt_subscription_end(version, subscription, progress, TT_LANE_TOPIC) - offset);
     }
     return r;
