@@ -3,7 +3,8 @@
  *
  * The plan consists of the open effects, the objects whose controllers are suspended and the pods
  * that nodes report as orphaned. If any of them cannot be listed, both commands fail, because a
- * partial plan could hide a deletion. resume_stacks.c adds the plans of Stacks. */
+ * partial plan could hide a deletion. resume_stacks.c adds the plans of Stacks.
+ * The resume also fails while a GitRepository is not synced, unless that is allowed (ADR 0645). */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -32,6 +33,7 @@ enum section {
     DELIVERIES,
     ORPHANS,
     REPOSITORIES,
+    ROLLOUTS,
     OTHERS,
     STACK_CHANGES,
     ROLLBACKS,
@@ -49,13 +51,15 @@ static const struct {
     [CHANGES] = {"External resources that are created or updated", "changes"},
     [REPAIRS] = {"External resources that are reverted or recreated if they differ from their spec",
                  "drift checks"},
-    [EXECUTIONS] = {"Executions that continue from the backup and repeat later steps",
+    [EXECUTIONS] = {"Executions that repeat their steps since the backup, or handle a timeout",
                     "executions"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
     [ORPHANS] = {"Nodes that remove pods that are not in the backup, with their ephemeral data",
                  "nodes with orphaned pods"},
-    [REPOSITORIES] = {"GitRepositories that may apply outdated objects before the newest commit",
+    [REPOSITORIES] = {"GitRepositories that are not synced, and would apply an outdated commit",
                       "unsynced repositories"},
+    [ROLLOUTS] = {"GitRepositories that are synced, but whose objects may still be outdated",
+                  "unready repositories"},
     [OTHERS] = {"Other objects that act again", "other objects"},
     [STACK_CHANGES] = {"Objects that Stacks create, update or release", "changes by Stacks"},
     [ROLLBACKS] = {"Stacks whose update has failed", "rollbacks"},
@@ -68,7 +72,9 @@ static const struct {
     const char *group, *kind, *action;
 } others[] = {
     {"batch", "CronJob", "starts the latest Job that was due since the backup"},
-    {"cost.tutti.dev", "Budget", "may stop its targets: the backup's costs have continued since"},
+    {"cost.tutti.dev", "Budget",
+     "may stop its targets: resources that were stopped or deleted after the backup are still "
+     "charged"},
     {"cost.tutti.dev", "IdlePolicy", "stops or deletes idle resources, if configured to"},
     {"cost.tutti.dev", "Schedule", "stops and starts its external targets, if it has any"},
     {"delivery.tutti.dev", "GitRepository", "applies the newest commit"},
@@ -81,9 +87,11 @@ static const struct {
 
 struct plan {
     bool yes;                                /* --yes */
+    bool allows_unsynced;                    /* --allow-unsynced */
     struct ctl_table *tables[SECTION_COUNT]; /* owned; without headers */
     const struct ctl_resource *resource;     /* borrowed; the one being listed */
-    struct tt_str backup_time;               /* borrowed */
+    size_t unsynced_count;                   /* rows in REPOSITORIES */
+    struct tt_str restore_id;                /* borrowed */
     struct tt_map *listed;                   /* owned; for ctl_resume_record */
 };
 
@@ -157,22 +165,34 @@ static enum section classify_external(const struct ctl_resource *resource, yyjso
     return tt_str_eq_c(policy, "Report") || tt_str_eq_c(policy, "Ignore") ? SECTION_COUNT : REPAIRS;
 }
 
-/* Returns why the objects of a GitRepository may still be those of the backup, or "". */
-static struct tt_str why_unsynced(const struct plan *plan, yyjson_val *repository)
+/* Returns the section of a GitRepository. Replaces *detail if its objects may be outdated. */
+static enum section classify_repository(const struct plan *plan, yyjson_val *repository,
+                                        struct tt_str *detail)
 {
-    if (!is_kind(plan->resource, "delivery.tutti.dev", "GitRepository") ||
-        yyjson_is_true(tt_json_get(repository, "spec.suspend"))) {
-        return TT_STR("");
+    yyjson_val *unready = tt_condition_with_status(repository, "Ready", "False");
+    if (yyjson_is_true(tt_json_get(repository, "spec.suspend"))) {
+        return SECTION_COUNT;
     }
-    if (!tt_str_starts(tt_json_get_str(repository, "status.lastHandledReconcileAt"),
-                       plan->backup_time)) {
-        return TT_STR("not synced since the restore; run \"tuttictl sync\"");
+    if (plan->restore_id.len == 0 ||
+        !tt_str_starts(tt_json_get_str(repository, "status.lastHandledReconcileAt"),
+                       plan->restore_id)) {
+        *detail = TT_STR("not synced since the restore; run \"tuttictl sync\"");
+        return REPOSITORIES;
     }
     if (tt_json_get_i64(repository, "status.observedGeneration", 0) !=
         tt_json_get_i64(repository, "metadata.generation", 0)) {
-        return TT_STR("changed since its last sync; run \"tuttictl sync\"");
+        *detail = TT_STR("changed since its last sync; run \"tuttictl sync\"");
+        return REPOSITORIES;
     }
-    return tt_json_get_str(tt_condition_with_status(repository, "Ready", "False"), "message");
+    if (unready == NULL) {
+        return OTHERS;
+    }
+    *detail = tt_json_get_str(unready, "message");
+    return !tt_str_eq_c(tt_json_get_str(unready, "reason"), "FetchFailed") &&
+                   tt_str_eq(tt_json_get_str(repository, "status.fetchedCommit"),
+                             tt_json_get_str(repository, "status.appliedCommit"))
+               ? ROLLOUTS
+               : REPOSITORIES;
 }
 
 /* Returns the object's drift policy, the Stack that can override it, and why it is not ready. */
@@ -214,8 +234,9 @@ static void add_object(struct plan *plan, yyjson_val *object)
         section = DELIVERIES;
         detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
         detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
-    } else if ((detail = why_unsynced(plan, object)).len > 0) {
-        section = REPOSITORIES;
+    } else if (is_kind(resource, "delivery.tutti.dev", "GitRepository")) {
+        detail = tt_str_c(action);
+        section = classify_repository(plan, object, &detail);
     } else if (action != NULL) {
         long long lag = tt_json_get_i64(object, "status.lag", 0);
         section = yyjson_is_true(tt_json_get(object, "spec.suspend")) ? SECTION_COUNT : OTHERS;
@@ -331,8 +352,13 @@ static int add_placed_page(void *ctx, yyjson_val *root, struct tt_err *err)
         if (tt_is_placed(object)) {
             tt_delivery_name(ns, listing->plural, name, delivery);
             TT_AUTO_FREE char *label = tt_xasprintf("%s/%.*s", listing->plural, TT_STR_ARG(name));
-            TT_AUTO_FREE char *detail =
-                tt_xasprintf("follows the hub's Delivery %s; is orphaned without it", delivery);
+            bool may_rerun = strcmp(listing->plural, "jobs") == 0 &&
+                             !tt_condition_is_true(object, "Complete") &&
+                             !tt_condition_is_true(object, "Failed");
+            TT_AUTO_FREE char *detail = tt_xasprintf(
+                "%sfollows the hub's Delivery %s; is orphaned without it",
+                may_rerun ? "is unfinished and can run again, even during the pause; " : "",
+                delivery);
             add_row(listing->table, ns, tt_str_c(label), tt_str_c(detail));
         }
     }
@@ -345,8 +371,9 @@ static int add_site(struct plan *plan, struct ctl_session *session, struct tt_er
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     int r = ctl_get(session, TT_STR("/api/v1/namespaces/tutti-site"), &response, err);
     if (r == TT_OK) {
-        add_row(plan->tables[OTHERS], TT_STR("tutti-site"), TT_STR("site agent"),
-                TT_STR("applies the hub's Deliveries; Jobs placed after the backup run again"));
+        add_row(
+            plan->tables[OTHERS], TT_STR("tutti-site"), TT_STR("site agent"),
+            TT_STR("applies the hub's Deliveries; Jobs that completed after the backup run again"));
     } else if (response.status == 404) {
         tt_err_init(err);
         r = TT_OK;
@@ -417,6 +444,10 @@ static void print_sections(struct plan *plan)
             tt_buf_reset(&text);
         }
     }
+    ctl_print(
+        "\nThe plan cannot list machines and other external resources that were created after the\n"
+        "backup. They still exist, and a Stack, a ServerPool or the node autoscaler that needs\n"
+        "them creates duplicates. Import or delete them first (docs/ops/backup.md).\n");
     tt_buf_c(&summary, ".\n");
     ctl_print_buf(&summary);
 }
@@ -435,9 +466,9 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
         ctl_print("the cluster is not paused\n");
         return TT_OK;
     }
-    plan->backup_time = tt_json_get_str(root, "backupTime");
+    plan->restore_id = tt_json_get_str(root, "restoreID");
     ctl_print("The cluster is paused after the restore of a backup from %.*s.\n",
-              TT_STR_ARG(plan->backup_time));
+              TT_STR_ARG(tt_json_get_str(root, "backupTime")));
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         plan->tables[i] = ctl_table_new(4);
     }
@@ -453,6 +484,7 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     }
     if (r == TT_OK) {
         print_sections(plan);
+        plan->unsynced_count = ctl_table_row_count(plan->tables[REPOSITORIES]);
     }
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         ctl_table_free(plan->tables[i]);
@@ -482,6 +514,11 @@ static int run_resume(const struct ctl_args *args, struct tt_err *err)
     if (r != CTL_CHANGES) {
         return r;
     }
+    if (plan->unsynced_count > 0 && !plan->allows_unsynced) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "the cluster remains paused: run \"tuttictl sync\" for each GitRepository "
+                       "that is not synced, or pass --allow-unsynced to apply its outdated commit");
+    }
     if (!plan->yes && !confirm()) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the cluster remains paused: confirm the plan at the prompt, or pass --yes");
@@ -495,6 +532,8 @@ static int run_resume(const struct ctl_args *args, struct tt_err *err)
 
 static const struct ctl_option resume_options[] = {
     CTL_OPTION(struct plan, yes, "yes", 'y', NULL, "Resume without asking for confirmation"),
+    CTL_OPTION(struct plan, allows_unsynced, "allow-unsynced", 0, NULL,
+               "Resume even if GitRepositories are not synced"),
     {.name = NULL},
 };
 
@@ -515,7 +554,7 @@ const struct ctl_command ctl_resume_commands[] = {
     },
     {
         .name = "cluster resume",
-        .usage = "[--yes]",
+        .usage = "[--yes] [--allow-unsynced]",
         .summary = "End the pause that follows a restore.",
         .help = "Shows the output of \"tuttictl cluster plan\" and asks for confirmation. Only\n"
                 "another restore pauses the cluster again. See docs/ops/backup.md.\n\n"

@@ -20,7 +20,7 @@ struct sync_command {
     bool no_wait;
     uint64_t deadline_ms;            /* monotonic */
     struct ctl_workload *repository; /* borrowed */
-    struct tt_str backup_time;       /* borrowed; empty unless the cluster is paused */
+    struct tt_str restore_id;        /* borrowed; empty unless the cluster is paused */
     bool is_handled, is_ready;
     char state[TT_MESSAGE_SIZE]; /* the last reason and message of the Ready condition */
 };
@@ -46,7 +46,7 @@ static bool check_repository(void *ctx, yyjson_val *root)
                        tt_json_get_i64(root, "metadata.generation", 0);
     bool is_handled =
         tt_str_eq_c(reason, "Suspended") || is_request_handled(root, TT_GITOPS_REQUESTED_AT) ||
-        (command->backup_time.len > 0 && is_request_handled(root, TT_GITOPS_RESTORE_REQUEST));
+        (command->restore_id.len > 0 && is_request_handled(root, TT_GITOPS_RESTORE_REQUEST));
     command->is_handled = is_observed && is_handled;
     command->is_ready = tt_condition_is_true(root, "Ready");
     return root == NULL || (command->is_handled && !tt_str_eq_c(reason, "Progressing") &&
@@ -67,10 +67,10 @@ static int request_sync(const struct sync_command *command, const struct ctl_tar
     ctl_workload_path(command->repository, target, &path);
     (void)tt_time_format_ms(tt_clock_wall_ms(tt_clock_real()), now);
     TT_AUTO_FREE char *restore = tt_xasprintf(",\"" TT_GITOPS_RESTORE_REQUEST "\":\"%.*s/%s\"",
-                                              TT_STR_ARG(command->backup_time), now);
+                                              TT_STR_ARG(command->restore_id), now);
     TT_AUTO_FREE char *patch =
         tt_xasprintf("{\"metadata\":{\"annotations\":{\"" TT_GITOPS_REQUESTED_AT "\":\"%s\"%s}}}",
-                     now, command->backup_time.len > 0 ? restore : "");
+                     now, command->restore_id.len > 0 ? restore : "");
     return ctl_workload_patch(command->repository, tt_buf_view(&path),
                               "application/merge-patch+json", tt_str_c(patch), err);
 }
@@ -79,7 +79,7 @@ static int sync_one(void *ctx, const struct ctl_target *target, struct tt_err *e
 {
     struct sync_command *command = ctx;
     const char *label = command->repository->label.ptr;
-    bool is_paused = command->backup_time.len > 0;
+    bool is_paused = command->restore_id.len > 0;
     struct ctl_follow follow = {.ns = ctl_session_namespace(command->repository->session),
                                 .deadline_ms = command->deadline_ms,
                                 .check = is_paused ? check_handled : check_repository,
@@ -139,7 +139,7 @@ static int run(const struct ctl_args *args, struct tt_err *err)
         r = ctl_get(args->session, TT_STR("/tutti/v1/cluster/pause"), &pause, err);
     }
     if (r == TT_OK) {
-        command->backup_time = tt_json_get_str(yyjson_doc_get_root(pause.doc), "backupTime");
+        command->restore_id = tt_json_get_str(yyjson_doc_get_root(pause.doc), "restoreID");
         r = ctl_workload_each(command->repository, command, sync_one, err);
     }
     ctl_workload_free(command->repository);

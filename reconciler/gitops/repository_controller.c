@@ -398,7 +398,7 @@ static bool is_fetch_paused(const struct sync *sync)
     return tt_str_eq_c(request, sync->repository->started_request) ||
            tt_str_eq(request, tt_view_str(sync->view, "status.lastHandledReconcileAt")) ||
            tt_json_read(sync->pass->arena, pause->value.bytes, &doc, NULL) != TT_OK ||
-           !tt_str_starts(request, tt_json_get_str(yyjson_doc_get_root(doc), "backupTime"));
+           !tt_str_starts(request, tt_json_get_str(yyjson_doc_get_root(doc), "restoreID"));
 }
 
 /* Starts a fetch if one is due and a slot is free, and otherwise schedules the next pass. */

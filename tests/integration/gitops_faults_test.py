@@ -65,11 +65,16 @@ class RestoreTest(Base):
         restore_test.restore(self.cluster)
         self.server.requests.clear()
         self.git.commit({"a.json": config("a", "2")})
+        self.addCleanup(self.cluster.call, "POST", "/tutti/v1/cluster/resume")
         self.patch(interval="2s")
+        backup_time = self.read("/tutti/v1/cluster/pause")["backupTime"]  # which is predictable
+        metadata = {"annotations": {"delivery.tutti.dev/restore-request": backup_time}}
+        self.cluster.call("PATCH", f"{self.base}/app", {"metadata": metadata}, MERGE)
         self.cluster.call("POST", self.stacks, stack("later", config("b")), codes=(201,))
         self.wait_configs({"a": "1", "b": "1"})  # the controllers have seen the patch
         self.assertEqual(self.server.requests, [])
-        self.cluster.call("POST", "/tutti/v1/cluster/resume")
+        self.assertIn("not synced since", self.cluster.ctl("cluster", "plan", code=2))
+        self.cluster.ctl("cluster", "resume", "--yes", "--allow-unsynced")
         self.wait_configs({"a": "2", "b": "1"})
 
     def test_an_explicit_sync_runs_once_during_the_pause(self):
@@ -88,6 +93,7 @@ class RestoreTest(Base):
         restore_test.restore(self.cluster)
         self.addCleanup(self.cluster.call, "POST", "/tutti/v1/cluster/resume")
         assert_plan("not synced since the restore")
+        self.cluster.ctl("cluster", "resume", "--yes", code=2)
         self.patch(ref={"commit": good})
         self.assertIn("Synced", sync())
         self.assertEqual(self.configs(), {"a": "2", "b": "1"})
@@ -105,13 +111,14 @@ class RestoreTest(Base):
 
         self.git.commit({"a.json": config("a", "3"), "b.json": None, "web.json": deployment(1)})
         sync(code=None)
+        self.cluster.ctl("cluster", "resume", "--yes", code=2)
         self.decide(self.wait("AwaitingApproval"))
         self.cluster.ctl("sync", "gitrepository/app", "-n", self.ns, "--no-wait")
         self.wait_configs({"a": "3", "b": "1"})
         self.wait("Progressing")
         assert_plan("commit .* waiting for its objects")
         self.assertIn("paused after a restore", sync())
-        self.assertIn("configmap/b", self.cluster.ctl("cluster", "plan", code=2))
+        self.assertIn("configmap/b", self.cluster.ctl("cluster", "resume", "--yes"))
 
 
 class FaultTest(Base):

@@ -155,6 +155,7 @@ class Restore(unittest.TestCase):
         self.assertRegex(plan, r"default +subscription\S*/hook +delivers events")
         self.assertRegex(plan, r"default +workflowschedule\S*/yearly +starts the ticks")
         self.assertNotIn("/suspended", plan)
+        self.assertIn("creates duplicates", plan)
         self.assertRegex(plan, r"created or updated:\n +default +server\S*/vm")
         self.assertRegex(plan, r"default +http-task/first-\S+ +http")
         self.assertRegex(plan, r"default +execution\S*/first +order")
@@ -238,7 +239,7 @@ class Restore(unittest.TestCase):
 
         restore(cluster)
         service.calls.clear()
-        publish()  # reuses the offset of the lost event, and shifts those of putEvents
+        publish()  # reuses the stored offset of the lost event, and shifts those of putEvents
         run()
         cluster.ctl("cluster", "resume", "--yes")
         lost = before - wait_keys(13)
@@ -436,6 +437,61 @@ class Restore(unittest.TestCase):
             older = page(f"newestFirst=true&limit=1&before={newest['next']}")
             self.assertEqual(older["items"][0]["id"], newest["items"][0]["id"] - 1)
 
+    def test_cursors_continue_after_a_restore_and_a_recovery(self):
+        cluster = self.enterContext(Cluster(count=1))
+        server, lagging = cluster.servers["s1"], f"{cluster.dir}/lagging"
+        wait_for("streams are enabled", lambda: server.status().get("featureLevel", 0) >= 3)
+        create(cluster, f"{EVENTS}/topics", "t", {})
+        create(cluster, f"{EVENTS}/subscriptions", "s", {"topic": "t", "target": {"pull": True}})
+
+        def write(name):
+            create(cluster, "/api/v1/nodes", name, {})
+            cluster.ctl("events", "publish", "t", "--type", name, "--data", "{}")
+
+        def read(position):
+            page = cluster.call("GET", f"{EVENTS}/topics/t/events?from={position}")
+            return {item["event"]["type"]: item["offset"] for item in page["items"]}, page
+
+        def recover(_):
+            server.kill()
+            shutil.rmtree(server.data_dir)
+            os.rename(lagging, server.data_dir)
+            cluster.ctl("cluster", "recover", "--data-dir", server.data_dir)
+            server.membership = []
+            server.start(wait=True)
+
+        # The first recovery replays only a log, and the second also a snapshot.
+        for i, lose in enumerate((recover, restore, recover)):
+            write(f"kept{i}")
+            kept, _ = read("earliest")
+            if lose is restore:
+                cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+            else:
+                server.kill()
+                shutil.copytree(server.data_dir, lagging)
+                server.start(wait=True)
+            for name in ("a", "b", "c"):
+                write(name)
+            offset = read("latest")[1]["continueFrom"]
+            last = cluster.call("GET", "/tutti/v1/audit?limit=1")["last"]
+            lose(cluster)
+            cluster.ctl("cluster", "resume", "--yes")
+            write(f"new{i}")
+            with self.subTest(f"audit IDs after {lose.__name__}"):
+                text = cluster.ctl("audit", "export", "nodes", "--verb=create", f"--after={last}")
+                names = [json.loads(line)["objectRef"]["name"] for line in text.splitlines()]
+                self.assertEqual(names, [f"new{i}"])
+            with self.subTest(f"offsets after {lose.__name__}"):
+                new, page = read(offset)
+                self.assertEqual(list(new), [f"new{i}"])
+                self.assertGreater(new[f"new{i}"], offset)
+                self.assertEqual(read(page["continueFrom"])[0], {})
+                self.assertEqual(read(page["firstOffset"])[0], kept | new)
+                for position in (page["nextOffset"] - 2, kept[f"kept{i}"]):
+                    self.assertEqual(list(read(position)[0]), [f"kept{i}", f"new{i}"])
+                events = cluster.call("GET", f"{EVENTS}/subscriptions/s/pull")["events"]
+                self.assertEqual({e["type"]: int(e["tuttioffset"]) for e in events}, kept | new)
+
     def test_restored_site_holds_deliveries_and_reports_orphans(self):
         hub = self.enterContext(Cluster(count=1))
         shop = self.enterContext(Cluster(count=1))
@@ -474,7 +530,12 @@ class Restore(unittest.TestCase):
             for namespace, code in (("default", 503), ("tutti-site", 201)):
                 path = f"/api/v1/namespaces/{namespace}/secrets"
                 self.assertEqual(agent.call("POST", path, {"metadata": {"name": "a"}}).code, code)
+        placed = shop.call("GET", f"{DEPLOYMENTS}/web")["metadata"]
+        job = {"metadata": {key: placed[key] for key in ("name", "labels", "annotations")},
+               "spec": {"template": {"spec": {**template["spec"], "restartPolicy": "Never"}}}}
+        shop.call("POST", "/apis/batch/v1/namespaces/default/jobs", job, codes=(201,))
         plan = shop.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"jobs/web +is unfinished and can run again")
         self.assertRegex(plan, r"site agent +applies the hub's Deliveries")
         self.assertRegex(plan, r"default +deployments/old .* default.deployments.old")
         message = wait_for("the report", lambda: "no Delivery" in (

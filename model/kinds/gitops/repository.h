@@ -13,7 +13,7 @@
 /* A new value of this annotation requests an immediate fetch. */
 #define TT_GITOPS_REQUESTED_AT "delivery.tutti.dev/requested-at"
 /* Replaces TT_GITOPS_REQUESTED_AT, which webhooks also set, while a restored cluster is paused. Its
- * value must start with the backupTime of the pause, which excludes requests in the backup. */
+ * value must start with the restoreID of the pause, which excludes requests in the backup. */
 #define TT_GITOPS_RESTORE_REQUEST "delivery.tutti.dev/restore-request"
 /* Labels a Stack with the name of the GitRepository that writes it. */
 #define TT_GITOPS_LABEL "delivery.tutti.dev/repository"
