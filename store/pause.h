@@ -1,5 +1,5 @@
 /* The row that marks a restored cluster as paused (docs/adr/0329). A restore writes it, and
- * `tuttictl cluster resume` deletes it. Its value is the JSON object {"backupTime": TIME}.
+ * `tuttictl cluster resume` deletes it. Its value is {"backupTime": TIME, "restoreID": UUID}.
  *
  * Ownership: the version is borrowed.
  * Thread: any.

@@ -131,7 +131,7 @@ static bool has_failed(yyjson_val *object)
 
 static yyjson_val *ready_condition(yyjson_val *stack)
 {
-    return yyjson_arr_get_first(tt_json_get(stack, "status.conditions")); /* the only one */
+    return yyjson_arr_get_first(tt_json_get(stack, "status.conditions")); /* Ready is first */
 }
 
 static bool has_reason(yyjson_val *stack, const char *reason)

@@ -77,9 +77,11 @@ extern const struct tt_asl_limits tt_asl_limits_default;
 /* The time and randomness of a step. The caller supplies them, and uses the same values when it
  * repeats the step. */
 struct tt_asl_env {
-    uint64_t now_ms;    /* Unix time */
-    uint64_t seed;      /* for random numbers, UUIDs and jitter */
-    uint8_t secret[32]; /* for task tokens; must be kept secret */
+    uint64_t now_ms;          /* Unix time */
+    uint64_t active_since_ms; /* Unix time at which the last downtime ended; 0: none */
+    uint64_t grace_ms;        /* the longest time that a task then has to report */
+    uint64_t seed;            /* for random numbers, UUIDs and jitter */
+    uint8_t secret[32];       /* for task tokens; must be kept secret */
 };
 
 enum tt_asl_signal_kind {
@@ -158,7 +160,8 @@ struct tt_asl_outcome {
     /* The progress of this step's distributed Maps by ID, as in an Execution's status.mapRuns, but
      * with startTime in Unix milliseconds. NULL: none. */
     yyjson_mut_val *map_runs;
-    size_t spent; /* units of work that the step used, including those to load its state */
+    bool is_interrupted; /* a timeout that includes downtime has expired in this step */
+    size_t spent;        /* units of work that the step used, including those to load its state */
 };
 
 /* The arguments common to every step of an execution. */

@@ -106,6 +106,7 @@ struct asl_execution {
     struct tt_asl_execution_info info; /* without its input */
     bool is_legacy;                    /* legacy saved state, which embeds `info` */
     yyjson_mut_val *input;             /* execution input */
+    bool is_interrupted;               /* see struct tt_asl_outcome */
     uint64_t start_ms;                 /* Unix time */
     uint64_t deadline_ms;              /* 0: none */
     uint64_t event_count;              /* total over all steps */

@@ -26,7 +26,8 @@ void asl_request(struct asl_execution *x, struct asl_thread *t, struct tt_str re
                  yyjson_mut_val *input);
 /* Cancels the task of `t` because it or its heartbeat timed out, and fails the Task state with
  * States.Timeout, applying its Retry and Catch rules. A missed heartbeat before the deadline fails
- * with States.HeartbeatTimeout instead if one of those rules names that error. */
+ * with States.HeartbeatTimeout instead if one of those rules names that error. Only postpones the
+ * timer during the grace period after downtime. */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t);
 /* Applies a worker's report on a task (such as success, failure or a heartbeat) to the branch `t`
  * that waits for it. If the output of a success cannot be parsed, returns TT_EBADREQUEST or

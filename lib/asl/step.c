@@ -173,6 +173,9 @@ static int apply_signal(struct asl_execution *x, const struct tt_asl_signal *sig
                    : TT_FAIL(err, TT_ENOTFOUND, "the execution is no longer waiting for this task");
     }
     if (x->deadline_ms > 0 && x->deadline_ms <= x->run->env.now_ms) {
+        int64_t timeout_s = tt_json_mut_get_i64(x->run->machine->root, "TimeoutSeconds", 0);
+        x->is_interrupted =
+            x->deadline_ms < x->run->env.active_since_ms + (uint64_t)timeout_s * 1000;
         cancel_tasks(x, x->root);
         asl_finish(x, TT_ASL_TIMED_OUT, TT_STR_NONE, TT_STR_NONE);
     } else {
@@ -226,6 +229,7 @@ static int finish_step(struct asl_execution *x, struct tt_asl_outcome *ret, stru
         return TT_FAIL(err, TT_ETOOLARGE, "the execution step exceeds the memory limit");
     }
     out.status = x->status;
+    out.is_interrupted = x->is_interrupted;
     out.spent = x->spent + x->load_cost;
     out.map_runs = x->map_runs;
     out.output = x->status == TT_ASL_SUCCEEDED ? x->root->input : NULL;

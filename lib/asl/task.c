@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
+#include "base/intmath.h"
 #include "lib/asl/expression.h"
 #include "lib/asl/flow.h"
 #include "lib/asl/states.h"
@@ -249,11 +250,39 @@ static bool is_named(const struct asl_thread *t, const char *list, const char *e
     return found;
 }
 
+/* Postpones `due_ms`, the end of a timeout of `length_ms`, until a worker has had time to report
+ * after downtime. */
+static uint64_t add_grace(const struct tt_asl_env *env, uint64_t due_ms, uint64_t length_ms)
+{
+    return due_ms > 0 && env->active_since_ms > 0
+               ? tt_u64_max(due_ms, env->active_since_ms + tt_u64_min(length_ms, env->grace_ms))
+               : due_ms;
+}
+
+/* Reports whether the task's deadline limits the validity of a decision or of a token. */
+static bool has_strict_deadline(const struct asl_thread *t)
+{
+    return tt_str_eq_c(resource_of(t), "approval") ||
+           tt_str_ends(resource_of(t), TT_STR(".waitForTaskToken"));
+}
+
 /* A missed heartbeat raises States.Timeout, unless the state names States.HeartbeatTimeout
  * explicitly. */
 void asl_task_due(struct asl_execution *x, struct asl_thread *t)
 {
-    bool is_late = t->job.deadline_ms > 0 && t->job.deadline_ms <= x->run->env.now_ms;
+    const struct tt_asl_env *env = &x->run->env;
+    uint64_t deadline_ms = t->job.deadline_ms;
+    if (!has_strict_deadline(t) && deadline_ms > t->entered_ms) {
+        deadline_ms = add_grace(env, deadline_ms, deadline_ms - t->entered_ms);
+    }
+    uint64_t due_ms =
+        earlier(deadline_ms, add_grace(env, t->job.heartbeat_due_ms, t->job.heartbeat_ms));
+    if (due_ms > env->now_ms) {
+        t->due_ms = due_ms;
+        return;
+    }
+    x->is_interrupted |= t->entered_ms < env->active_since_ms;
+    bool is_late = deadline_ms > 0 && deadline_ms <= env->now_ms;
     const char *heartbeat_error = "States.HeartbeatTimeout";
     bool has_name = !is_late && (is_named(t, "Retry", heartbeat_error) ||
                                  is_named(t, "Catch", heartbeat_error));

@@ -3,7 +3,7 @@
 #include "lib/json/find.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/engine/deputy.h"
-#include "store/pause.h"
+#include "reconciler/engine/time/downtime.h"
 
 /* Reports whether one of the admission policies of the resource `policies` has this paramKind. */
 static bool has_policy(struct tt_pass *pass, const char *policies, const struct tt_object_ref *ref)
@@ -46,11 +46,10 @@ static bool may_be_node(const struct tt_pass *pass, const struct tt_view *server
     struct tt_str name = server->ref.name;
     TT_AUTO_FREE char *node = tt_xasprintf("o/core/nodes//%.*s", TT_STR_ARG(name));
     TT_AUTO_FREE char *identity = tt_xasprintf("t/identities/agent.%.*s", TT_STR_ARG(name));
-    const struct tt_item *resumed = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
     return tt_version_get(pass->version, tt_str_c(node)) != NULL ||
            tt_version_get(pass->version, tt_str_c(identity)) != NULL ||
            tt_version_is_paused(pass->version) ||
-           (resumed != NULL && server->item->create_revision < resumed->mod_revision);
+           server->item->create_revision < tt_pass_last_resume(pass).revision;
 }
 
 /* The check does not read the pool, which may be missing, or too large to read for each Server. */

@@ -24,6 +24,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/pass_capacity.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/balancer_address.h"
 #include "reconciler/infrastructure/balancer_decide.h"
 #include "reconciler/infrastructure/infrastructure.h"
@@ -117,12 +118,12 @@ static struct tt_map *index_servers(const struct balancer_pass *rec)
 }
 
 /* Returns the wall time at which draining ends, or 0 if there is no deadline. */
-static uint64_t drain_deadline_ms(const struct server *server)
+static uint64_t drain_deadline_ms(const struct tt_pass *pass, const struct server *server)
 {
     uint64_t since_ms = 0;
     (void)tt_time_parse(tt_view_str(server->view, "metadata.deletionTimestamp"), &since_ms);
     int64_t drain_s = tt_view_i64(server->view, "spec.drainSeconds", 0);
-    return since_ms > 0 ? since_ms + (uint64_t)drain_s * 1000 : 0;
+    return since_ms > 0 ? tt_pass_deadline_start(pass, since_ms) + (uint64_t)drain_s * 1000 : 0;
 }
 
 static bool has_address(const struct server *server)
@@ -148,7 +149,7 @@ static void read_state(struct balancer_pass *rec, struct server *server)
 {
     yyjson_val *actual = server->actual;
     bool is_leaving = tt_view_is_deleting(server->view) || !server->is_allowed;
-    uint64_t late_ms = is_leaving ? drain_deadline_ms(server) : 0;
+    uint64_t late_ms = is_leaving ? drain_deadline_ms(rec->pass, server) : 0;
     server->state = (struct balancer_state){
         .is_removing = is_leaving,
         .is_drain_expired = late_ms > 0 && left_ms(rec, late_ms) == 0,
@@ -342,7 +343,7 @@ static bool is_abandoned(const struct balancer_pass *rec)
     uint64_t since_ms = 0;
     return rec->observed == NULL && rec->watch.state == TT_EFFECT_DONE &&
            tt_time_parse(tt_view_str(&rec->view, "metadata.deletionTimestamp"), &since_ms) &&
-           left_ms(rec, since_ms + ABANDONED_MS) == 0 &&
+           left_ms(rec, tt_pass_deadline_start(rec->pass, since_ms) + ABANDONED_MS) == 0 &&
            left_ms(rec, rec->observed_ms + ABANDONED_MS) == 0;
 }
 

@@ -7,12 +7,11 @@
  * step can be repeated, and the finalizer keeps the lease until the user is gone (ADR 0402).
  * After a restore, `verify` reads the expiry time from the database (ADR 0636).
  * A failed step appears in the Ready condition and is retried with backoff. */
-#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/secrets/credentials.h"
-#include "store/pause.h"
 
 #define ISSUE    "issue credential"
 #define ACTIVATE "activate credential"
@@ -257,17 +256,14 @@ static int maintain(struct lease_pass *rec, struct tt_err *err)
  * renewed or revoked since the lease's status was recorded. Otherwise returns 0. */
 static uint64_t unverified_since_ms(const struct lease_pass *rec)
 {
-    const struct tt_item *resumed = tt_version_get(rec->pass->version, TT_STR(TT_RESUMED_KEY));
-    uint64_t resumed_ms = 0, now_ms = rec->pass->now_ms;
-    if (!rec->is_database || resumed == NULL || !tt_str_to_u64(resumed->value.bytes, &resumed_ms) ||
-        tt_time_is_future(resumed_ms, now_ms) ||
-        rec->view.item->create_revision > resumed->mod_revision ||
-        now_ms >= credential_time_ms(&rec->view, "status.maxExpireTime")) {
+    const struct tt_resume resume = tt_pass_last_resume(rec->pass);
+    if (!rec->is_database || rec->view.item->create_revision > resume.revision ||
+        rec->pass->now_ms >= credential_time_ms(&rec->view, "status.maxExpireTime")) {
         return 0;
     }
     /* The status has whole seconds. */
-    return credential_time_ms(&rec->view, "status.renewTime") / 1000 < resumed_ms / 1000
-               ? resumed_ms
+    return credential_time_ms(&rec->view, "status.renewTime") / 1000 < resume.time_ms / 1000
+               ? resume.time_ms
                : 0;
 }
 

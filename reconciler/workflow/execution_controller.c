@@ -16,10 +16,12 @@
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/execution/map_runs.h"
+#include "model/object/condition.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_expiry.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -142,6 +144,7 @@ static int after_step(struct execution_step *step, struct tt_err *err)
         step->now = failure("States.Runtime", TT_STR("the output " TT_NOT_STORABLE));
     }
     step->has_stepped = true;
+    step->is_interrupted |= step->now.is_interrupted;
     step->wake_ms = step->now.wake_ms;
     if (!tt_journal_step(&step->journal, &step->now)) {
         return TT_TOO_LARGE(err, "the execution status");
@@ -193,14 +196,17 @@ static int compile_machine(struct execution_step *step, yyjson_val *machine, str
     /* A state that exhausts the pass's arena would be retried forever instead of failing. */
     struct tt_arena *arena =
         step->run.arena != NULL ? step->run.arena : tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
-    step->run = (struct tt_asl_run){.machine = step->machine,
-                                    .info = tt_journal_context(&step->object, machine),
-                                    .variables = variables,
-                                    .has_resource = executor_has_activity,
-                                    .resources = step,
-                                    .limits = &step->limits,
-                                    .arena = arena,
-                                    .env = {.now_ms = step->pass->now_ms}};
+    step->run =
+        (struct tt_asl_run){.machine = step->machine,
+                            .info = tt_journal_context(&step->object, machine),
+                            .variables = variables,
+                            .has_resource = executor_has_activity,
+                            .resources = step,
+                            .limits = &step->limits,
+                            .arena = arena,
+                            .env = {.now_ms = step->pass->now_ms,
+                                    .active_since_ms = tt_pass_deadline_start(step->pass, 0),
+                                    .grace_ms = TT_DOWNTIME_GRACE_MS}};
     return r;
 }
 
@@ -401,7 +407,12 @@ static int write_rows(struct execution_step *step, struct tt_err *err)
 
 static bool set_conditions(struct execution_step *step)
 {
-    return workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
+    const struct tt_condition interrupted = {
+        TT_CONDITION_INTERRUPTED, "True", "Downtime",
+        TT_STR("a timeout that includes downtime of the control plane has expired")};
+    return (!step->is_interrupted ||
+            tt_object_set_condition(&step->object, &interrupted, step->pass->now_ms, false)) &&
+           workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
                                &step->has_stepped) &&
            unserved_report(step);
 }

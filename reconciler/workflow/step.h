@@ -34,6 +34,7 @@ struct execution_step {
     struct tt_journal journal;      /* history of this pass's steps */
     uint64_t history_size;          /* approximate bytes of all history rows */
     bool has_stepped;               /* there are changes to write */
+    bool is_interrupted;            /* sets TT_CONDITION_INTERRUPTED */
     bool is_unfinished;             /* work remains for another pass */
     struct step_identity *identity; /* of `source` (pause.c); NULL: not needed yet */
     uint64_t oversized_task;        /* number of the object task that exhausts the arena; 0: none */

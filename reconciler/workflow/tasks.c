@@ -18,10 +18,12 @@
  * object has its object's name. */
 #include "lib/json/build.h"
 #include "model/kinds/workflow/resource.h"
+#include "model/object/condition.h"
 #include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_derive.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/workflow/put_events.h"
 #include "reconciler/workflow/step.h"
 
@@ -105,10 +107,12 @@ static bool is_end(const struct tt_asl_signal *signal)
 
 /* Reads a task's next event and marks the task for removal if the event is final. Returns false if
  * there is none. */
-static bool next_signal(const struct execution_step *step, yyjson_mut_val *task,
+static bool next_signal(struct execution_step *step, yyjson_mut_val *task,
                         const struct tt_view *view, struct tt_asl_signal *ret)
 {
     bool has_signal = executor_poll(step, task, view, ret);
+    step->is_interrupted |= has_signal && ret->kind == TT_ASL_TASK_FAILED &&
+                            tt_condition_is_true(view->root, TT_CONDITION_INTERRUPTED);
     return has_signal && (!is_end(ret) || drop(step, ret->task));
 }
 

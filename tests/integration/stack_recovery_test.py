@@ -3,11 +3,12 @@
 
 Usage: stack_recovery_test.py [unittest arguments]
 """
+import json
 import time
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
-from restore_test import MERGE, create, restore
+from restore_test import FLOW, MERGE, create, restore
 
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 CORE = "/api/v1/namespaces/default"
@@ -52,6 +53,41 @@ class StackRecovery(unittest.TestCase):
         server.start(wait=True)
         wait_for("the Stack rolls back", lambda: "failure" in self.status("s"))
         self.assertGreater(time.monotonic() - end, 4)
+
+    def test_execution_that_times_out_in_an_outage_starts_no_rollback(self):
+        """The timeout reaches the Stack through a parent execution and a nested Stack."""
+        cluster = self.cluster
+
+        def machine(name, task, **fields):
+            states = {"a": {"Type": "Task", "End": True, **task}}
+            create(cluster, f"{FLOW}/statemachines", name,
+                   {"definition": json.dumps({"StartAt": "a", "States": states, **fields})})
+
+        machine("child", {"Resource": "work"}, TimeoutSeconds=3)
+        machine("parent", {"Resource": "arn:aws:states:::states:startExecution.sync",
+                           "Parameters": {"StateMachineArn": "child"}})  # fmt: skip
+        run = {"apiVersion": "workflow.tutti.dev/v1", "kind": "Execution",
+               "spec": {"stateMachine": "parent"}}  # fmt: skip
+        nested = {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "spec": resources(other=run)}
+        self.create("s", a=DATA)
+        self.create("outer", b=DATA)
+        self.update("s", resources(a=DATA, new=DATA, run=run))
+        self.update("outer", resources(b=DATA, inner=nested))
+        wait_for("the tasks", lambda: len(cluster.call("GET", f"{FLOW}/tasks")["items"]) == 2)
+        cluster.servers["s1"].kill()
+        cluster.servers["s1"].start(wait=True)
+        wait_for("the timeout", lambda: "fail" in str(self.status("s")).lower())
+        self.assertNotIn("failure", self.status("s"))
+        self.assertIn("new", self.names("configmaps"))
+        wait_for("the outer Stack", lambda: "Downtime" in str(self.status("outer")))
+        self.update("outer", {"progressDeadlineSeconds": 1})
+        wait_for("its deadline", lambda: {"checkpointTime", "failure"} & set(self.status("outer")))
+        self.assertNotIn("failure", self.status("outer"))
+
+        cluster.call("PATCH", f"{FLOW}/executions/run", {"spec": {"redrive": 1}}, MERGE)
+        wait_for("the redrive", lambda: "Resolved" in str(self.status("s")))
+        cluster.call("PATCH", f"{FLOW}/executions/run", {"spec": {"stop": True}}, MERGE)
+        wait_for("another failure rolls back", lambda: "new" not in self.names("configmaps"))
 
     def test_plan_bounds_its_rows_and_network_policies_remain(self):
         policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",

@@ -8,9 +8,14 @@
 #ifndef RECONCILER_ENGINE_TIME_DOWNTIME_H
 #define RECONCILER_ENGINE_TIME_DOWNTIME_H
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "reconciler/engine/pass.h"
 #include "store/pause.h"
+
+/* The condition of an Execution in which a timeout that includes downtime has expired, and of the
+ * Stacks that it has made fail. Such a failure starts no rollback (ADR 0646). */
+#define TT_CONDITION_INTERRUPTED "Interrupted"
 
 enum {
     TT_DOWNTIME_GAP_MS = 10000,   /* the engine reads the clock every second while a key waits */
@@ -35,27 +40,32 @@ static inline void tt_downtime_update(struct tt_downtime *downtime, uint64_t ter
     downtime->wall_ms = wall_ms;
 }
 
-/* Returns the wall time at which the pause after the last restore ended, or 0 if there was none.
- * Returns the time of the pass during a pause. */
-static inline uint64_t tt_pass_resume_time(const struct tt_pass *pass)
+struct tt_resume {
+    uint64_t revision; /* 0: the cluster has never resumed */
+    uint64_t time_ms;  /* by the clock of any server; 0 also if that was far ahead */
+};
+
+/* Returns when the last pause after a restore ended. */
+static inline struct tt_resume tt_pass_last_resume(const struct tt_pass *pass)
 {
-    if (tt_version_is_paused(pass->version)) {
-        return pass->now_ms;
+    const struct tt_item *row = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
+    uint64_t time_ms = 0;
+    if (row == NULL) {
+        return (struct tt_resume){0};
     }
-    const struct tt_item *resumed = tt_version_get(pass->version, TT_STR(TT_RESUMED_KEY));
-    uint64_t resumed_ms = 0;
-    if (resumed != NULL && tt_str_to_u64(resumed->value.bytes, &resumed_ms) &&
-        resumed_ms <= pass->now_ms + TT_DOWNTIME_GRACE_MS) { /* another server's clock wrote it */
-        return resumed_ms;
-    }
-    return 0;
+    bool is_valid =
+        tt_str_to_u64(row->value.bytes, &time_ms) && !tt_time_is_future(time_ms, pass->now_ms);
+    return (struct tt_resume){row->mod_revision, is_valid ? time_ms : 0};
 }
 
 /* Returns the wall time from which a deadline counts: start_ms, or the end of the last downtime if
  * that is later. The result is at most the time of the pass, and equals it during a pause. */
 static inline uint64_t tt_pass_deadline_start(const struct tt_pass *pass, uint64_t start_ms)
 {
-    start_ms = tt_u64_max(start_ms, tt_pass_resume_time(pass));
+    if (tt_version_is_paused(pass->version)) {
+        return pass->now_ms;
+    }
+    start_ms = tt_u64_max(start_ms, tt_pass_last_resume(pass).time_ms);
     return tt_u64_min(tt_u64_max(start_ms, pass->active_since_ms), pass->now_ms);
 }
 

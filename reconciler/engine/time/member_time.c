@@ -12,6 +12,7 @@ uint64_t tt_member_active_ms(const struct tt_pass *pass, yyjson_val *member)
                        &start_ms)) {
         return 0;
     }
-    return (start_ms >= tt_pass_resume_time(pass) ? stored_ms : 0) + pass->now_ms -
-           tt_pass_deadline_start(pass, start_ms);
+    bool is_restored =
+        tt_version_is_paused(pass->version) || start_ms < tt_pass_last_resume(pass).time_ms;
+    return (is_restored ? 0 : stored_ms) + pass->now_ms - tt_pass_deadline_start(pass, start_ms);
 }

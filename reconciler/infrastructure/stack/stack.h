@@ -51,6 +51,7 @@ struct stack_state {
     bool is_deferred;        /* its write or deletion waits for admission in a later pass */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
+    bool is_interrupted;     /* not ready because of downtime, which causes no rollback */
     bool is_isolated;        /* its failure causes no rollback (stack_isolation.h) */
     size_t owned_size;       /* of its stored object, if that was read and is the Stack's */
 };

@@ -8,6 +8,8 @@
  *
  * Failure: without a ready revision there is no rollback; existing objects remain and the spec is
  * retried. */
+#include "model/object/condition.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/stack/stack_deadline.h"
 #include "store/pause.h"
 
@@ -152,13 +154,16 @@ int stack_delete_history(struct stack_pass *stack, struct tt_err *err)
 /* Returns the resource that makes the active spec fail, or NULL. */
 static const struct stack_state *find_failed(const struct stack_pass *stack)
 {
+    /* The deadlines of nested Stacks restart when the last interruption ends (stack_since). */
+    bool is_interrupted = tt_condition_is_true(stack->view.root, TT_CONDITION_INTERRUPTED);
     for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
         const struct stack_state *state = &stack->states[i];
-        bool is_late = stack_is_late(stack, i);
+        bool is_late =
+            !(is_interrupted && tt_str_eq_c(state->kind, "Stack")) && stack_is_late(stack, i);
         /* Quota usage may not have been recalculated since the object's predecessor was deleted. */
         bool may_be_transient =
             state->is_rejected && stack_active_ms(stack, state) < REJECTED_GRACE_MS;
-        bool is_relevant = !state->is_isolated || stack->failure.len > 0;
+        bool is_relevant = !(state->is_isolated || state->is_interrupted) || stack->failure.len > 0;
         if (is_relevant && ((state->step == STACK_FAILED && !may_be_transient) || is_late)) {
             return state;
         }

@@ -239,6 +239,7 @@ void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable)
                                               .is_submitted = state->is_submitted,
                                               .is_rejected = state->is_rejected,
                                               .has_failed_output = state->has_failed_output,
+                                              .is_interrupted = state->is_interrupted,
                                               .owned_size = state->owned_size},
                                     .blocker = index_of(stack, state->blocker),
                                     .waits_for = index_of(stack, state->waits_for),

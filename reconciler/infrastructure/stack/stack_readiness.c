@@ -9,9 +9,11 @@
 
 #include "base/intmath.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/object/selector.h"
+#include "reconciler/engine/time/downtime.h"
 
 enum {
     STEPS_MAX = 1 << 27, /* in string comparisons; about a second */
@@ -269,6 +271,13 @@ static int find_placed(struct stack_pass *stack, const struct tt_stack_change *c
     return TT_OK;
 }
 
+/* Reports whether the object is an Execution that failed after downtime, or a Stack with one. */
+static bool is_interrupted(const struct tt_stack_change *change, bool has_failed)
+{
+    return (has_failed || tt_kind_is_stack(change->resource->kind)) &&
+           tt_condition_is_true(change->stored, TT_CONDITION_INTERRUPTED);
+}
+
 int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_change *change,
                              struct stack_state *state, bool *ret_is_stable, struct tt_err *err)
 {
@@ -297,6 +306,7 @@ int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_cha
         state->message = TT_STR("");
     } else {
         bool has_failed = !is_ready && tt_object_has_failed(group, kind, change->stored);
+        state->is_interrupted = is_interrupted(change, has_failed);
         struct tt_str rest = tt_missing_rest(change->stored, missing);
         state->step = is_ready ? STACK_READY : has_failed ? STACK_FAILED : STACK_PROGRESSING;
         state->message = stack_printf(stack, "%s%.*s%s", missing, TT_STR_ARG(rest),

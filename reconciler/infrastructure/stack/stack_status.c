@@ -3,6 +3,7 @@
  * fits. */
 #include "base/elide.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_deadline.h"
 
@@ -29,6 +30,17 @@ yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name
     return NULL;
 }
 
+/* Returns the first interrupted resource that no other namespace controls, or NULL. */
+static const struct stack_state *find_interrupted(const struct stack_pass *stack)
+{
+    for (size_t i = 0; i < stack->state_count; i++) {
+        if (stack->states[i].is_interrupted && !stack->states[i].is_isolated) {
+            return &stack->states[i];
+        }
+    }
+    return NULL;
+}
+
 uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *state)
 {
     yyjson_val *old = stack_last_status(stack, state->name);
@@ -37,6 +49,12 @@ uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *s
      * Placement whose template it reverts. */
     if (state->step == STACK_PROGRESSING && stack->failure.len > 0 &&
         tt_view_i64(&stack->view, "status.failedGeneration", 0) != stack->generation) {
+        return 0;
+    }
+    /* The deadline of a nested Stack restarts when its Execution is redriven. */
+    if (state->step == STACK_PROGRESSING && tt_str_eq_c(state->kind, "Stack") &&
+        tt_condition_is_true(stack->view.root, TT_CONDITION_INTERRUPTED) &&
+        find_interrupted(stack) == NULL) {
         return 0;
     }
     bool is_same = tt_str_eq_c(tt_json_get_str(old, "step"), stack_step_names[state->step]) &&
@@ -275,6 +293,25 @@ static const char *idle_reason(const struct stack_pass *stack)
                                         : "Invalid";
 }
 
+/* Writes the Ready condition, and the Interrupted condition if that is or has been true. */
+static bool put_conditions(const struct stack_pass *stack, struct tt_object *object,
+                           const struct tt_condition *ready)
+{
+    struct tt_condition interrupted = {TT_CONDITION_INTERRUPTED, "False", "Resolved", TT_STR("")};
+    const struct stack_state *state = find_interrupted(stack);
+    if (state != NULL) {
+        interrupted = (struct tt_condition){
+            TT_CONDITION_INTERRUPTED, "True", "Downtime",
+            stack_printf(stack,
+                         "%.*s timed out after downtime, which starts no rollback: redrive the "
+                         "Execution or roll back manually",
+                         TT_STR_ARG(state->name))};
+    }
+    return tt_object_set_condition(object, ready, stack->pass->now_ms, false) &&
+           ((state == NULL && tt_view_condition(&stack->view, interrupted.type) == NULL) ||
+            tt_object_set_condition(object, &interrupted, stack->pass->now_ms, false));
+}
+
 static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_str output_failure,
                         struct tt_err *err)
 {
@@ -300,7 +337,7 @@ static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_
         }
     }
     bool ok = (idle.len == 0 || put_checkpoint(&object, 0)) &&
-              tt_object_set_condition(&object, &ready, stack->pass->now_ms, false) &&
+              put_conditions(stack, &object, &ready) &&
               tt_json_set_str(object.doc, object.root, "status.observedSince",
                               tt_str(since, tt_time_format(stack_start_time(stack), since))) &&
               tt_json_set(object.doc, object.root, "status.observedGeneration",

@@ -93,6 +93,40 @@ static void deletion_waits_for_a_briefly_unreachable_balancer(void **state)
     assert_true(both_exist(world));
 }
 
+static void downtime_does_not_abandon_a_balancer(void **state)
+{
+    struct world *world = *state;
+    world->active_since_ms = world_wall(world) + 400000;
+    pass_time(world, 400000);
+    report_unreachable(world);
+    assert_true(both_exist(world));
+}
+
+static bool closes_connections(struct world *world)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 4096);
+    const struct tt_object_ref ref = balancer_ref();
+    struct tt_effect_row row;
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_int_equal(tt_effect_get(pass, &view, "write", &row, NULL), 0);
+    tt_json_write(&text, row.request);
+    return tt_str_find_str(tt_buf_view(&text), TT_STR("\"cut\"")) >= 0;
+}
+
+static void downtime_restarts_a_drain(void **state)
+{
+    struct world *world = *state;
+    world_end_effect(world, balancer_ref(), "write", 0, "{}");
+    world->active_since_ms = world_wall(world) + 400000;
+    pass_time(world, 429000);
+    assert_false(closes_connections(world));
+    pass_time(world, 1000);
+    assert_true(closes_connections(world));
+}
+
 static bool has_reason(struct world *world, const char *ns, const char *name, const char *reason)
 {
     TT_AUTO(tt_pass) pass = world_pass(world);
@@ -524,6 +558,8 @@ int main(void)
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
         cmocka_unit_test(release_conflicts_with_the_creation_of_the_balancer),
+        TEST(downtime_restarts_a_drain),
+        TEST(downtime_does_not_abandon_a_balancer),
         TEST(lost_balancer_does_not_block_deletion_forever),
         TEST(deletion_waits_for_a_briefly_unreachable_balancer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
