@@ -483,8 +483,8 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
         r = add_site(plan, args->session, err);
     }
     if (r == TT_OK) {
-        print_sections(plan);
         plan->unsynced_count = ctl_table_row_count(plan->tables[REPOSITORIES]);
+        print_sections(plan);
     }
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         ctl_table_free(plan->tables[i]);

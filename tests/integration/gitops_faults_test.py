@@ -96,6 +96,8 @@ class RestoreTest(Base):
         self.cluster.ctl("cluster", "resume", "--yes", code=2)
         self.patch(ref={"commit": good})
         self.assertIn("Synced", sync())
+        self.assertEqual(self.wait("Synced")["lastHandledReconcileAt"].split("/")[0],
+                         self.read("/tutti/v1/cluster/pause")["restoreID"])  # fmt: skip
         self.assertEqual(self.configs(), {"a": "2", "b": "1"})
         assert_plan("applies the newest commit")
 
