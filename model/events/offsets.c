@@ -23,7 +23,7 @@ static struct tt_str get_epochs(const struct tt_version *version)
 static struct epoch take_epoch(struct tt_str *epochs)
 {
     struct tt_str start, base;
-    struct epoch epoch;
+    struct epoch epoch = {0};
     return tt_str_cut(epochs, ',', &start) && tt_str_to_u64(start, &epoch.start_ms) &&
                    tt_str_cut(epochs, ',', &base) && tt_str_to_u64(base, &epoch.base)
                ? epoch

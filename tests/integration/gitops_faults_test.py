@@ -76,6 +76,7 @@ class RestoreTest(Base):
         self.assertIn("not synced since", self.cluster.ctl("cluster", "plan", code=2))
         self.cluster.ctl("cluster", "resume", "--yes", "--allow-unsynced")
         self.wait_configs({"a": "2", "b": "1"})
+        self.patch(suspend=True)  # or it would prevent the resume in another test
 
     def test_an_explicit_sync_runs_once_during_the_pause(self):
         def sync(code=0):
