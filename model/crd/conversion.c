@@ -34,6 +34,30 @@ yyjson_val *tt_versions_read(const struct tt_kind *kind, struct tt_arena *arena,
                : NULL;
 }
 
+yyjson_val *tt_versions_view(const struct tt_kind *kind, struct tt_arena *arena, yyjson_val *root)
+{
+    if (kind->alias == NULL && kind->schema == NULL) {
+        return root;
+    }
+    if (tt_str_eq(tt_json_get_str(root, "apiVersion"), kind->api_version) &&
+        yyjson_obj_get(root, TT_VERSIONS_MEMBER) == NULL) {
+        return root;
+    }
+    enum { SCRATCH_CHUNK = 4 << 10, SCRATCH_MAX = 64 << 20 };
+    struct tt_object object;
+    yyjson_doc *doc = NULL;
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    if (tt_object_parsed(kind, scratch, root, 0, &object, NULL) != TT_OK) {
+        return NULL;
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_json_mut_write(&text, object.root);
+    return tt_buf_ok(&text) && tt_json_read(arena, tt_buf_view(&text), &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
+
 /* Removes the version-specific content from an object and returns it. Returns NULL if the arena is
  * full. */
 static yyjson_mut_val *take_content(yyjson_mut_doc *doc, yyjson_mut_val *root)

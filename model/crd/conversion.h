@@ -37,6 +37,9 @@ bool tt_versions_put(struct tt_object *object, const struct tt_object *other) TT
 /* Reports whether two objects are equal, ignoring kind, apiVersion and all metadata except labels
  * and annotations. */
 bool tt_versions_equal(const struct tt_object *a, const struct tt_object *b);
+/* Returns the stored object `root` in the API version `kind`: `root` itself, or a copy in `arena`.
+ * Returns NULL if the conversion needs a webhook or the arena is full. */
+yyjson_val *tt_versions_view(const struct tt_kind *kind, struct tt_arena *arena, yyjson_val *root);
 /* Adds to a CRD's spec.conversion.webhook, in `doc`, what decides whether cached conversions are
  * valid: the CRD's generation and the names of its versions. Returns false if the arena is full. */
 bool tt_versions_define(yyjson_mut_doc *doc, yyjson_mut_val *spec, int64_t generation) TT_MUST_USE;

@@ -612,8 +612,10 @@ static int update_resize(struct tt_object *object, const struct tt_object *old, 
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err)
 {
-    TT_ASSERT(object->kind == old->kind);
     TT_ASSERT(tt_object_name(old).len > 0);
+    if (object->kind != old->kind) {
+        return TT_FAIL(err, TT_EINTERNAL, "the stored object was read in another API version");
+    }
     if (!ensure_metadata(object)) {
         return no_memory(err);
     }

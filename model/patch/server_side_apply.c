@@ -517,7 +517,9 @@ int tt_managed_apply(struct tt_object *object, struct tt_object *config,
                      const struct tt_manager *manager, struct tt_issues *ret_conflicts,
                      struct tt_err *err)
 {
-    TT_ASSERT(object->kind == config->kind);
+    if (object->kind != config->kind) {
+        return TT_FAIL(err, TT_EINTERNAL, "the stored object was read in another API version");
+    }
     struct owners o = owners_of(object, tt_managed_get(object), manager);
     yyjson_mut_val *fields = NULL;
     int r = o.ctx.is_full ? too_large(err) : read_config(&o, config, &fields, err);

@@ -10,6 +10,7 @@
 #include "model/object/renames.h"
 #include "model/object/storable.h"
 #include "model/patch/three_way.h"
+#include "model/stack/convert.h"
 #include "model/stack/edit.h"
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
@@ -83,23 +84,9 @@ static int get_resource(const struct tt_stack_world *world,
         r = tt_renames_read(world->arena, expired->value.bytes, &doc, err);
         *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     }
-    if (r != TT_OK || *ret_item == NULL || kind == NULL || kind->conversion == NULL) {
-        return r;
-    }
-    struct tt_str text = (*ret_item)->value.bytes;
-    uint32_t splice = (*ret_item)->value.splice;
-    r = world->convert != NULL ? world->convert(world->ctx, kind, world->arena, &text, err) : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
-    text = tt_object_text(kind, world->arena, text, UINT64_MAX, &splice);
-    if (text.len == 0) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot convert %.*s to %.*s",
-                       TT_STR_ARG((*ret_item)->key), TT_STR_ARG(kind->api_version));
-    }
-    r = tt_renames_read(world->arena, text, &doc, err);
-    *ret_root = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
-    return r;
+    return r != TT_OK || *ret_item == NULL || kind == NULL
+               ? r
+               : stack_convert_stored(world, kind, *ret_item, ret_root, err);
 }
 
 static int find_external(const struct tt_stack_world *world, const struct tt_object_ref *ref,
@@ -429,7 +416,8 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
         return TT_OK;
     }
-    if (tt_object_equal(&admitted, &change->old)) {
+    if (change->unknown_count == 0 ? stack_convert_equal(&admitted, &change->old)
+                                   : tt_object_equal(&admitted, &change->old)) {
         change->kind = TT_STACK_UNCHANGED;
         return TT_OK;
     }
@@ -472,6 +460,7 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
         return TT_TOO_LARGE(err, "the stack");
     }
     tt_applied_get(world->arena, change->old.root, &last);
+    last = stack_convert_applied(world, &change->old, last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }

@@ -556,9 +556,9 @@ static int read_object(const struct planner *planner, yyjson_val *object, size_t
                        index, TT_STR_ARG(tt_utf8_head(kind, 64)),
                        TT_STR_ARG(tt_utf8_head(version, 64)));
     }
-    ret_resource->ref =
-        (struct tt_object_ref){ret_resource->kind->group, ret_resource->kind->plural, TT_STR(""),
-                               tt_json_get_str(object, "metadata.name")};
+    ret_resource->ref = (struct tt_object_ref){tt_kind_stored(ret_resource->kind)->group,
+                                               ret_resource->kind->plural, TT_STR(""),
+                                               tt_json_get_str(object, "metadata.name")};
     if (ret_resource->kind->namespaced) {
         ret_resource->ref.ns = ns.len > 0 ? ns : planner->source->ns;
     }

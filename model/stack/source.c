@@ -37,9 +37,9 @@ static void find_external(const struct tt_graph *graph, struct tt_str text,
     if (source->kind != NULL) {
         source->type = TT_SOURCE_OBJECT;
         source->path = reference.path;
-        source->ref = (struct tt_object_ref){source->kind->group, source->kind->plural,
-                                             source->kind->namespaced ? graph->ns : TT_STR(""),
-                                             reference.name};
+        source->ref = (struct tt_object_ref){
+            tt_kind_stored(source->kind)->group, source->kind->plural,
+            source->kind->namespaced ? graph->ns : TT_STR(""), reference.name};
     }
 }
 

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "model/cost/scaling.h"
+#include "model/crd/conversion.h"
 #include "model/object/autoscaled.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/hpa.h"
@@ -85,12 +86,8 @@ static int load_target(struct hpa_pass *run, struct tt_err *err)
         return r;
     }
     struct tt_str text = run->target.item->value.bytes;
-    yyjson_doc *doc = NULL;
     r = tt_pass_convert(run->pass, run->kind, run->pass->arena, &text, err);
-    if (r == TT_OK) {
-        r = tt_json_read(run->pass->arena, text, &doc, err);
-    }
-    run->target.root = yyjson_doc_get_root(doc);
+    run->target.root = r == TT_OK ? tt_versions_read(run->kind, run->pass->arena, text) : NULL;
     return r;
 }
 

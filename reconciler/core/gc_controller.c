@@ -175,7 +175,7 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
         report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
     }
-    const struct tt_object_ref ref = {.group = kind->group,
+    const struct tt_object_ref ref = {.group = tt_kind_stored(kind)->group,
                                       .resource = kind->plural,
                                       .ns = kind->namespaced ? dependent->ref.ns : TT_STR(""),
                                       .name = tt_json_str_of(yyjson_obj_get(reference, "name"))};

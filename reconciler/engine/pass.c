@@ -274,13 +274,13 @@ static bool open_edited(struct tt_pass *pass, const struct tt_item *item)
     return pass->edited != NULL;
 }
 
-int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
-                 struct tt_err *err)
+int pass_copy_as(struct tt_pass *pass, const struct tt_view *view, const struct tt_kind *kind,
+                 struct tt_object *ret_object, struct tt_err *err)
 {
     if (view->item == NULL) {
         return missing(view, err);
     }
-    const struct tt_kind *kind = pass_stored_kind(pass, view, pass->arena);
+    kind = kind != NULL ? kind : pass_stored_kind(pass, view, pass->arena);
     if (kind != NULL && view->root != NULL && view->arena == pass->arena) {
         return tt_object_parsed(kind, pass->arena, view->root, 0, ret_object, err);
     }
@@ -498,14 +498,14 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_st
     tt_issues_init(&issues, pass->arena);
     char uid[TT_UUID_TEXT_SIZE];
     char suffix[6];
+    struct tt_str group = tt_kind_stored(kind)->group;
     generate_uid(pass, uid);
     name_suffix(pass, suffix);
     const struct tt_object_create params = {
         .ns = ns, .now_ms = pass->now_ms, .uid = uid, .name_suffix = suffix};
     int r = tt_object_adopt(&object, TT_FIELDS_STRICT, &issues, err);
     if (r == TT_OK) {
-        const struct tt_object_ref requested = {kind->group, kind->plural, ns,
-                                                tt_object_name(&object)};
+        const struct tt_object_ref requested = {group, kind->plural, ns, tt_object_name(&object)};
         r = check_unwritten(pass, &requested, err);
     }
     if (r == TT_OK) {
@@ -514,7 +514,7 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, struct tt_st
     if (r != TT_OK) {
         return TT_WRAP(err, r, "create %.*s", TT_STR_ARG(kind->kind));
     }
-    const struct tt_object_ref ref = {kind->group, kind->plural, ns, tt_object_name(&object)};
+    const struct tt_object_ref ref = {group, kind->plural, ns, tt_object_name(&object)};
     struct tt_str key;
     r = arena_key(pass, &ref, false, &key, err);
     return r != TT_OK ? r : add_put(pass, key, 0, &object, err);

@@ -25,11 +25,17 @@ int tt_pass_convert(struct tt_pass *pass, const struct tt_kind *kind, struct tt_
     return TT_FAIL(err, TT_EBUSY, "waiting for the conversion webhook");
 }
 
+int tt_pass_edit(struct tt_pass *pass, const struct tt_view *view, struct tt_object *ret_object,
+                 struct tt_err *err)
+{
+    return pass_copy_as(pass, view, NULL, ret_object, err);
+}
+
 int tt_pass_edit_as(struct tt_pass *pass, const struct tt_view *view, const struct tt_kind *kind,
                     struct tt_object *ret_object, struct tt_err *err)
 {
     if (kind->conversion == NULL || view->item == NULL) {
-        return tt_pass_edit(pass, view, ret_object, err);
+        return pass_copy_as(pass, view, kind, ret_object, err);
     }
     struct tt_str text = view->item->value.bytes;
     int r = tt_pass_convert(pass, kind, pass->arena, &text, err);

@@ -14,9 +14,12 @@
  * the webhook must be called first. */
 int tt_pass_convert(struct tt_pass *pass, const struct tt_kind *kind, struct tt_arena *arena,
                     struct tt_str *text, struct tt_err *err) TT_MUST_USE;
-/* Sets *ret_object to a mutable copy of the object, as tt_pass_edit does. If `kind` has a
- * conversion webhook, first converts the object to that API version, whereas tt_pass_edit returns
- * it in any version that needs no webhook. */
+/* Sets *ret_object to a mutable copy of the object in the API version `kind`, which must need no
+ * webhook. If `kind` is NULL, chooses such a version. */
+int pass_copy_as(struct tt_pass *pass, const struct tt_view *view, const struct tt_kind *kind,
+                 struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
+/* Sets *ret_object to a mutable copy of the object in the API version `kind`, whereas tt_pass_edit
+ * returns it in any version that needs no webhook. */
 int tt_pass_edit_as(struct tt_pass *pass, const struct tt_view *view, const struct tt_kind *kind,
                     struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Sets object->versions to the other API versions of an object that replaces `stored` (NULL for a

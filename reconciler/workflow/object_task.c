@@ -10,6 +10,7 @@
  * Each task is authorized for the state machine's identity before it is executed (pause.c). A
  * rejected write fails the task and is not retried automatically. */
 #include "lib/json/build.h"
+#include "model/crd/conversion.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
@@ -29,7 +30,8 @@ static const struct tt_kind *kind_of(const struct execution_step *step, yyjson_m
 struct tt_object_ref object_task_ref(const struct execution_step *step, yyjson_mut_val *task)
 {
     const struct tt_kind *kind = kind_of(step, task);
-    return (struct tt_object_ref){.group = kind != NULL ? kind->group : TT_STR("none"),
+    return (struct tt_object_ref){.group =
+                                      kind != NULL ? tt_kind_stored(kind)->group : TT_STR("none"),
                                   .resource = kind != NULL ? kind->plural : TT_STR("none"),
                                   .ns = step->view.ref.ns,
                                   .name = tt_json_mut_get_str(task, "name")};
@@ -270,7 +272,8 @@ static struct tt_str result_of(const struct execution_step *step, const struct t
                                const struct tt_view *view)
 {
     if (kind != NULL && !tt_kind_is_sealed(kind)) {
-        return step_json(step, view->root);
+        yyjson_val *root = tt_versions_view(kind, step->pass->arena, view->root);
+        return step_json(step, root != NULL ? root : view->root); /* may need a webhook */
     }
     yyjson_alc alc;
     tt_json_alc(step->pass->arena, &alc);

@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""Tests controllers that write objects through an API version other than the storage version.
+
+Usage: api_versions_test.py [unittest arguments]
+"""
+import json
+import unittest
+
+from cluster import Cluster, run_tests, wait_for
+
+MERGE = {"Content-Type": "application/merge-patch+json"}
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+
+
+def manifest(version, kind, name, **fields):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+def collection(obj):
+    root = "api" if obj["apiVersion"] == "v1" else "apis"
+    return f"/{root}/{obj['apiVersion']}/namespaces/default/{obj['kind'].lower()}s"
+
+
+def path(obj):
+    return f"{collection(obj)}/{obj['metadata']['name']}"
+
+
+def autoscaler(version, name, **spec):
+    spec = {"scaleTargetRef": TARGET, "maxReplicas": 5, **spec}
+    return manifest(f"autoscaling/{version}", "HorizontalPodAutoscaler", name, spec=spec)
+
+
+def cpu_autoscaler(name, value):
+    return autoscaler("v1", name, targetCPUUtilizationPercentage=value)
+
+
+def widget(name, value, version="v2"):
+    return manifest(f"example.com/{version}", "Widget", name, spec={"replicas": value})
+
+
+def event(name, value):
+    time = "2026-01-01T00:00:00.000000Z"
+    return manifest(
+        "events.k8s.io/v1", "Event", name, eventTime=time, type="Normal", action="A", reason="R",
+        reportingController="example.com/c", reportingInstance="i", note="text",
+        regarding={"namespace": "default"}, series={"count": value, "lastObservedTime": time},
+    )  # fmt: skip
+
+
+def versions(storage, unserved=None):
+    part = {"type": "object", "properties": {"replicas": {"type": "integer"}}}
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": part, "status": part}}}
+    scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+    common = {"schema": schema, "subresources": {"scale": scale}}
+    return [
+        {"name": name, "served": name != unserved, "storage": name == storage, **common}
+        for name in ("v1", "v2")
+    ]
+
+
+CASES = (
+    (cpu_autoscaler, "spec", "targetCPUUtilizationPercentage"),
+    (widget, "spec", "replicas"),
+    (event, "series", "count"),
+)
+
+
+class ApiVersions(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1))
+        cls.call = cls.cluster.call
+        names = {"kind": "Widget", "plural": "widgets"}
+        spec = dict(group="example.com", scope="Namespaced", names=names, versions=versions("v1"))
+        crd = {"metadata": {"name": "widgets.example.com"}, "spec": spec}
+        cls.call("POST", CRDS, crd, codes=(201,))
+        wait_for("the CRD", lambda: "items" in cls.get(collection(widget("", 0))))
+
+    @classmethod
+    def get(cls, url):
+        return cls.call("GET", url, codes=(200, 404))
+
+    def create(self, obj):
+        return self.call("POST", collection(obj), obj, codes=(201,))
+
+    def write_stack(self, name, *objects, **spec):
+        spec["resources"] = [
+            {"name": f"r{i}", "adopt": True, "object": obj} for i, obj in enumerate(objects)
+        ]
+        stack = manifest("infra.tutti.dev/v1", "Stack", name, spec=spec)
+        if self.get(path(stack))["kind"] == "Status":
+            return self.create(stack)
+        return self.call("PATCH", path(stack), stack, MERGE)
+
+    def apply(self, name, *objects, **spec):
+        """Writes a Stack, waits until it is ready, and returns its status."""
+        stack = self.write_stack(name, *objects, **spec)
+
+        def ready():
+            status = self.get(path(stack)).get("status", {})
+            return status.get("lastReadyGeneration") == stack["metadata"]["generation"] and status
+
+        return wait_for(f"Stack {name}", ready)
+
+    def check_lifecycle(self, build, part, field):
+        url = path(build("a", 0))
+        outputs = {"value": f"${{r0.{part}.{field}}}", "version": "${r0.apiVersion}"}
+        self.create(build("adopted", 9))
+        for value in (2, 3):
+            objects = build("a", value), build("adopted", value)
+            status = self.apply("lifecycle", *objects, outputs=outputs)
+            self.assertEqual(str(status["outputs"]["value"]), str(value))
+            self.assertEqual(status["outputs"]["version"], objects[0]["apiVersion"])
+            self.assertEqual([self.get(path(obj))[part][field] for obj in objects], [value] * 2)
+        self.call("PATCH", url, build("a", 7), MERGE)
+        wait_for("the repair", lambda: self.get(url)[part][field] == 3)
+        self.apply("lifecycle", manifest("v1", "ConfigMap", "rest"), outputs=None)
+        wait_for("pruning", lambda: self.get(url)["kind"] == "Status")
+
+    def test_a_stack_creates_adopts_updates_repairs_and_prunes(self):
+        for case in CASES[:2]:  # a Stack cannot contain Events
+            with self.subTest(case[0].__name__):
+                self.check_lifecycle(*case)
+
+    def test_a_new_api_version_keeps_the_object_and_removes_omitted_fields(self):
+        first = autoscaler("v2", "moved", behavior={"scaleUp": {"selectPolicy": "Min"}})
+        self.apply("moved", first)
+        uid = self.get(path(first))["metadata"]["uid"]
+        for obj, percent in (cpu_autoscaler("moved", 50), 50), (autoscaler("v2", "moved"), 80):
+            self.apply("moved", obj)
+            live = self.get(path(first))
+            self.assertEqual(live["metadata"]["uid"], uid)
+            self.assertNotIn("behavior", live["spec"])
+            (metric,) = live["spec"]["metrics"]
+            self.assertEqual(metric["resource"]["target"]["averageUtilization"], percent)
+
+    def test_a_field_in_an_annotation_converges(self):
+        obj = cpu_autoscaler("annotated", 50)
+        behavior = json.dumps({"scaleUp": {"selectPolicy": "Min"}})
+        obj["metadata"]["annotations"] = {"autoscaling.alpha.kubernetes.io/behavior": behavior}
+        self.apply("annotated", obj)
+
+    def test_the_storage_version_changes(self):
+        steps = ("v1", None, "v1"), ("v2", None, "v1"), ("v1", "v1", "v2"), ("v1", None, "v2")
+        uids = set()
+        for value, (storage, unserved, version) in enumerate(steps):
+            patch = {"spec": {"versions": versions(storage, unserved)}}
+            self.call("PATCH", CRDS + "/widgets.example.com", patch, MERGE)
+            obj = widget("stored", value, version)
+            self.apply("stored", obj)
+            live = self.get(path(obj))
+            self.assertEqual(live["spec"], obj["spec"])
+            uids.add(live["metadata"]["uid"])
+        self.assertEqual(len(uids), 1)
+
+    def test_an_autoscaler_scales_a_custom_resource(self):
+        obj = self.create(widget("scaled", 9))
+        target = {"apiVersion": obj["apiVersion"], "kind": "Widget", "name": "scaled"}
+        self.create(autoscaler("v1", "scaler", scaleTargetRef=target))
+        wait_for("scaling", lambda: self.get(path(obj))["spec"]["replicas"] == 5)
+
+    def check_workflow(self, build, part, field):
+        task = {"Type": "Task", "Resource": "object:apply"}
+        states = {
+            "Create": {**task, "Parameters": build("task", 2), "Next": "Update"},
+            "Update": {**task, "Parameters": build("task", 3), "End": True},
+        }
+        api, name = "workflow.tutti.dev/v1", field.lower()
+        definition = json.dumps({"StartAt": "Create", "States": states})
+        self.create(manifest(api, "StateMachine", name, spec={"definition": definition}))
+        url = path(self.create(manifest(api, "Execution", name, spec={"stateMachine": name})))
+        output = wait_for("the output", lambda: self.get(url).get("status", {}).get("output"))
+        self.assertEqual(output[part][field], 3)
+        self.assertEqual(self.get(path(build("task", 3)))[part][field], 3)
+        file = f"{self.cluster.dir}/object.json"
+        with open(file, "w", encoding="ascii") as handle:
+            json.dump(build("task", 4), handle)
+        self.assertRegex(self.cluster.ctl("plan", "-f", file, code=2), field + r".*3.*4")
+
+    def test_workflows_and_plans_use_the_version_of_the_manifest(self):
+        for case in CASES:
+            with self.subTest(case[0].__name__):
+                self.check_workflow(*case)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
