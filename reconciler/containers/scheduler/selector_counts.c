@@ -14,12 +14,14 @@ enum {
     COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
     LINKS_PER_NS = 1 << 20,             /* 28 bytes each */
     TEXT_SIZE_PER_COST = 512,
+    ITEMS_PER_COST = 32,  /* a compiled value or requirement takes 16 to 56 bytes */
     MATCH_OVERHEAD = 128, /* of one match, in bytes of labels */
     SCRATCH_SIZE_MAX = 16 << 20,
 };
 
 struct selector_scope {
-    yyjson_val *in;                     /* namespace names */
+    struct tt_str *in; /* namespace names */
+    size_t in_count;
     const struct tt_label_selector *by; /* namespace selector; NULL: none */
     const struct tt_label_selector *of; /* pod selector */
 };
@@ -263,13 +265,10 @@ static void unlink_cohort(struct cohort *cohort)
 
 /* ---- matching ---- */
 
-static bool has_name(yyjson_val *names, struct tt_str name)
+static bool has_name(const struct selector_scope *scope, struct tt_str name)
 {
-    size_t i, n;
-    yyjson_val *value;
-    yyjson_arr_foreach(names, i, n, value)
-    {
-        if (tt_str_eq(tt_json_str_of(value), name)) {
+    for (size_t i = 0; i < scope->in_count; i++) {
+        if (tt_str_eq(scope->in[i], name)) {
             return true;
         }
     }
@@ -282,7 +281,7 @@ static bool matches(const struct selector_count *counter, const struct ns_counts
     bool all = counter->scope_count > 0;
     for (size_t i = 0; all && i < counter->scope_count; i++) {
         const struct selector_scope *scope = &counter->scopes[i];
-        bool matches_ns = has_name(scope->in, space->name) ||
+        bool matches_ns = has_name(scope, space->name) ||
                           (scope->by != NULL && tt_label_selector_imatch(scope->by, space->labels));
         all = matches_ns && tt_label_selector_imatch(scope->of, labels);
     }
@@ -302,7 +301,8 @@ static yyjson_val *read_labels(const struct cohort *cohort)
 /* Links the count and the cohort if they match, and deducts the work from *budget. */
 static void match_pair(struct selector_count *counter, struct cohort *cohort, size_t *budget)
 {
-    size_t work = selector_count_cost(counter->text) * (cohort->labels.len + MATCH_OVERHEAD);
+    size_t work =
+        (1 + counter->text.len / TEXT_SIZE_PER_COST) * (cohort->labels.len + MATCH_OVERHEAD);
     if (matches(counter, cohort->space, read_labels(cohort)) && link(counter, cohort)) {
         work += count_cohort(counter, cohort, 1);
     }
@@ -509,34 +509,72 @@ void counted_pod_remove(struct counted_pod *counted)
 
 /* ---- selector counts ---- */
 
-static const struct tt_label_selector *read_selector(struct tt_arena *arena, yyjson_val *value)
+static const struct tt_label_selector *read_selector(struct tt_arena *arena, yyjson_mut_val *value)
 {
     const struct tt_label_selector *selector;
-    return tt_label_selector_ifrom(arena, value, &selector, NULL) == TT_OK ? selector : NULL;
+    return tt_label_selector_from(arena, value, &selector, NULL) == TT_OK ? selector : NULL;
 }
 
-/* Parses the count's text into scopes. Invalid text matches no pod. */
+/* Moves the strings of `value` to *pool and advances it. They take less space than their JSON. */
+static void move_strings(yyjson_mut_val *value, char **pool)
+{
+    yyjson_mut_val *key, *item;
+    size_t i, n;
+    if (yyjson_mut_is_str(value)) {
+        struct tt_str text = tt_json_mut_str_of(value);
+        memcpy(*pool, text.ptr, text.len);
+        (*pool)[text.len] = '\0';
+        (void)yyjson_mut_set_strn(value, *pool, text.len); /* cannot fail */
+        *pool += text.len + 1;
+    }
+    yyjson_mut_arr_foreach(value, i, n, item)
+    {
+        move_strings(item, pool);
+    }
+    yyjson_mut_obj_foreach(value, i, n, key, item)
+    {
+        move_strings(key, pool);
+        move_strings(item, pool);
+    }
+}
+
+static struct selector_scope read_scope(struct tt_arena *arena, yyjson_mut_val *value)
+{
+    yyjson_mut_val *in = yyjson_mut_obj_get(value, "in"), *by = yyjson_mut_obj_get(value, "by");
+    struct selector_scope scope = {
+        .in = tt_arena_alloc(arena, yyjson_mut_arr_size(in) * sizeof *scope.in),
+        .by = yyjson_mut_is_null(by) ? NULL : read_selector(arena, by),
+        .of = read_selector(arena, yyjson_mut_obj_get(value, "of"))};
+    yyjson_mut_arr_iter all = yyjson_mut_arr_iter_with(in);
+    for (yyjson_mut_val *name;
+         scope.in != NULL && (name = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        scope.in[scope.in_count++] = tt_json_mut_str_of(name);
+    }
+    return scope;
+}
+
+/* Compiles the count's text into scopes. Invalid text matches no pod. The parsed JSON, which can be
+ * 25 times as large as the text, stays in the scratch arena. */
 static void read_scopes(struct selector_count *counter, struct selector_counts *counts)
 {
-    yyjson_doc *doc;
-    yyjson_val *scope;
+    yyjson_mut_doc *doc;
+    yyjson_mut_val *scope;
     size_t i, n;
-    if (tt_json_read(counter->arena, counter->text, &doc, NULL) != TT_OK) {
+    char *pool = tt_arena_alloc(counter->arena, counter->text.len);
+    if (pool == NULL || tt_json_parse(counts->scratch, counter->text, TT_JSON_DUPLICATES_REJECT,
+                                      NULL, &doc, NULL) != TT_OK) {
         return;
     }
-    yyjson_val *root = yyjson_doc_get_root(doc), *all = yyjson_obj_get(root, "all");
-    counter->topology_key = tt_json_get_str(root, "key");
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc), *all = yyjson_mut_obj_get(root, "all");
+    move_strings(root, &pool);
+    counter->topology_key = tt_json_mut_get_str(root, "key");
     counter->scopes =
-        tt_arena_alloc(counter->arena, yyjson_arr_size(all) * sizeof *counter->scopes);
-    yyjson_arr_foreach(all, i, n, scope)
+        tt_arena_alloc(counter->arena, yyjson_mut_arr_size(all) * sizeof *counter->scopes);
+    yyjson_mut_arr_foreach(all, i, n, scope)
     {
-        yyjson_val *in = yyjson_obj_get(scope, "in"), *by = yyjson_obj_get(scope, "by");
-        const struct selector_scope read = {
-            .in = in,
-            .by = yyjson_is_null(by) ? NULL : read_selector(counter->arena, by),
-            .of = read_selector(counter->arena, yyjson_obj_get(scope, "of"))};
-        if (counter->only_ns == NULL && read.by == NULL && yyjson_arr_size(in) == 1) {
-            counter->only_ns = space_of(counts, tt_json_str_of(yyjson_arr_get_first(in)));
+        const struct selector_scope read = read_scope(counter->arena, scope);
+        if (counter->only_ns == NULL && read.by == NULL && read.in_count == 1) {
+            counter->only_ns = space_of(counts, read.in[0]);
         }
         if (counter->scopes == NULL || read.of == NULL) {
             counter->scope_count = 0;
@@ -548,7 +586,11 @@ static void read_scopes(struct selector_count *counter, struct selector_counts *
 
 size_t selector_count_cost(struct tt_str text)
 {
-    return 1 + text.len / TEXT_SIZE_PER_COST;
+    size_t item_count = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        item_count += text.ptr[i] == ',';
+    }
+    return 1 + tt_size_max(text.len / TEXT_SIZE_PER_COST, item_count / ITEMS_PER_COST);
 }
 
 size_t counted_pod_quota_left(const struct counted_pod *counted)
@@ -579,6 +621,7 @@ static struct selector_count *counter_of(const struct counted_pod *counted, stru
     counter->text = tt_map_key(counts->counters, text);
     counter->arena = tt_arena_new(1 << 10, SCRATCH_SIZE_MAX);
     read_scopes(counter, counts);
+    tt_arena_reset(counts->scratch);
     add(counter->only_ns != NULL ? &counter->only_ns->counters : &counts->wide, counter);
     return counter;
 }

@@ -116,8 +116,8 @@ bool counted_pod_hold(struct counted_pod *counted, struct tt_str text);
 bool counted_pod_match(struct counted_pod *counted, size_t *budget) TT_MUST_USE;
 /* Reports whether any selector count can match the pod. */
 bool counted_pod_may_match(const struct counted_pod *counted);
-/* Returns the quota that the selector count for `text` uses: 1, plus 1 per 512 bytes of text,
- * because matching a pod takes time in proportion to its length. */
+/* Returns the quota that the selector count for `text` uses: 1, plus 1 per 512 bytes of text or
+ * per 32 values, whichever is more. That bounds both its memory and the time to match a pod. */
 size_t selector_count_cost(struct tt_str text);
 /* Returns the quota that is left for the pod's new selector counts (per-node counters of matching
  * pods) within the global limit and its namespace's limit. */

@@ -283,9 +283,35 @@ static void invalid_selector_stays_in_its_namespace(void **state)
     tt_arena_free(scene.arena);
 }
 
+static void the_cost_of_a_selector_bounds_its_memory(void **state)
+{
+    (void)state;
+    struct scene scene = {.arena = tt_arena_new(4096, 1 << 20), .counts = selector_counts_new()};
+    for (size_t count = 1; count < 256; count++) {
+        struct counted_pod pod = {.cohort = NULL};
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 4096);
+        tt_buf_c(&text, "{\"key\":\"\",\"all\":[{\"in\":[\"a\"],\"by\":null,\"of\":{"
+                        "\"matchExpressions\":[{\"key\":\"a\",\"operator\":\"In\",\"values\":[");
+        for (size_t i = 0; i < count; i++) {
+            tt_buf_c(&text, "\"\",");
+        }
+        tt_buf_c(&text, "\"v\"]}]}}]}");
+        add_numbered(&scene, &pod, 0);
+        assert_true(counted_pod_hold(&pod, tt_buf_view(&text)));
+        assert_int_equal(pod.holds.items[0]->scope_count, 1);
+        assert_in_range(tt_arena_used(pod.holds.items[0]->arena), 1,
+                        2048 * selector_count_cost(tt_buf_view(&text)));
+        counted_pod_remove(&pod);
+    }
+    selector_counts_free(scene.counts);
+    tt_arena_free(scene.arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_cost_of_a_selector_bounds_its_memory),
         cmocka_unit_test(counts_match_a_full_recount),
         cmocka_unit_test(selector_counts_are_limited_per_namespace),
         cmocka_unit_test(matches_are_limited_per_namespace),
