@@ -1,12 +1,15 @@
-/* A bound's name is derived from its owner and its target, so each pair has at most one. */
+/* A bound's name is derived from its owner and its target, so each pair has at most one.
+ * It ends in a checksum or, if another target has that name, in a SHA-256 digest (ADR 0664). */
 #include "reconciler/cost/bounds.h"
 
 #include "base/crc32c.h"
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/cost/resize.h"
 #include "reconciler/engine/pass_capacity.h"
 
+#include <openssl/sha.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,6 +62,43 @@ int bounds_get(struct tt_pass *pass, const struct tt_view *owner,
     return bounds_get_instance(pass, owner, &ref, ret_slot, err);
 }
 
+static bool has_target(const struct tt_view *bound, const struct tt_instance_ref *target)
+{
+    yyjson_val *ref = tt_json_get(bound->root, "spec.targetRef");
+    return tt_str_eq(tt_json_get_str(ref, "kind"), target->kind) &&
+           tt_str_eq(tt_json_get_str(ref, "name"), target->name) &&
+           (target->region.len == 0 ||
+            (tt_str_eq(tt_json_get_str(ref, "region"), target->region) &&
+             tt_str_eq(tt_json_get_str(ref, "secretName"), target->secret)));
+}
+
+/* Moves the slot to its collision-resistant name if a bound has that name, or if *view, the bound
+ * with the short name, exists for another target. Sets *view to the slot's bound. */
+static int resolve_collision(struct tt_pass *pass, struct bound_slot *slot, struct tt_view *view,
+                             struct tt_err *err)
+{
+    const struct tt_instance_ref *target = &slot->target;
+    const struct tt_str parts[] = {tt_view_uid(slot->owner), target->kind, target->name,
+                                   target->region, target->secret};
+    uint8_t digests[5][SHA256_DIGEST_LENGTH], digest[SHA256_DIGEST_LENGTH];
+    for (size_t i = 0; i < 5; i++) {
+        (void)SHA256((const uint8_t *)parts[i].ptr, parts[i].len, digests[i]); /* cannot fail */
+    }
+    (void)SHA256((const uint8_t *)digests, sizeof digests, digest); /* cannot fail */
+    struct tt_str name = bounds_text(pass, "%.*s%016llx%016llx", TT_STR_ARG(slot->name),
+                                     (unsigned long long)tt_le64_get(digest),
+                                     (unsigned long long)tt_le64_get(digest + 8));
+    const struct tt_object_ref ref = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                      slot->owner->ref.ns, name};
+    bool is_taken = view->item != NULL;
+    int r =
+        name.len > 0 ? tt_pass_peek_object(pass, &ref, view, err) : TT_TOO_LARGE(err, "the pass");
+    if (is_taken || view->item != NULL) {
+        slot->name = name;
+    }
+    return r;
+}
+
 int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
                         const struct tt_instance_ref *target, struct bound_slot *ret_slot,
                         struct tt_err *err)
@@ -80,6 +120,9 @@ int bounds_get_instance(struct tt_pass *pass, const struct tt_view *owner,
     }
     struct tt_view view;
     int r = tt_pass_peek_object(pass, &ref, &view, err);
+    if (r == TT_OK && !has_target(&view, target)) {
+        r = resolve_collision(pass, ret_slot, &view, err);
+    }
     ret_slot->item = view.item;
     ret_slot->stored = tt_scaling_bound_read(yyjson_obj_get(view.root, "spec"));
     ret_slot->stored.name = ret_slot->stored.owner = ret_slot->stored.reason = TT_STR("");
@@ -165,16 +208,17 @@ static int create_bound(struct tt_pass *pass, const struct bound_slot *slot,
         slot->owner->ref.ns, doc, err);
 }
 
-/* Reports a rejected creation as an Event, so that it does not keep other targets stopped. */
+/* Reports a rejected write as an Event, so that it does not affect other targets. */
 static int skip_rejected(struct tt_pass *pass, const struct bound_slot *slot, int r,
                          struct tt_err *err)
 {
     if (r != TT_EINVALID && r != TT_EFORBIDDEN && r != TT_ENOSPACE) {
         return r;
     }
-    tt_pass_event(pass, slot->owner, TT_EVENT_WARNING, "FailedCreate",
-                  "cannot create a ScalingBound for %.*s %.*s: %s", TT_STR_ARG(slot->target.kind),
-                  TT_STR_ARG(slot->target.name), tt_err_cause(err));
+    tt_pass_event(
+        pass, slot->owner, TT_EVENT_WARNING, slot->item == NULL ? "FailedCreate" : "FailedUpdate",
+        "cannot %s a ScalingBound for %.*s %.*s: %s", slot->item == NULL ? "create" : "update",
+        TT_STR_ARG(slot->target.kind), TT_STR_ARG(slot->target.name), tt_err_cause(err));
     tt_pass_requeue_after(pass, BOUNDS_POLL_MS);
     tt_err_init(err);
     return TT_OK;
@@ -232,7 +276,7 @@ int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
     }
     yyjson_mut_val *spec = build_spec(pass, object.doc, slot, bound);
     return tt_json_put(object.doc, object.root, TT_STR("spec"), spec)
-               ? tt_pass_scale(pass, &view, &object, err)
+               ? skip_rejected(pass, slot, tt_pass_scale(pass, &view, &object, err), err)
                : TT_TOO_LARGE(err, "the pass");
 }
 

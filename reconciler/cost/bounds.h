@@ -39,7 +39,7 @@ int bounds_edit(struct tt_pass *pass, const struct bound_slot *slot, struct tt_v
                 struct tt_object *ret_object, struct tt_err *err) TT_MUST_USE;
 /* Creates or updates the slot's bound, as pass->deputy, unless it already equals `bound`. Deletes
  * the stored bound instead, for the next pass to create it again, if it has another owner or would
- * lose the source Safety. A rejected creation yields TT_OK, a warning Event and a requeue.
+ * lose the source Safety. A rejected write yields TT_OK, a warning Event and a requeue.
  * Returns TT_EBUSY if the pass must commit first. Invalidates a peeked view. */
 int bounds_put(struct tt_pass *pass, const struct bound_slot *slot,
                const struct tt_scaling_bound *bound, struct tt_err *err) TT_MUST_USE;
