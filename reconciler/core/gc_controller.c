@@ -135,8 +135,9 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
                   TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "kind"))),
                   TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "name"))),
                   TT_STR_ARG(tt_json_str_of(yyjson_obj_get(reference, "uid"))),
-                  misplaced ? "does not exist in namespace \""
-                            : "cannot be resolved (unknown kind, or another object has this uid)",
+                  misplaced
+                      ? "does not exist in namespace \""
+                      : "cannot be resolved (invalid kind or name, or another object has this uid)",
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
@@ -180,6 +181,11 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                                       .ns = kind->namespaced ? dependent->ref.ns : TT_STR(""),
                                       .name = tt_json_str_of(yyjson_obj_get(reference, "name"))};
     struct tt_view owner;
+    if (!tt_object_name_is_possible(ref.name) &&
+        (tt_pass_get(rec->pass, &ref, &owner, NULL) != TT_OK || owner.item == NULL)) {
+        report_unresolved(rec, dependent, reference, NULL);
+        return TT_OK;
+    }
     int r = tt_pass_get(rec->pass, &ref, &owner, err);
     if (r != TT_OK) {
         return r;

@@ -341,7 +341,8 @@ static int reconcile_key(struct tt_controller *controller, struct tt_pass *pass,
     if (controller->reconcile != NULL) {
         return controller->reconcile(controller, pass, key, err);
     }
-    if (!tt_controller_find_primary(controller, key, &ref)) {
+    /* A label or a field that names the primary object may be empty. */
+    if (!tt_controller_find_primary(controller, key, &ref) || ref.name.len == 0) {
         return TT_OK;
     }
     int r = tt_pass_get(pass, &ref, &view, err);

@@ -303,9 +303,21 @@ static void keys_without_a_namespace_are_charged_to_their_controller(void **stat
     assert_int_equal(tt_controller_account(&one, TT_STR("a/x")), tt_cpu_account(TT_STR("a")));
 }
 
+static void key_without_a_name_is_dropped(void **state)
+{
+    (void)state;
+    struct world *world = start((struct tt_controller){.reconciles_missing = true});
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, TT_STR("default/"), NULL),
+                     TT_OK);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(key_without_a_name_is_dropped),
         cmocka_unit_test(finalizer_is_added_before_the_first_call),
         cmocka_unit_test(missing_object_is_reconciled_only_on_request),
         cmocka_unit_test(owned_object_enqueues_its_current_and_previous_owner),
