@@ -3,6 +3,7 @@
 #include "api/admission/context.h"
 #include "base/json.h"
 #include "base/rng.h"
+#include "base/siphash.h"
 #include "model/crd/conversion.h"
 
 #define REVIEW_VERSION "apiextensions.k8s.io/v1"
@@ -116,7 +117,7 @@ static int convert_to(struct tt_admission *admission, const struct tt_object *ob
     }
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = UINT64_MAX - kind->defined_at,
-                                    .ns_hash = tt_str_hash(tt_object_namespace(object)),
+                                    .ns_hash = tt_keyed_hash(tt_object_namespace(object)),
                                     .is_conversion = true,
                                     .version = REVIEW_VERSION};
     tt_buf_init(&body, BODY_MAX);

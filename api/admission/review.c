@@ -17,6 +17,7 @@
 #include "api/admission/reviews/equivalent.h"
 #include "api/admission/reviews/redact.h"
 #include "api/admission/seal.h"
+#include "base/siphash.h"
 #include "lib/json/patch.h"
 #include "model/object/secret.h"
 
@@ -102,7 +103,7 @@ static int consult(struct tt_admission *admission, const struct review_request *
 {
     TT_AUTO_BUF struct tt_buf body;
     struct tt_webhook_call probe = {.webhook_id = request->webhook->id,
-                                    .ns_hash = tt_str_hash(request->review->ns)};
+                                    .ns_hash = tt_keyed_hash(request->review->ns)};
     tt_buf_init(&body, BODY_MAX);
     probe.version = review_write(&body, request, admission, &probe.uid_end);
     if (!tt_buf_ok(&body)) {

@@ -25,10 +25,10 @@
 #include "api/serve/convert.h"
 #include "api/serve/throttle.h"
 #include "api/serve/worker.h"
-#include "base/hash.h"
 #include "base/intmath.h"
 #include "base/json.h"
 #include "base/map.h"
+#include "base/siphash.h"
 #include "model/stack/plan.h"
 
 enum { PLAN_CHUNK = 16 << 10, PLAN_MEMORY_MAX = 64 << 20 };
@@ -275,7 +275,7 @@ static int add_preview(void *ctx, const struct tt_stack_change *step, yyjson_val
     tt_buf_init(&key, TT_JSON_SIZE_MAX);
     yyjson_mut_val *spec = yyjson_mut_obj_get(step->desired.root, "spec");
     tt_json_mut_write(&key, spec ? spec : step->desired.root);
-    uint64_t hash = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_buf_view(&key));
+    uint64_t hash = tt_keyed_hash(tt_buf_view(&key));
     tt_buf_reset(&key);
     tt_buf_printf(&key, "%.*s/%.*s/%.*s/%llx", TT_STR_ARG(ref->resource), TT_STR_ARG(ref->ns),
                   TT_STR_ARG(ref->name), (unsigned long long)hash);

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/map.h"
+#include "base/siphash.h"
 
 enum {
     ARENA_MAX = 8 << 20,
@@ -211,7 +212,7 @@ static void call_pod(struct collection *collection, struct tt_str pod,
     call->ctx = collection;
     /* All scrapes count as one webhook, so they leave room for admission. */
     call->webhook_id = TT_FNV_OFFSET_BASIS;
-    call->ns_hash = tt_str_hash(collection->ns);
+    call->ns_hash = tt_keyed_hash(collection->ns);
     int r = collector->pods->call(collector->pods, call);
     if (r == TT_OK) {
         collection->in_flight++;

@@ -2,6 +2,7 @@
  * and each evaluates its own selector. A status-only change of an orphan enqueues nothing. */
 #include "reconciler/engine/ownership.h"
 
+#include "base/siphash.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 
@@ -69,7 +70,7 @@ static void read_claim(const struct tt_ownership *ownership, struct tt_observer 
     TT_AUTO_BUF struct tt_buf labels;
     tt_buf_init(&labels, TT_OBJECT_SIZE_MAX);
     tt_json_write(&labels, tt_json_get(view.root, "metadata.labels"));
-    ret_claim->labels = tt_str_hash(tt_buf_view(&labels)) | 1;
+    ret_claim->labels = tt_keyed_hash(tt_buf_view(&labels)) | 1;
     write_term(ret_claim->term, view.ref.ns, NULL);
 }
 

@@ -9,6 +9,7 @@
 #include "base/elide.h"
 #include "base/intmath.h"
 #include "base/share.h"
+#include "base/siphash.h"
 #include "model/events/binding.h"
 
 enum {
@@ -167,8 +168,8 @@ static int send_to_service(struct sender_request *request, const struct sender_e
                                      .is_event = true};
     call->body = keep(call, tt_buf_view(&request->body), &is_kept);
     call->timeout_ms = endpoint->web.timeout_ms;
-    call->ns_hash = tt_str_hash(endpoint->ns);
-    call->webhook_id = call->ns_hash ^ tt_str_hash(endpoint->service);
+    call->ns_hash = tt_keyed_hash(endpoint->ns);
+    call->webhook_id = call->ns_hash ^ tt_keyed_hash(endpoint->service);
     call->reply = tt_loop_mailbox(request->sender->loop);
     call->done = on_service_response;
     call->ctx = request;

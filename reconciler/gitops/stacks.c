@@ -5,7 +5,7 @@
  * ServiceAccount as the Stack's author, so the Stack acts with its permissions (ADR 0316). */
 #include <stdio.h>
 
-#include "base/hash.h"
+#include "base/siphash.h"
 #include "lib/json/build.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
@@ -86,7 +86,7 @@ static int summarize(struct sync *sync, const struct tt_item *item, struct gitop
         .mod_revision = item->mod_revision,
         .create_revision = item->create_revision,
         .generation = tt_view_i64(&view, "metadata.generation", 0),
-        .author = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_view_str(&view, "status.author.username")),
+        .author = tt_keyed_hash(tt_view_str(&view, "status.author.username")),
         /* A Stack that manages this one would revert each write, without end. */
         .is_owned =
             tt_str_eq(metadata_of(view.root, "labels", TT_GITOPS_LABEL), sync->view->ref.name) &&
@@ -139,7 +139,7 @@ bool gitops_has_author(const struct sync *sync, const struct gitops_stack *stack
 {
     const struct tt_subject *account = tt_deputy_account(
         sync->pass->arena, sync->view->ref.ns, tt_view_str(sync->view, "spec.serviceAccountName"));
-    return account != NULL && tt_fnv1a_str(TT_FNV_OFFSET_BASIS, account->user) == stack->author;
+    return account != NULL && tt_keyed_hash(account->user) == stack->author;
 }
 
 int gitops_identity(struct sync *sync, struct tt_identity *ret, struct tt_err *err)

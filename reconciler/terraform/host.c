@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
+#include "base/siphash.h"
 #include "base/sm.h"
 #include "lib/tls/seal.h"
 #include "reconciler/provider/sandbox.h"
@@ -470,7 +471,7 @@ bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired
         return true;
     }
     /* Calls can take hours, so the budget only slows starts. Namespaces take turns. */
-    uint64_t now_ms = tt_loop_now_ms(host->loop), hash = tt_str_hash(desired->ns);
+    uint64_t now_ms = tt_loop_now_ms(host->loop), hash = tt_keyed_hash(desired->ns);
     uint64_t turns = hash == host->overcommit_ns_hash ? 3 : 1;
     if (now_ms <
         host->overcommit_ms + turns * OVERCOMMIT_MS + (usage.is_starting ? SETTLE_MS : 0)) {

@@ -9,13 +9,15 @@
  * consolidation never overrides a PodDisruptionBudget. The workloads that it moves are recorded in
  * the pool's status, and no pool moves them again for a day. A drain pauses while it is unknown
  * whether the pods fit, for example after a leader change. */
-#include "base/hash.h"
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"
 #include "model/kinds/storage/volume.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/eviction/pass_evict.h"
+
+#include <openssl/sha.h>
 
 #define DRAINING       "draining"
 #define DRAINING_EMPTY "drainingEmpty"
@@ -117,9 +119,14 @@ static struct tt_str workload_of(struct tt_pass *pass, const struct tt_view *pod
     if (tt_view_controller(pod, &kind, &name, &uid) && tt_str_ends(name, revision)) {
         name.len -= revision.len;
     }
-    uint64_t hash = tt_fnv1a_str(tt_fnv1a_str(TT_FNV_OFFSET_BASIS, pod->ref.ns), kind);
+    const struct tt_str parts[] = {pod->ref.ns, kind, name};
+    uint8_t digests[3][SHA256_DIGEST_LENGTH], digest[SHA256_DIGEST_LENGTH];
+    for (size_t i = 0; i < 3; i++) {
+        (void)SHA256((const uint8_t *)parts[i].ptr, parts[i].len, digests[i]); /* cannot fail */
+    }
+    (void)SHA256((const uint8_t *)digests, sizeof digests, digest); /* cannot fail */
     const char *text =
-        tt_arena_printf(pass->arena, "%016llx", (unsigned long long)tt_fnv1a_str(hash, name));
+        tt_arena_printf(pass->arena, "%016llx", (unsigned long long)tt_le64_get(digest));
     return tt_str_c(text != NULL ? text : "");
 }
 

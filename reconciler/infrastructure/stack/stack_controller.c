@@ -16,6 +16,7 @@
 #include "api/admission/policy/mutating.h"
 #include "base/elide.h"
 #include "base/hash.h"
+#include "base/siphash.h"
 #include "model/kinds/policy/exception.h"
 #include "model/kinds/policy/plan_expression.h"
 #include "model/kinds/storage/stateful.h"
@@ -640,7 +641,7 @@ static int reconcile_in_rounds(struct stack_controller *controller, struct stack
     uint64_t inputs = tt_fnv1a_str(TT_FNV_OFFSET_BASIS, tt_view_uid(view));
     inputs = tt_fnv1a_str(inputs, tt_view_str(view, "metadata.deletionTimestamp"));
     inputs += (uint64_t)tt_view_i64(view, "metadata.generation", 0);
-    inputs = tt_fnv1a_str(inputs, tt_view_str(view, "status.author.username"));
+    inputs ^= tt_keyed_hash(tt_view_str(view, "status.author.username"));
     stack->writes = tt_round_begin(controller->writes, stack->pass, inputs);
     stack->deletions = tt_round_begin(controller->deletions, stack->pass, inputs);
     stack->retention = tt_retention_index(view->root);

@@ -13,7 +13,7 @@
  * further line lists the values of one Service in the transaction, for the next Service in it:
  *
  *   NAMESPACE FIRST_MS LAST_MS
- *   KEY_HASH VALUE...            an address slot, or ADDRESSES plus a port slot
+ *   KEY VALUE...                 an address slot, or ADDRESSES plus a port slot
  *
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include <inttypes.h>
@@ -120,8 +120,7 @@ static void mark_pending(const struct tt_admission *admission, const struct scan
     struct tt_str lines = pending_lines(admission), line, word;
     uint64_t value = 0;
     while (tt_str_cut(&lines, '\n', &line)) {
-        bool is_other = tt_str_cut(&line, ' ', &word) && tt_str_to_u64(word, &value) &&
-                        value != tt_str_hash(scan_ctx->own_key);
+        bool is_other = tt_str_cut(&line, ' ', &word) && !tt_str_eq(word, scan_ctx->own_key);
         while (is_other && tt_str_cut(&line, ' ', &word) && tt_str_to_u64(word, &value)) {
             if (value < ADDRESSES) {
                 set(scan_ctx->allocated->addresses, (uint32_t)value);
@@ -598,8 +597,8 @@ static int serialize_allocations(struct tt_admission *admission, const struct tt
     struct tt_str ns = tt_object_namespace(service), pending = pending_lines(admission);
     TT_AUTO_BUF struct tt_buf row;
     tt_buf_init(&row, ROW_SIZE_MAX);
-    tt_buf_printf(&row, "%.*s %" PRIu64 " %" PRIu64 "\n%" PRIu64, TT_STR_ARG(ns),
-                  current_run(admission, ns).first_ms, attempt_ms(admission), tt_str_hash(key));
+    tt_buf_printf(&row, "%.*s %" PRIu64 " %" PRIu64 "\n%.*s", TT_STR_ARG(ns),
+                  current_run(admission, ns).first_ms, attempt_ms(admission), TT_STR_ARG(key));
     write_values(&row, service);
     if (pending.len > 0) {
         tt_buf_printf(&row, "\n%.*s", TT_STR_ARG(pending));
