@@ -10,7 +10,6 @@
 #include "model/object/renames.h"
 #include "model/object/storable.h"
 #include "model/patch/three_way.h"
-#include "model/stack/convert.h"
 #include "model/stack/edit.h"
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
@@ -19,6 +18,7 @@
 #include "model/stack/provider/plan.h"
 #include "model/stack/sensitive.h"
 #include "model/stack/unknown.h"
+#include "model/stack/versions/convert.h"
 
 enum { UID_SIZE = 36, WHY_MAX = 512, SUCCESSORS_MAX = 1000 };
 
@@ -86,7 +86,7 @@ static int get_resource(const struct tt_stack_world *world,
     }
     return r != TT_OK || *ret_item == NULL || kind == NULL
                ? r
-               : stack_convert_stored(world, kind, *ret_item, ret_root, err);
+               : tt_stack_convert_stored(world, kind, *ret_item, ret_root, err);
 }
 
 static int find_external(const struct tt_stack_world *world, const struct tt_object_ref *ref,
@@ -416,7 +416,7 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
         return TT_OK;
     }
-    if (change->unknown_count == 0 ? stack_convert_equal(&admitted, &change->old)
+    if (change->unknown_count == 0 ? tt_stack_convert_equal(&admitted, &change->old)
                                    : tt_object_equal(&admitted, &change->old)) {
         change->kind = TT_STACK_UNCHANGED;
         return TT_OK;
@@ -460,7 +460,7 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
         return TT_TOO_LARGE(err, "the stack");
     }
     tt_applied_get(world->arena, change->old.root, &last);
-    last = stack_convert_applied(world, &change->old, last);
+    last = tt_stack_convert_applied(world, &change->old, last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }

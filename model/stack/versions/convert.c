@@ -1,12 +1,12 @@
 /* Versions differ by a storage alias, by a conversion webhook, or only in apiVersion. */
-#include "model/stack/convert.h"
+#include "model/stack/versions/convert.h"
 
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/storage_alias.h"
 
-int stack_convert_stored(const struct tt_stack_world *world, const struct tt_kind *kind,
-                         const struct tt_item *item, yyjson_val **root, struct tt_err *err)
+int tt_stack_convert_stored(const struct tt_stack_world *world, const struct tt_kind *kind,
+                            const struct tt_item *item, yyjson_val **root, struct tt_err *err)
 {
     if (kind->conversion == NULL) {
         *root = tt_versions_view(kind, world->arena, *root);
@@ -30,8 +30,8 @@ int stack_convert_stored(const struct tt_stack_world *world, const struct tt_kin
     return r;
 }
 
-yyjson_mut_val *stack_convert_applied(const struct tt_stack_world *world,
-                                      const struct tt_object *old, yyjson_mut_val *last)
+yyjson_mut_val *tt_stack_convert_applied(const struct tt_stack_world *world,
+                                         const struct tt_object *old, yyjson_mut_val *last)
 {
     struct tt_str version = tt_json_mut_get_str(last, "apiVersion");
     const struct tt_kind *to = old->kind;
@@ -54,7 +54,7 @@ yyjson_mut_val *stack_convert_applied(const struct tt_stack_world *world,
     return ok ? copy.root : last;
 }
 
-bool stack_convert_equal(const struct tt_object *object, const struct tt_object *old)
+bool tt_stack_convert_equal(const struct tt_object *object, const struct tt_object *old)
 {
     bool is_equal = tt_object_equal(object, old);
     if (is_equal || object->kind->alias == NULL) {
