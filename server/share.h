@@ -23,8 +23,9 @@ struct server_share {
     uint32_t tunnels_max;       /* agent connections for sessions and pod requests */
 };
 /* Returns the connection, memory and tunnel limits of one API listener, given the process's file
- * descriptor limit `descriptors` and its `memory` in bytes. `threads` is the number of listeners across all API threads and
- * must be at least 1. Each limit has a minimum, however low `descriptors` is. */
+ * descriptor limit `descriptors` and its `memory` in bytes. `threads` is the number of listeners
+ * across all API threads and must be at least 1. Each limit has a minimum, however low
+ * `descriptors` is. */
 struct server_share server_share(uint64_t descriptors, uint64_t memory, uint64_t threads);
 
 #endif
