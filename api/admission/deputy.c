@@ -3,6 +3,7 @@
 #include "api/admission/deputy.h"
 
 #include "api/admission/context.h"
+#include "api/admission/review.h"
 #include "lib/json/build.h"
 #include "model/patch/three_way.h"
 
@@ -121,6 +122,18 @@ bool admission_writer_may(struct tt_admission *admission, const char *verb,
     return is_allowed;
 }
 
+/* Returns the same store revision in all attempts that replay webhook responses. Otherwise, any
+ * write in the cluster would change the reviewed object and repeat the calls. */
+static uint64_t author_revision(const struct tt_admission *admission)
+{
+    struct tt_reviews *reviews = admission->reviews;
+    uint64_t current = tt_version_revision(admission->version);
+    if (reviews != NULL && (reviews->completed == NULL || reviews->author_revision == 0)) {
+        reviews->author_revision = current;
+    }
+    return reviews != NULL ? reviews->author_revision : current;
+}
+
 static yyjson_mut_val *build_author(const struct tt_admission *admission, yyjson_mut_doc *doc,
                                     const struct tt_subject *subject)
 {
@@ -134,7 +147,7 @@ static yyjson_mut_val *build_author(const struct tt_admission *admission, yyjson
     yyjson_mut_val *author =
         ok ? TT_JSON_BUILD(doc, "{username: %, uid: %?, groups: %, revision: %}",
                            TT_IN(subject->user), TT_IN(subject->uid), TT_IN(groups),
-                           TT_IN((int64_t)tt_version_revision(admission->version)))
+                           TT_IN((int64_t)author_revision(admission)))
            : NULL;
     if (author == NULL || deputy == NULL || deputy->stack_name.len == 0) {
         return author;

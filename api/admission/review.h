@@ -34,6 +34,7 @@ struct tt_reviews {
     uint64_t budget;                    /* CEL steps remaining in this attempt */
     uint8_t seed[32];                   /* for random values that must not vary between attempts */
     bool has_seed;                      /* `seed` is drawn on first use */
+    uint64_t author_revision;           /* of the first attempt that recorded an author, or 0 */
     /* If set, receives each failed validation, and the bindings' actions are not applied. */
     void (*collect)(struct tt_reviews *reviews, const struct tt_policy_failure *failure);
 };

@@ -126,18 +126,26 @@ static void on_uncork(uv_idle_t *idle)
     (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
+/* Returns the monotonic deadline of a commit. Only the client's timeout includes webhook calls. */
+static uint64_t commit_deadline_ms(const struct api_request *rq)
+{
+    uint64_t start_ms = rq->start_ns / 1000000, wait_ms = API_WRITE_WAIT_MS;
+    if (rq->reviews != NULL && rq->reviews->done_ms > start_ms) {
+        wait_ms += rq->reviews->done_ms - start_ms;
+    }
+    uint64_t timeout_ms = rq->query.timeout_ms;
+    return start_ms + (timeout_ms > 0 && timeout_ms < wait_ms ? timeout_ms : wait_ms);
+}
+
 void api_propose(struct api_request *rq, struct tt_bytes *command,
                  int (*result)(struct api_request *rq, const struct api_outcome *outcome,
                                struct tt_err *err))
 {
     struct tt_api_worker *worker = rq->worker;
     struct api_proposal *proposal = proposal_get(worker);
-    uint64_t wait_ms = rq->query.timeout_ms > 0 && rq->query.timeout_ms < API_WRITE_WAIT_MS
-                           ? rq->query.timeout_ms
-                           : API_WRITE_WAIT_MS;
     memset(&proposal->op, 0, sizeof proposal->op);
     proposal->op.command = command;
-    proposal->op.deadline_ms = rq->start_ns / 1000000 + wait_ms;
+    proposal->op.deadline_ms = commit_deadline_ms(rq);
     proposal->op.reply = tt_loop_mailbox(worker->loop);
     proposal->op.ctx = proposal;
     proposal->rq = rq;

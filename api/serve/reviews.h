@@ -20,6 +20,7 @@ struct tt_api_worker;
 enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start to the last response */
 
 struct api_reviews {
+    uint64_t done_ms;             /* monotonic; when the last calls completed, or 0 */
     struct tt_async_review async; /* pending and completed calls */
     struct tt_list link;          /* in worker->reviews */
     struct tt_api_worker *worker; /* borrowed */

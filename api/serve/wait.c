@@ -436,6 +436,7 @@ static void on_reviews_done(struct tt_async_review *review)
         return;
     }
     tt_loop_mark(reviews->worker->loop, "api reviews");
+    reviews->done_ms = api_now_ms(reviews->worker);
     if (tt_sm_state(&rq->sm) == API_STREAMING || !api_postpone(rq, resume_reviewed)) {
         resume_reviewed(rq);
     }

@@ -103,6 +103,7 @@ void tt_reviews_clear(struct tt_reviews *reviews)
     free_all(TT_TAKE(reviews->completed));
     reviews->count = 0;
     reviews->size = 0;
+    reviews->author_revision = 0;
 }
 
 void tt_reviews_fini(struct tt_reviews *reviews)

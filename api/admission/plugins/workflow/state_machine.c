@@ -54,8 +54,9 @@ static bool is_forbidden_kind(const struct tt_kind *kind, bool is_delete)
         tt_str_eq_c(kind->group, "workflow.tutti.dev") && tt_str_eq_c(kind->plural, "executions");
     bool is_placement =
         tt_str_eq_c(kind->group, "site.tutti.dev") && tt_str_eq_c(kind->plural, "placements");
-    bool is_creatable = tt_kind_has_verb(kind, TT_STR("create"));
-    return !is_creatable || admission_plugin_applies(&admission_roles_plugin, kind) ||
+    bool is_stored =
+        tt_kind_has_verb(kind, TT_STR("create")) && tt_kind_has_verb(kind, TT_STR("delete"));
+    return !is_stored || admission_plugin_applies(&admission_roles_plugin, kind) ||
            admission_plugin_applies(&admission_access_key_plugin, kind) ||
            admission_plugin_applies(&admission_state_machine_plugin, kind) ||
            admission_plugin_applies(&admission_approval_plugin, kind) || is_placement ||
