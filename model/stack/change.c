@@ -269,6 +269,9 @@ static const char *why_not_replace(const struct tt_stack_world *world,
     } else if (change->resource->is_protected) {
         before = "the resource is protected, and changing ";
         after = " would replace it: revert the change, or set protect: false first";
+    } else if (tt_str_eq_c(change->resource->kind->group, "apiextensions.k8s.io")) {
+        after = " cannot be changed, and a replacement would delete the custom resources in all "
+                "namespaces: revert the change, or delete the definition first";
     } else {
         return NULL;
     }

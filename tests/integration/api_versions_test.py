@@ -160,6 +160,19 @@ class ApiVersions(unittest.TestCase):
         self.create(autoscaler("v1", "scaler", scaleTargetRef=target))
         wait_for("scaling", lambda: self.get(path(obj))["spec"]["replicas"] == 5)
 
+    def test_a_stack_does_not_replace_a_definition(self):
+        def definition(kind):
+            spec = dict(group="example.com", scope="Namespaced", versions=versions("v1"))
+            spec["names"] = {"kind": kind, "plural": "gadgets"}
+            api, name = "apiextensions.k8s.io/v1", "gadgets.example.com"
+            return manifest(api, "CustomResourceDefinition", name, spec=spec)
+
+        self.apply("definition", definition("Gadget"))
+        obj = self.create(manifest("example.com/v1", "Gadget", "data"))
+        url = path(self.write_stack("definition", definition("GADGET")))
+        wait_for("the rejection", lambda: "would delete the custom" in str(self.get(url)))
+        self.assertEqual(self.get(path(obj)), obj)
+
     def check_workflow(self, build, part, field):
         task = {"Type": "Task", "Resource": "object:apply"}
         states = {

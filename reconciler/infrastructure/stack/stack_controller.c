@@ -549,6 +549,7 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
                    : r;
     r = r == TT_OK && stack->failure.len > 0 ? keep_recorded_retention(stack, &cause) : r;
     if (r == TT_EINVALID) {
+        stack->pass->requeue_after_ms = RESYNC_MS; /* a missing kind may be defined again */
         return stack_write_status(stack, stack_printf(stack, "%s", tt_err_cause(&cause)), err);
     }
     if (r != TT_OK) {
