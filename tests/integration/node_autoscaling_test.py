@@ -349,17 +349,14 @@ class Kubelets(PoolTest):
         self.assertEqual(self.members("retained"), [name])
         self.until("the Event", lambda: self.events("Retained"))
         self.assertIn("n1 retains 1 server", self.cluster.ctl("doctor", code=None))
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        status = self.cluster.call("DELETE", namespace, codes=(409,))
+        self.assertIn("volumeRetentionPolicy to Delete", status["message"])
         self.patch(self.pool_path, spec={"replicas": 1})
         self.until("the server is reused", lambda: self.members("step", "Serving") == [name])
         self.report_volumes(name)
-        namespace = f"/api/v1/namespaces/{self.ns}"
-        self.create(f"{self.infra}/firewallrules", "ssh", spec={"servers": {}, "ports": [22]})
-        self.cluster.call("DELETE", namespace)
-        self.until("it is retained again", lambda: self.members("step", "Stopped") == [name])
-        self.until("the namespace reports it",
-                   lambda: "may store persistent" in str(self.cluster.call("GET", namespace)))
-        self.assertIn("ssh", self.items(f"{self.infra}/firewallrules"))
         self.patch(self.pool_path, spec={"volumeRetentionPolicy": "Delete"})
+        self.cluster.call("DELETE", namespace)
         self.until("the namespace is deleted",
                    lambda: self.ns not in self.items("/api/v1/namespaces"))
 
@@ -383,6 +380,12 @@ class Kubelets(PoolTest):
         wait_for("the garbage collector decides",
                  lambda: self.events("DeletionBlocked") or not self.servers())
         self.assertNotIn("deletionTimestamp", self.servers()[name]["metadata"])
+        namespace = f"/api/v1/namespaces/{self.ns}"
+        self.create(f"{self.infra}/firewallrules", "ssh", spec={"servers": {}, "ports": [22]})
+        self.cluster.call("DELETE", namespace)
+        wait_for("the namespace reports it",
+                 lambda: "may store persistent" in str(self.cluster.call("GET", namespace)))
+        self.assertIn("ssh", self.items(f"{self.infra}/firewallrules"))
 
     def test_retained_machine_that_cannot_stop(self):
         def is_cordoned():
