@@ -4,8 +4,9 @@
 
 #include "lib/json/build.h"
 #include "model/stack/settled.h"
+#include "reconciler/infrastructure/stack/stack_policy.h"
 
-#define TABLE TT_STR("stack-blocked")
+#define TABLE TT_STR(STACK_BLOCKED_TABLE)
 
 static int append_fallback(const struct tt_plan_subject *subject, yyjson_val *fallback,
                            struct tt_plan_policy **link, struct tt_err *err)

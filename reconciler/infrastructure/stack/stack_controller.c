@@ -300,15 +300,15 @@ static int record_settled(struct stack_pass *stack, struct tt_err *err)
     return tt_pass_put_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), &json, err);
 }
 
-static int remove_records(struct stack_pass *stack, struct tt_err *err)
+static int remove_rows(struct tt_pass *pass, const struct tt_stack_id *stack, struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf id;
     tt_buf_init(&id, TT_OBJECT_KEY_SIZE_MAX);
-    tt_settled_id(&stack->id, &id);
-    int r =
-        tt_pass_remove_row(stack->pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&id), err);
-    r = r ? r : tt_pass_remove_row(stack->pass, TT_STR(STACK_PLANS_TABLE), tt_buf_view(&id), err);
-    return r ? r : tt_pass_remove_row(stack->pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
+    tt_settled_id(stack, &id);
+    int r = tt_pass_remove_row(pass, TT_STR(STACK_REPLACEMENTS_TABLE), tt_buf_view(&id), err);
+    r = r ? r : tt_pass_remove_row(pass, TT_STR(STACK_PLANS_TABLE), tt_buf_view(&id), err);
+    r = r ? r : tt_pass_remove_row(pass, TT_STR(STACK_BLOCKED_TABLE), tt_buf_view(&id), err);
+    return r ? r : tt_pass_remove_row(pass, TT_STR(TT_SETTLED_TABLE), tt_buf_view(&id), err);
 }
 
 static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
@@ -322,7 +322,7 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
         return r;
     }
     if (left == 0 && stack->pass->write_count == 0) {
-        r = remove_records(stack, err);
+        r = remove_rows(stack->pass, &stack->id, err);
         r = r == TT_OK ? stack_delete_history(stack, err) : r;
         return r == TT_OK ? remove_finalizer(stack, err) : r;
     }
@@ -583,7 +583,7 @@ static int remove_inventory(struct stack_pass *stack, uint64_t before, bool *ret
             tt_arena_reset(stack->world.arena); /* the whole inventory may not fit */
         }
     }
-    return r == TT_OK && (*ret_found || stack->view.item == NULL) ? remove_records(stack, err) : r;
+    return !r && (*ret_found || !stack->view.item) ? remove_rows(stack->pass, &stack->id, err) : r;
 }
 
 /* Removes the inventory of an earlier Stack with the same name, which a new Stack must not inherit:

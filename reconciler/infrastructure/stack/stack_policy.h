@@ -9,6 +9,7 @@
 #include "reconciler/infrastructure/stack/stack.h"
 
 #define STACK_PLANS_TABLE    "stack-plans"
+#define STACK_BLOCKED_TABLE  "stack-blocked"
 #define STACK_APPROVAL_GROUP "workflow.tutti.dev"
 
 /* Plans the Stack, or its deletion, and evaluates the policies unless they have accepted these

@@ -297,11 +297,33 @@ static void plan_reads_only_changes_and_the_row_is_cleaned_up(void **state)
     end(&scenario);
 }
 
+static void forced_deletion_removes_the_blocking_policies(void **state)
+{
+    struct scenario scenario = {.applied = {.resources = {{.source = OWN}}}};
+    TT_AUTO_BUF struct tt_buf json;
+    (void)state;
+    tt_buf_init(&json, TEXT_MAX);
+    tt_buf_c(&json, "{\"policies\":[]}");
+    begin(&scenario);
+    struct tt_pass *pass = world_pass(scenario.world);
+    assert_int_equal(
+        tt_pass_put_row(pass, TT_STR("stack-blocked"), TT_STR("default.shop"), &json, NULL), TT_OK);
+    world_commit(scenario.world, pass);
+    world_edit(scenario.world, stack_ref(), drop_finalizers);
+    world_delete(scenario.world, stack_ref());
+    world_settle(scenario.world);
+    pass = world_pass(scenario.world);
+    assert_null(tt_version_get(pass->version, TT_STR("t/stack-blocked/default.shop")));
+    world_commit(scenario.world, pass);
+    end(&scenario);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_row_changes_no_plan),
         cmocka_unit_test(plan_reads_only_changes_and_the_row_is_cleaned_up),
+        cmocka_unit_test(forced_deletion_removes_the_blocking_policies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
