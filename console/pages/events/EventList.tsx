@@ -83,14 +83,16 @@ export function EventList(props: Props) {
   const path = objectPath(objectRef, subresource);
   const ends = useGet<Listing>(withQuery(path, { from: 'latest', limit: 1 }), REFRESH);
   const { firstOffset = 0, nextOffset = 0 } = ends.data ?? {};
-  const from = Math.max(firstOffset, chosen ? Number(chosen) || 0 : nextOffset - PAGE);
+  // Only the server can resolve an offset that predates a restore.
+  const from = chosen ? Math.max(0, Number(chosen) || 0) : Math.max(firstOffset, nextOffset - PAGE);
   const page = useGet<Listing>(ends.data ? withQuery(path, { from, limit: PAGE }) : null, REFRESH);
   const end = page.data?.continueFrom ?? nextOffset;
+  const start = page.data ? end - page.data.items.length : from;
   const item = page.data?.items.find((one) => `${one.offset}` === selected);
   const paging = (
     <>
-      <Button size="small" disabledReason={from <= firstOffset && 'There are no older events'}
-        onClick={() => choose(`${Math.max(0, from - PAGE)}`)}>Older</Button>
+      <Button size="small" disabledReason={start <= firstOffset && 'There are no older events'}
+        onClick={() => choose(`${Math.max(firstOffset, start - PAGE)}`)}>Older</Button>
       <Button size="small" disabledReason={end >= nextOffset && 'There are no newer events'}
         onClick={() => choose(`${end}`)}>Newer</Button>
       {actions}
