@@ -14,7 +14,7 @@
 
 #include "base/map.h"
 #include "model/kinds/core/normalize.h"
-#include "model/kinds/infra/author.h"
+#include "model/kinds/infra/takeover.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
@@ -171,6 +171,8 @@ static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, 
         return TT_TOO_LARGE(err, "the object");
     }
     remove_former_owner(object);
+    (void)tt_json_remove(tt_json_mut_get(object, "metadata.annotations"),
+                         TT_STR(TT_REAUTHORIZE_ANNOTATION)); /* applies only to the hub's object */
     strip_local_fields(input, object);
     return is_data(input->kind) ? record_managed_keys(*ret_doc, object, err)
                                 : tt_applied_set(*ret_doc, object, err);
@@ -201,8 +203,8 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
 
 /* Requests a takeover if the update changes the spec of an object that runs as its author. An edit
  * by a less privileged user of the site would otherwise block all later deliveries. */
-static int take_over(yyjson_mut_doc *doc, yyjson_mut_val *merged, yyjson_mut_val *live,
-                     struct tt_err *err)
+static int take_over(struct tt_arena *arena, yyjson_mut_doc *doc, yyjson_mut_val *merged,
+                     yyjson_mut_val *live, struct tt_err *err)
 {
     struct tt_str group = tt_placed_group(tt_json_mut_get_text(live, "apiVersion"));
     if (!tt_str_ends(group, TT_STR(".tutti.dev")) ||
@@ -210,8 +212,9 @@ static int take_over(yyjson_mut_doc *doc, yyjson_mut_val *merged, yyjson_mut_val
         tt_json_equal(yyjson_mut_obj_get(merged, "spec"), yyjson_mut_obj_get(live, "spec"))) {
         return TT_OK;
     }
-    return mark(doc, merged, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
-                tt_json_mut_get_text(live, "metadata.resourceVersion"))
+    const char *token = tt_takeover_token(arena, live);
+    return token != NULL && mark(doc, merged, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
+                                 tt_str_c(token))
                ? TT_OK
                : TT_TOO_LARGE(err, "the object");
 }
@@ -311,7 +314,7 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     bool is_same = is_equivalent(input, merged, object);
     *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
     *ret_body = merged;
-    return is_same ? TT_OK : take_over(live, merged, object, err);
+    return is_same ? TT_OK : take_over(input->arena, live, merged, object, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

@@ -37,7 +37,10 @@ static yyjson_val *choose_revision(const struct rollback *rollback)
     yyjson_arr_foreach(items, i, n, item)
     {
         int64_t generation = tt_json_get_i64(item, "generation", 0);
-        bool is_same_stack = tt_str_eq(tt_json_get_str(item, "stack"), rollback->name);
+        /* Another user's deleted Stack of the same name may have left revisions. */
+        yyjson_val *owner = yyjson_arr_get_first(tt_json_get(item, "metadata.ownerReferences"));
+        bool is_same_stack =
+            tt_str_eq(tt_json_get_str(owner, "uid"), tt_json_get_str(stack, "metadata.uid"));
         bool is_earlier = generation < current && !yyjson_equals(yyjson_obj_get(item, "spec"),
                                                                  yyjson_obj_get(stack, "spec"));
         bool matches = rollback->to_generation > 0 ? generation == (int64_t)rollback->to_generation

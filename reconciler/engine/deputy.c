@@ -396,7 +396,9 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
                             const struct tt_err *cause)
 {
     return tt_pass_pause_with_advice(
-        pass, identity, cause, "take over by changing the annotation " TT_REAUTHORIZE_ANNOTATION);
+        pass, identity, cause,
+        "take over by setting the annotation " TT_REAUTHORIZE_ANNOTATION
+        " to the object's UID/GENERATION");
 }
 
 struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_identity *identity,

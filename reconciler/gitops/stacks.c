@@ -7,6 +7,7 @@
 
 #include "base/siphash.h"
 #include "lib/json/build.h"
+#include "model/kinds/infra/takeover.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
@@ -14,6 +15,9 @@
 #include "model/stack/inventory.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/gitops/repository.h"
+
+/* Identifies the rollout that last wrote a Stack. */
+#define ROLLOUT_ANNOTATION "delivery.tutti.dev/rollout"
 
 enum {
     OBJECT_CHUNK = 16 << 10,
@@ -92,7 +96,7 @@ static int summarize(struct sync *sync, const struct tt_item *item, struct gitop
             tt_str_eq(metadata_of(view.root, "labels", TT_GITOPS_LABEL), sync->view->ref.name) &&
             metadata_of(view.root, "annotations", TT_STACK_ANNOTATION).len == 0,
         .is_deleting = tt_view_is_deleting(&view)};
-    (void)tt_str_to_u64(metadata_of(view.root, "annotations", TT_REAUTHORIZE_ANNOTATION),
+    (void)tt_str_to_u64(metadata_of(view.root, "annotations", ROLLOUT_ANNOTATION),
                         &stack->token); /* users may set any text */
     if (!tt_object_is_ready(TT_STR(TT_STACK_GROUP), TT_STR("Stack"), view.root, missing)) {
         stack->reason = reason_of(&view);
@@ -371,7 +375,7 @@ static bool fill_stack(const struct sync *sync, size_t part, const struct tt_obj
            put_metadata(stack, annotations, "tutti.dev/commit", tt_str_c(commit->hash)) &&
            put_metadata(stack, annotations, "tutti.dev/commit-time",
                         tt_str(time, tt_time_format(time_ms, time))) &&
-           put_metadata(stack, annotations, TT_REAUTHORIZE_ANNOTATION,
+           put_metadata(stack, annotations, ROLLOUT_ANNOTATION,
                         tt_str(token, tt_u64_digits(rollout->token, token)));
 }
 
@@ -385,8 +389,12 @@ static int write_stack(struct sync *sync, size_t part, const struct tt_view *vie
         if (r != TT_OK) {
             return r;
         }
-        return fill_stack(sync, part, &stack) ? tt_pass_update_admitted(pass, view, &stack, err)
-                                              : TT_TOO_LARGE(err, "the Stack");
+        const char *token = tt_takeover_token(pass->arena, stack.root);
+        bool ok = token != NULL && fill_stack(sync, part, &stack) &&
+                  put_metadata(&stack, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
+                               tt_str_c(token));
+        return ok ? tt_pass_update_admitted(pass, view, &stack, err)
+                  : TT_TOO_LARGE(err, "the Stack");
     }
     stack.root = TT_JSON_BUILD(stack.doc, "{metadata: {name: %}}", TT_IN(view->ref.name));
     if (stack.root == NULL || !fill_stack(sync, part, &stack)) {

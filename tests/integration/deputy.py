@@ -8,7 +8,6 @@ RBAC = "/apis/rbac.authorization.k8s.io/v1"
 INFRA, FLOW, SITE = (f"{group}.tutti.dev" for group in ("infra", "workflow", "site"))
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 MERGE = {"Content-Type": "application/merge-patch+json"}
-TAKEOVER = {"metadata": {"annotations": {"tutti.dev/reauthorize": "reviewed"}}}
 MISSING_OWNER = {"metadata": {"ownerReferences": [{
     "apiVersion": "v1", "kind": "ConfigMap", "name": "none",
     "uid": "00000000-0000-4000-8000-000000000001"}]}}  # fmt: skip
@@ -16,6 +15,14 @@ MISSING_OWNER = {"metadata": {"ownerReferences": [{
 
 def rule(group, resources, verbs="*", **more):
     return {"apiGroups": [group], "resources": resources.split(), "verbs": verbs.split(), **more}
+
+
+def reauthorize(value):
+    return {"metadata": {"annotations": {"tutti.dev/reauthorize": value}}}
+
+
+def takeover_of(stored):
+    return reauthorize("{uid}/{generation}".format(**stored["metadata"]))
 
 
 def named(name, **members):
@@ -79,6 +86,10 @@ class DeputyTest(unittest.TestCase):
         response = self.send(*request, **more)
         self.assertEqual(response.code, 403, response.text)
         self.assertIn(text, response.json["message"])
+
+    def takeover(self, path):
+        """Returns the patch that takes over the object in its current state."""
+        return takeover_of(self.call("GET", path))
 
     def exists(self, path):
         return self.send("GET", path).code == 200

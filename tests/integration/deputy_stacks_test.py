@@ -8,7 +8,7 @@ import base64
 import json
 
 from cluster import run_tests, wait_for
-from deputy import (CRDS, FLOW, INFRA, MISSING_OWNER, RBAC, TAKEOVER, DeputyTest, a_map,
+from deputy import (CRDS, FLOW, INFRA, MISSING_OWNER, RBAC, DeputyTest, a_map,
                     config_map, machine, named, rule, stack)  # fmt: skip
 
 FOREIGN = "/api/v1/namespaces/kube-system/configmaps"
@@ -49,7 +49,7 @@ class Stacks(DeputyTest):
         return self.call("PATCH", path, {"spec": spec}, user)
 
     def take_over(self, **spec):
-        self.call("PATCH", self.web, {"spec": spec} | TAKEOVER)
+        self.call("PATCH", self.web, {"spec": spec} | self.takeover(self.web))
 
     def wait_blocked(self, text):
         """Waits until the Stack reports `text`, and fails as soon as it deletes `db` instead."""
@@ -371,7 +371,7 @@ class Stacks(DeputyTest):
         self.create(config_map("db"), user="ann")
         self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/edit")
         self.wait_reason(self.web, "Paused")
-        self.call("PATCH", self.web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.call("PATCH", self.web, self.takeover(self.web))
         self.wait_reason(self.web, "Synced")
         self.call("POST", self.maps, a_map("taken"))
         self.edit(self.web, "admin", resources=[config_map("taken")])
@@ -414,7 +414,7 @@ class Stacks(DeputyTest):
                        parameterDefinitions={"ip": {"type": "string"}},
                        parameters={"ip": "192.0.2.${1 + 3}"})  # fmt: skip
         self.take_over_suspended(inner, inner | {"dependsOn": []})
-        self.call("PATCH", self.web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.call("PATCH", self.web, self.takeover(self.web))
         wait_for("the object", lambda: self.exists(self.front))
 
     def test_reference_matches_no_added_fields(self):

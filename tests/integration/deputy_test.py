@@ -8,7 +8,7 @@ import json
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
-from deputy import (CRDS, FLOW, INFRA, MERGE, MISSING_OWNER, RBAC, SITE, TAKEOVER, DeputyTest,
+from deputy import (CRDS, FLOW, INFRA, MERGE, MISSING_OWNER, RBAC, SITE, DeputyTest,
                     a_map, config_map, machine, named, rule, stack)  # fmt: skip
 from link import Link
 
@@ -74,7 +74,7 @@ class Deputies(DeputyTest):
         wait_for("repair", lambda: self.call("GET", f"{self.maps}/one")["data"] == {"a": "1"})
         self.call("DELETE", binding)
         self.wait_reason(f"{self.stacks}/inner", "Paused")
-        self.call("PATCH", web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.call("PATCH", web, self.takeover(web))
         self.wait_reason(f"{self.stacks}/inner", "Synced")
         self.wait_reason(web, "Synced")
         self.assertEqual(self.status(web)["author"]["username"], "admin")
@@ -486,7 +486,7 @@ class Deputies(DeputyTest):
                   named("old.1", spec={"stateMachine": "old"}), "ann")  # fmt: skip
         self.call("PATCH", web, {"spec": {"suspend": True}}, "ann")
         reviewed = [flow("old", "web"), kept, config_map("names")]
-        self.call("PATCH", web, {"spec": {"resources": reviewed}} | TAKEOVER)
+        self.call("PATCH", web, {"spec": {"resources": reviewed}} | self.takeover(web))
 
         executions = self.path(FLOW, "executions")
         of_version = named("v1", spec={"stateMachine": "old", "version": 1})

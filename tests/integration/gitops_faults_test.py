@@ -198,9 +198,10 @@ class FaultTest(Base):
         takeover = "/metadata/annotations/tutti.dev~1reauthorize"
 
         def edit(path, value):
+            token = "{uid}/{generation}".format(**self.get(f"{self.stacks}/git-app")["metadata"])
             self.cluster.call("PATCH", f"{self.stacks}/git-app",
                               [{"op": "add", "path": f"/spec/resources/{path}", "value": value},
-                               {"op": "add", "path": takeover, "value": path}],
+                               {"op": "add", "path": takeover, "value": token}],
                               {"Content-Type": "application/json-patch+json"})  # fmt: skip
 
         self.start({"a.json": config("a")}, prune=False)

@@ -11,7 +11,7 @@ import unittest
 
 from cluster import ROOT, Cluster, run_tests, wait_for
 from ctl_test import Ctl
-from deputy import MISSING_OWNER, a_map, machine
+from deputy import MISSING_OWNER, a_map, machine, takeover_of
 from stack_test import config_map, deployment, stack
 
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
@@ -456,6 +456,21 @@ class Plans(Base):
         self.edit(stack("s", config_map("later", {})))
         self.await_stack("s")
 
+    def test_rollback_ignores_the_revisions_of_a_deleted_stack(self):
+        path = f"{self.stacks}/s"
+        self.policy("keep", "plan.summary.delete == 0")
+        self.call("POST", self.stacks, stack("s", config_map("a", {})), code=201)
+        self.await_stack("s")
+        finalizers = ["orphan", "infra.tutti.dev/resources", "example.com/hold"]
+        self.call("PATCH", path, {"metadata": {"finalizers": finalizers}})
+        self.call("DELETE", path)
+        wait_for("orphaned revisions",
+                 lambda: "orphan" not in self.call("GET", path)["metadata"]["finalizers"])
+        self.call("PATCH", path, {"metadata": {"finalizers": None}})
+        self.call("POST", self.stacks, stack("s", config_map("b", {})), code=201)
+        self.cluster.ctl("rollback", "s", "-n", self.ns, "--to-revision", "1", code=None)
+        self.assertEqual(self.call("GET", path)["metadata"]["generation"], 1)
+
     def test_broken_policy_stops_stacks_until_it_is_deleted(self):
         self.create(f"{POLICY}/planpolicies", "p", 422, spec={"validations": [{"expression": "x"}]})
         self.policy("broken", "plan.typo == 1")
@@ -638,7 +653,7 @@ class Deputies(Base):
         wait_for("the allowed deletions", lambda: not self.existing(ALLOWED))
         self.assertEqual(self.existing(DENIED), DENIED)
         self.assertIn('cannot delete as "ann"', self.await_stack("s", "Deleting")["message"])
-        takeover = {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}}
+        takeover = takeover_of(self.call("GET", f"{self.stacks}/s"))
         self.call("PATCH", f"{self.stacks}/s", takeover)
         wait_for("the deletion", lambda: self.request("GET", f"{self.stacks}/s").code == 404)
         self.assertEqual(self.existing(DENIED), [])

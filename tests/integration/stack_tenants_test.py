@@ -7,7 +7,7 @@ Usage: stack_tenants_test.py [--seed N] [unittest arguments]
 import itertools
 
 from cluster import run_tests, wait_for
-from deputy import INFRA, RBAC, TAKEOVER, DeputyTest, config_map, named, stack
+from deputy import INFRA, RBAC, DeputyTest, config_map, named, stack
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 OWNER = "infra.tutti.dev/stack"
@@ -269,8 +269,8 @@ class Isolation(DeputyTest):
         self.create(module("team", namespace=self.hostile), settings(self.other),
                     serviceAccountName="deployer", driftPolicy="Ignore")  # fmt: skip
         secret = {"name": "s", "object": {"apiVersion": "v1", "kind": "Secret"}}
-        self.call("PATCH", f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks/team",
-                  {"spec": {"resources": [secret]}} | TAKEOVER, "ann")  # fmt: skip
+        team = f"/apis/{INFRA}/v1/namespaces/{self.hostile}/stacks/team"
+        self.call("PATCH", team, {"spec": {"resources": [secret]}} | self.takeover(team), "ann")
         path = f"/api/v1/namespaces/{self.hostile}/secrets/s"
         wait_for("the Secret", lambda: self.exists(path))
         self.update(settings(self.other, "2"))
@@ -348,7 +348,7 @@ class Containment(DeputyTest):
         self.call("PATCH", web, {"spec": {"suspend": None, "attempt": 1}})
         wait_for("a pass", lambda: self.status(web)["observedGeneration"] == 3)
         self.assertFalse(self.exists(f"{self.namespace}/services/front"))
-        self.call("PATCH", web, {"metadata": {"annotations": {"tutti.dev/reauthorize": "1"}}})
+        self.call("PATCH", web, self.takeover(web))
         self.wait_reason(web, "Synced")
 
 

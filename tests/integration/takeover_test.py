@@ -3,9 +3,9 @@
 
 Usage: takeover_test.py [--seed N] [unittest arguments]
 """
-from cluster import run_tests
-from deputy import (INFRA, RBAC, TAKEOVER, DeputyTest, a_map, config_map, machine, named, rule,
-                    stack)  # fmt: skip
+from cluster import run_tests, wait_for
+from deputy import (INFRA, RBAC, SITE, DeputyTest, a_map, config_map, machine, named, reauthorize,
+                    rule, stack)  # fmt: skip
 
 ADVICE = "tutti.dev/reauthorize"
 BOB = {"kind": "User", "name": "bob"}
@@ -50,8 +50,47 @@ class Takeover(DeputyTest):
         self.assertEqual(self.author_after(setting(tag="2")), "ann")
         self.cluster.ctl("rollback", "web", "-n", self.ns)
         self.forbidden("clusterrolebindings", "PATCH", self.web, setting(on=True))
-        self.assertEqual(self.author_after(setting(on=True) | TAKEOVER), "admin")
+        self.assertEqual(self.author_after(setting(on=True) | self.takeover(self.web)), "admin")
         self.forbidden("clusterrolebindings", "PATCH", self.web, setting(tag="3"), "ann")
+
+    def test_takeover_names_the_reviewed_spec(self):
+        self.create()
+        recreated = self.takeover(self.web)
+        self.call("DELETE", self.web)
+        wait_for("the deletion", lambda: not self.exists(self.web))
+        self.create()
+        self.forbidden(ADVICE, "PATCH", self.web, recreated)
+        edited = self.takeover(self.web)
+        self.assertEqual(self.author_after(setting(tag="2") | reauthorize("1")), "ann")
+        self.call("PATCH", self.web, self.takeover(self.web), "ann")  # must not block the takeover
+        command, token = self.send("PATCH", self.web, edited).json["message"].split("=")
+        self.assertIn(f"kubectl annotate stacks.{INFRA} web -n {self.ns} --overwrite", command)
+        self.assertEqual(self.author_after(reauthorize(token)), "admin")
+
+    def test_revisions_count(self):
+        self.bind(BOB, self.other)
+        self.create(config_map("planted", self.other, when="${parameters.on}"))
+        self.call("PATCH", self.web, {"spec": {"resources": [config_map("a")]}}, "ann")
+        self.forbidden(self.other, "PATCH", self.web, setting(tag="2"), "bob")
+
+    def test_computed_placement_kinds_count(self):
+        self.create()
+        self.bind(BOB, self.other)
+        for kinds in ("${[parameters.tag]}", ["${parameters.tag}"]):
+            placement = {"apiVersion": f"{SITE}/v1", "kind": "Placement",
+                         "spec": {"kinds": kinds, "overrides": []}}  # fmt: skip
+            resource = {"name": "p", "when": "${parameters.on}", "object": placement}
+            self.call("PATCH", self.web, {"spec": {"resources": [resource]}}, "ann")
+            self.forbidden("in the namespace", "PATCH", self.web, setting(tag="2"), "bob")
+
+    def test_override_needs_no_takeover(self):
+        bounds = self.path("cost.tutti.dev", "scalingbounds")
+        spec = {"targetRef": {"kind": "Deployment", "name": "web"}, "max": 2}
+        self.call("POST", bounds, named("web", spec=spec), "ann")
+        self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/ann-edit")
+        for user, limit in (("bob", 1), ("admin", 0)):
+            patch = {"spec": {"max": limit}}
+            self.assertEqual(self.author_after(patch, user, f"{bounds}/web"), user)
 
     def test_equals_become_author(self):
         self.create()
@@ -85,7 +124,8 @@ class Takeover(DeputyTest):
         self.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/ann-edit")
         self.assertEqual(self.author_after({"spec": {"suspend": True}}), "ann")
         self.forbidden(ADVICE, "PATCH", self.web, setting(tag="2"), "bob")
-        self.assertEqual(self.author_after(setting(tag="2") | TAKEOVER, "bob"), "bob")
+        patch = setting(tag="2") | self.takeover(self.web)
+        self.assertEqual(self.author_after(patch, "bob"), "bob")
 
     def test_removed_account(self):
         self.bind(self.account("robot"), self.ns)

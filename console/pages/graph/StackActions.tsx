@@ -22,7 +22,8 @@ function RollbackDialog({ objectRef, object, onClose }: ObjectProps & { onClose:
   );
   const [choice, setChoice] = useState('');
   const revisions = (list.data?.items ?? [])
-    .filter((one) => one.stack === name && one.spec && !isSameSpec(one.spec, object.spec))
+    .filter((one) => one.metadata.ownerReferences?.[0]?.uid === object.metadata.uid)
+    .filter((one) => one.spec && !isSameSpec(one.spec, object.spec))
     .sort((a, b) => b.generation - a.generation);
   const revision = revisions.find((one) => String(one.generation) === choice) ?? revisions[0];
   const plan = () => openEdit(object, { ...object, spec: revision.spec }, {

@@ -2,21 +2,20 @@
  * the new spec for both is not enough: a spec can contain resources that only a later edit enables,
  * and a state machine chooses Secrets at run time.
  *
- * Only the namespaces that the spec can reach are compared. Otherwise, any tenant could block a
- * user's edits by binding a role to that user. */
+ * Only the namespaces that the spec and its revisions can reach are compared. Otherwise, any
+ * tenant could block a user's edits by binding a role to that user. */
 #include "api/admission/plugins/auth/takeover.h"
 
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugins/auth/roles.h"
+#include "api/admission/seal.h"
 #include "base/map.h"
+#include "model/kinds/infra/takeover.h"
 #include "model/patch/three_way.h"
 
-enum { KEYS_MAX = 1 << 20 };
-#define ADVICE                                                                                     \
-    "review the whole spec, then take the object over by setting the "                             \
-    "annotation " TT_REAUTHORIZE_ANNOTATION " to a new value"
+enum { KEYS_MAX = 1 << 20, REVISIONS_MAX = 8, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
 struct comparison {
     const struct tt_subject *writer;
@@ -77,15 +76,21 @@ static int compare_namespace(void *ctx, const struct tt_item *item, struct tt_er
     return TT_OK;
 }
 
-static bool overrides_stacks(yyjson_mut_val *placement)
+/* Reports whether the manifest may expand to a Placement that patches Stacks. */
+static bool overrides_stacks(yyjson_mut_val *manifest)
 {
-    yyjson_mut_arr_iter kinds = yyjson_mut_arr_iter_with(tt_json_mut_get(placement, "spec.kinds"));
-    for (yyjson_mut_val *kind; (kind = yyjson_mut_arr_iter_next(&kinds)) != NULL;) {
-        if (tt_str_starts(tt_json_mut_str_of(kind), TT_STR("Stack"))) {
-            return tt_json_mut_get(placement, "spec.overrides") != NULL;
-        }
+    yyjson_mut_val *spec = yyjson_mut_obj_get(manifest, "spec");
+    if (yyjson_mut_is_str(spec)) {
+        return tt_str_eq_c(tt_json_mut_get_text(manifest, "kind"), "Placement");
     }
-    return false;
+    yyjson_mut_val *list = yyjson_mut_obj_get(spec, "kinds");
+    bool has_stacks = yyjson_mut_is_str(list);
+    yyjson_mut_arr_iter kinds = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *kind; (kind = yyjson_mut_arr_iter_next(&kinds)) != NULL;) {
+        struct tt_str name = tt_json_mut_str_of(kind);
+        has_stacks |= tt_str_starts(name, TT_STR("Stack")) || tt_str_find(name, '$') >= 0;
+    }
+    return has_stacks && yyjson_mut_obj_get(spec, "overrides") != NULL;
 }
 
 /* Compares the namespaces of a manifest and of its resources, including disabled ones. Returns
@@ -107,6 +112,49 @@ static bool compare_manifest(struct comparison *comparison, yyjson_mut_val *mani
     return true;
 }
 
+static bool compare_revision(struct comparison *comparison, const struct tt_item *item,
+                             struct tt_arena *scratch)
+{
+    const struct tt_admission *admission = comparison->previous;
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    yyjson_mut_doc *copy = NULL;
+    if (admission->scanned_size != NULL) {
+        *admission->scanned_size += item->value.bytes.len;
+    }
+    return tt_item_text(item, admission->sealer, scratch, &text, NULL) == TT_OK &&
+           tt_json_read(scratch, text, &doc, NULL) == TT_OK &&
+           tt_json_mutable(scratch, yyjson_doc_get_root(doc), &copy, NULL) == TT_OK &&
+           compare_manifest(comparison, yyjson_mut_doc_get_root(copy));
+}
+
+/* Compares the namespaces of the revisions that a rollback could restore under the new author.
+ * Returns false if they can reach any namespace, or cannot all be read into `scratch`. */
+static bool compare_revisions(struct comparison *comparison, const struct tt_object *object,
+                              struct tt_arena *scratch)
+{
+    if (!tt_str_eq_c(object->kind->kind, "Stack")) {
+        return true;
+    }
+    struct tt_object_ref ref = admission_ref(object);
+    ref.resource = TT_STR("stackrevisions");
+    struct tt_str key = admission_key(comparison->previous, &ref);
+    /* Their names are STACK-GENERATION, and ':' follows '9'. */
+    TT_AUTO_FREE char *from = tt_xasprintf("%.*s-0", TT_STR_ARG(key));
+    TT_AUTO_FREE char *to = tt_xasprintf("%.*s-:", TT_STR_ARG(key));
+    TT_AUTO(tt_scan) scan = NULL;
+    bool ok = key.len > 0 && tt_scan_new(comparison->previous->version, tt_str_c(from),
+                                         tt_str_c(to), 0, &scan, NULL) == TT_OK;
+    size_t count = 0;
+    for (const struct tt_item *item; ok && (item = tt_scan_next(scan)) != NULL;) {
+        uint64_t generation;
+        if (tt_str_to_u64(tt_str_skip(item->key, key.len + 1), &generation)) {
+            ok = ++count <= REVISIONS_MAX && compare_revision(comparison, item, scratch);
+        }
+    }
+    return ok;
+}
+
 /* Rejects a writer who has a permission that `object` can use and its previous identity lacks. */
 static int compare(const struct tt_subject *writer, struct tt_admission *previous,
                    const struct tt_object *object, struct tt_err *err)
@@ -117,8 +165,10 @@ static int compare(const struct tt_subject *writer, struct tt_admission *previou
                                     .namespaces = tt_map_new(KEYS_MAX, NULL),
                                     .ns = TT_STR(""),
                                     .is_raised = !tt_auth_uses_rbac(writer)};
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     compare_scope(&comparison, TT_STR(""));
-    int r = object->kind->namespaced && compare_manifest(&comparison, object->root)
+    int r = object->kind->namespaced && compare_manifest(&comparison, object->root) &&
+                    compare_revisions(&comparison, object, scratch)
                 ? TT_OK
                 : admission_each(previous, &all, compare_namespace, &comparison, err);
     tt_map_free(comparison.namespaces);
@@ -127,7 +177,7 @@ static int compare(const struct tt_subject *writer, struct tt_admission *previou
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s runs as \"%.*s\", and this change would give it your additional permissions "
-                   "%s%.*s: " ADVICE,
+                   "%s%.*s",
                    admission_title(object, previous->arena), TT_STR_ARG(previous->subject->user),
                    comparison.ns.len > 0 ? "in the namespace " : "in the cluster",
                    TT_STR_ARG(comparison.ns));
@@ -144,9 +194,7 @@ static int keep_author(struct tt_admission *writer, struct tt_admission *previou
     tt_err_init(&why);
     int r = admission_chain_update(previous, object, old, &why);
     if (r != TT_OK) {
-        return TT_FAIL(err, r,
-                       "%s runs as \"%.*s\", who may not make this change (%s); to run it with "
-                       "your permissions, " ADVICE,
+        return TT_FAIL(err, r, "%s runs as \"%.*s\", who may not make this change (%s)",
                        admission_title(object, writer->arena), TT_STR_ARG(previous->subject->user),
                        tt_err_cause(&why));
     }
@@ -189,30 +237,59 @@ static const struct tt_subject *identity_of(const struct tt_admission *admission
     return author != NULL ? tt_deputy_subject(admission->arena, author) : NULL;
 }
 
-/* Returns the writer, or NULL for the controllers that do not preserve other users' fields: those
- * of Stacks (model/stack/ignore.h) and those that generate ScalingBounds. */
-static const struct tt_subject *writer_of(const struct tt_admission *admission,
-                                          const struct tt_kind *kind)
+/* Returns the writer, or NULL for the control plane and for a Stack, which does not preserve other
+ * users' fields (model/stack/ignore.h). */
+static const struct tt_subject *writer_of(const struct tt_admission *admission)
 {
     const struct tt_deputy *deputy = admission->deputy;
     if (admission->subject != NULL || deputy == NULL) {
         return admission->subject;
     }
-    return deputy->stack_name.len > 0 || tt_str_eq_c(kind->kind, "ScalingBound") ? NULL
-                                                                                 : &deputy->subject;
+    return deputy->stack_name.len > 0 ? NULL : &deputy->subject;
 }
 
-/* Reports whether the update makes the writer the identity without a request to do so. Ignores
- * Kubernetes kinds, such as autoscalers, whose clients know nothing of takeovers. */
-static bool is_implicit(const struct tt_object *object, const struct tt_object *old)
+/* Reports whether the update makes the writer the identity. Ignores Kubernetes kinds, whose clients
+ * know nothing of takeovers, and ScalingBounds, which act only on an immutable target. */
+static bool replaces_identity(const struct tt_object *object, const struct tt_object *old)
 {
-    if (!tt_str_ends(object->kind->group, TT_STR(".tutti.dev"))) {
+    if (!tt_str_ends(object->kind->group, TT_STR(".tutti.dev")) ||
+        tt_str_eq_c(object->kind->kind, "ScalingBound")) {
         return false;
     }
     yyjson_mut_val *before = tt_json_mut_get(old->root, "status.author");
     return before != NULL && account_of(object).len == 0 &&
-           !tt_json_equal(before, tt_json_mut_get(object->root, "status.author")) &&
-           !admission_requests_takeover(object, old);
+           !tt_json_equal(before, tt_json_mut_get(object->root, "status.author"));
+}
+
+/* Reports whether the update requests a takeover and does not change the spec. */
+static bool only_takes_over(const struct tt_object *object, const struct tt_object *old)
+{
+    return admission_requests_takeover(object, old) &&
+           tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
+                         yyjson_mut_obj_get(old->root, "spec"));
+}
+
+/* Fails with `code` and `why`, followed by the command that takes over the stored object. */
+static int advise(struct tt_arena *arena, const struct tt_object *old, int code,
+                  const struct tt_err *why, struct tt_err *err)
+{
+    const struct tt_object_ref ref = admission_ref(old);
+    const char *token = tt_takeover_token(arena, old->root);
+    if (token == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    bool has_account = account_of(old).len > 0;
+    TT_AUTO_FREE char *options =
+        has_account ? tt_xasprintf("--type merge -p '{\"spec\":{\"serviceAccountName\":null},"
+                                   "\"metadata\":{\"annotations\":{\"%s\":\"%s\"}}}'",
+                                   TT_REAUTHORIZE_ANNOTATION, token)
+                    : tt_xasprintf("--overwrite %s=%s", TT_REAUTHORIZE_ANNOTATION, token);
+    return TT_FAIL(err, code,
+                   "%s; to take the object over, review its whole spec, then run: "
+                   "kubectl %s %.*s.%.*s %.*s%s%.*s %s",
+                   tt_err_cause(why), has_account ? "patch" : "annotate", TT_STR_ARG(ref.resource),
+                   TT_STR_ARG(ref.group), TT_STR_ARG(ref.name), ref.ns.len > 0 ? " -n " : "",
+                   TT_STR_ARG(ref.ns), options);
 }
 
 /* Returns an admission for `subject` whose conditions and writes are discarded. */
@@ -230,11 +307,12 @@ static struct tt_admission probe_as(const struct tt_admission *admission,
                                  .scanned_size = admission->scanned_size};
 }
 
-int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
-                             const struct tt_object *old, struct tt_err *err)
+/* Checks an update that lacks the token of the stored spec. */
+static int check_unreviewed(struct tt_admission *admission, struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_subject *subject = writer_of(admission, object->kind);
-    if (subject == NULL || !is_implicit(object, old)) {
+    const struct tt_subject *subject = writer_of(admission);
+    if (subject == NULL || !replaces_identity(object, old)) {
         return TT_OK;
     }
     const struct tt_subject *identity = identity_of(admission, old);
@@ -250,12 +328,50 @@ int admission_check_takeover(struct tt_admission *admission, struct tt_object *o
     struct tt_rbac *built = rbac == NULL ? tt_rbac_new(admission->version) : NULL;
     struct tt_admission writer = probe_as(admission, subject, rbac != NULL ? rbac : built);
     struct tt_admission previous = probe_as(admission, identity, writer.rbac);
+    struct tt_err why;
+    tt_err_init(&why);
     int r = TT_OK;
     if (!admission_is_superuser(&previous)) {
-        r = account_of(old).len == 0 && admission_is_superuser(&writer)
-                ? keep_author(&writer, &previous, object, old, err)
-                : check_writer(&writer, &previous, object, old, err);
+        r = account_of(old).len == 0 && !only_takes_over(object, old) &&
+                    admission_is_superuser(&writer)
+                ? keep_author(&writer, &previous, object, old, &why)
+                : check_writer(&writer, &previous, object, old, &why);
     }
     tt_rbac_unref(built);
-    return r;
+    return r == TT_OK ? r : advise(admission->arena, old, r, &why, err);
+}
+
+int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
+                             const struct tt_object *old, struct tt_err *err)
+{
+    if (!admission_requests_takeover(object, old)) {
+        return check_unreviewed(admission, object, old, err);
+    }
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    struct tt_str value =
+        tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_REAUTHORIZE_ANNOTATION));
+    const char *token = tt_takeover_token(admission->arena, old->root);
+    int r = token != NULL && tt_str_eq_c(value, token)
+                ? TT_OK
+                : check_unreviewed(admission, object, old, err);
+    if (r != TT_OK || !tt_str_starts(value, tt_json_mut_get_text(old->root, "metadata.uid"))) {
+        return r;
+    }
+    if (writer_of(admission) == NULL) { /* a Stack would revert the replacement without end */
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "a controller may not set " TT_REAUTHORIZE_ANNOTATION
+                       " to the object's UID");
+    }
+    /* A stored token would turn the next takeover into a no-op, and one for a future generation
+     * could reach an exported manifest. */
+    uint64_t count = 0;
+    yyjson_mut_val *stored = yyjson_mut_obj_get(tt_json_mut_get(old->root, "metadata.annotations"),
+                                                TT_REAUTHORIZE_ANNOTATION);
+    (void)tt_str_to_u64(tt_json_mut_str_of(stored), &count); /* users may set any text */
+    char digits[TT_U64_DIGITS_MAX];
+    size_t size = tt_u64_digits(count + 1, digits);
+    return tt_json_put_str(object->doc, annotations, TT_STR(TT_REAUTHORIZE_ANNOTATION),
+                           tt_str(digits, size))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the request");
 }

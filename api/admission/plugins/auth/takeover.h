@@ -9,8 +9,9 @@
 #include "api/admission/object.h"
 
 /* Checks an update after the plugins have run. If they have replaced the identity of `old` with a
- * more privileged writer who has not requested a takeover, restores the author for a cluster
- * administrator or an operational change, and otherwise rejects the update. */
+ * more privileged writer who has not sent tt_takeover_token, restores the author for a cluster
+ * administrator or an operational change, and otherwise rejects the update. Replaces a token with
+ * a counter. */
 int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 

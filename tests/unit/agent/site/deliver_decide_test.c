@@ -307,11 +307,11 @@ static void changed_spec_is_taken_over(void **state)
         .owner = TT_STR(OWNER),
         .desired = yyjson_doc_get_root(doc),
         .live = TT_STR("{\"apiVersion\":\"infra.tutti.dev/v1\",\"status\":{\"author\":{}},"
-                       "\"metadata\":{\"resourceVersion\":\"7\"," MARKED "}}")};
+                       "\"metadata\":{\"uid\":\"u\",\"generation\":7," MARKED "}}")};
     assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
     yyjson_mut_val *annotations = tt_json_mut_get(body, "metadata.annotations");
     assert_true(
-        yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "7"));
+        yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "u/7"));
 }
 
 int main(void)

@@ -1,0 +1,20 @@
+/* The value of TT_REAUTHORIZE_ANNOTATION that identifies a reviewed spec (ADR 0651).
+ *
+ * Ownership: the result is in the arena.
+ * Thread: any.
+ * Errors: none. */
+#ifndef MODEL_KINDS_INFRA_TAKEOVER_H
+#define MODEL_KINDS_INFRA_TAKEOVER_H
+
+#include "lib/json/json.h"
+#include "model/kinds/infra/author.h"
+
+/* Returns "UID/GENERATION" for a stored object, or NULL if the arena is full. */
+static inline const char *tt_takeover_token(struct tt_arena *arena, yyjson_mut_val *stored)
+{
+    return tt_arena_printf(arena, "%.*s/%lld",
+                           TT_STR_ARG(tt_json_mut_get_text(stored, "metadata.uid")),
+                           (long long)tt_json_mut_get_i64(stored, "metadata.generation", 0));
+}
+
+#endif
