@@ -62,9 +62,15 @@ struct server_share server_share(uint64_t descriptors, uint64_t memory, uint64_t
     uint64_t reserved = DESCRIPTORS_RESERVED + tunnels;
     uint64_t available = descriptors > reserved ? descriptors - reserved : 0;
     uint64_t unauthenticated = tt_u64_min(UNAUTHENTICATED_MAX, available / UNAUTHENTICATED_DIVISOR);
+    /* A client can make a connection buffer about 256 KiB. A tenant's connections therefore get a
+     * quarter of the memory, and the unauthenticated ones an eighth. */
+    uint64_t per_tenant = tt_u64_min(CONNECTIONS_MAX, memory >> 20);
+    unauthenticated = tt_u64_min(unauthenticated, per_tenant / 2);
     uint64_t authenticated = tt_u64_min(CONNECTIONS_MAX, available - unauthenticated);
     return (struct server_share){
         .http = {.connections_max = (uint32_t)tt_u64_max(authenticated / threads, CONNECTIONS_MIN),
+                 .connections_per_tenant_max =
+                     (uint32_t)tt_u64_max(per_tenant / threads, CONNECTIONS_MIN),
                  .unauth_max = (uint32_t)tt_u64_max(unauthenticated / threads, CONNECTIONS_MIN),
                  .body_bytes_max = bytes_per_thread(BODY_BYTES_MAX, memory, threads),
                  .large_path = TT_API_TERRAFORM_PATH,

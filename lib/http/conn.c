@@ -105,7 +105,8 @@ static bool is_over_limit(const struct http_conn *conn)
     return account->share == &conn->server->auth_share &&
            (account->refs > limits->connections_per_client_max || total > limits->connections_max ||
             (!conn->is_component && own > 1 &&
-             !tt_share_fits(own, total, limits->connections_max)));
+             (own > limits->connections_per_tenant_max ||
+              !tt_share_fits(own, total, limits->connections_max))));
 }
 
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)

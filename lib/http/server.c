@@ -26,6 +26,7 @@ static void apply_defaults(struct tt_http_limits *limits)
     DEFAULT(unauth_max, 512);
     DEFAULT(connections_per_client_max,
             limits->connections_max < 512 ? limits->connections_max : 512);
+    DEFAULT(connections_per_tenant_max, limits->connections_max);
     DEFAULT(streams_per_connection_max, 256);
     DEFAULT(requests_per_client_max, 8192);
     DEFAULT(body_size_max, 2u << 20);

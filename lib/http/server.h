@@ -77,6 +77,7 @@ struct tt_http_limits {
     uint32_t connections_max;            /* across all authenticated clients */
     uint32_t unauth_max;                 /* unauthenticated connections; a new one evicts another */
     uint32_t connections_per_client_max; /* per authenticated client */
+    uint32_t connections_per_tenant_max; /* per tenant (retained.h); default connections_max */
     uint32_t streams_per_connection_max; /* concurrent */
     uint32_t requests_per_client_max;    /* concurrent, per identity */
     size_t body_size_max;                /* default 2 MiB */

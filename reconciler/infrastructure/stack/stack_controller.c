@@ -39,13 +39,8 @@
 
 enum { RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
-enum {
-    LONG_MESSAGES_MAX = 128,
-    TEARDOWN_POLL_MS = 500,
-    CACHES_MAX = 16384,
-    SEARCHES_MAX = 1 << 22,
-    NAMESPACES_MAX = 1 << 22
-};
+enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500 };
+enum { CACHES_MAX = 16384, SEARCHES_MAX = 1 << 22, NAMESPACES_MAX = 1 << 22 };
 #define FINALIZER "infra.tutti.dev/resources"
 
 struct stack_controller {

@@ -200,9 +200,8 @@ static bool route_by_token(struct web *web, struct tt_http_exchange *ex)
     return false;
 }
 
-static void token_connections_are_limited(void **state)
+static void check_connection_limits(struct tt_http_limits limits)
 {
-    (void)state;
     static const struct {
         const char *account;
         bool is_accepted;
@@ -213,7 +212,6 @@ static void token_connections_are_limited(void **state)
     enum { COUNT = sizeof clients / sizeof clients[0] };
     struct harness harness;
     struct raw raws[COUNT];
-    struct tt_http_limits limits = {.connections_max = 8, .connections_per_client_max = 2};
     harness_up(&harness, &limits);
     harness.web.route = route_by_token;
     for (size_t i = 0; i < COUNT; i++) {
@@ -231,6 +229,15 @@ static void token_connections_are_limited(void **state)
         raw_end(&harness.web, &raws[i]);
     }
     harness_down(&harness);
+}
+
+static void token_connections_are_limited(void **state)
+{
+    (void)state;
+    check_connection_limits(
+        (struct tt_http_limits){.connections_max = 8, .connections_per_client_max = 2});
+    check_connection_limits(
+        (struct tt_http_limits){.connections_per_tenant_max = 6, .connections_per_client_max = 2});
 }
 
 static bool holds_all(void *ctx)
