@@ -1,4 +1,4 @@
-/* Parsing and packing a 16 MiB state takes about 50 ms, which is rare enough to run on the
+/* Scanning and packing a 16 MiB state takes about 0.1 s, which is rare enough to run on the
  * request's thread. States are repetitive and compress about tenfold, so few exceed the packed
  * limit. */
 #include "api/routes/terraform/terraform_text.h"
@@ -6,63 +6,82 @@
 #include <zstd.h>
 
 #include "api/routes/features.h"
-#include "lib/json/json.h"
+#include "lib/json/scan.h"
 
 enum {
     LEVEL = 3,
-    ARENA_CHUNK = 1 << 20,
-    ARENA_MAX = 128 << 20, /* fits a parsed state without whitespace */
-    TEXT_MAX = 200,        /* a longer lineage or version is truncated */
+    TEXT_MAX = 200,             /* a longer lineage or version is truncated */
+    STRING_SIZE_MAX = 64 << 10, /* a longer one is ignored */
 };
 
-static int64_t count_instances(yyjson_val *resources)
+/* Stores the text of the first member names[i] of `object` in values[i], which starts empty. */
+static void find_members(struct tt_str object, const char *const names[], size_t count,
+                         struct tt_str values[])
 {
+    for (struct tt_json_scan scan = tt_json_scan_of(object, '{'); tt_json_scan_next(&scan);) {
+        for (size_t i = 0; i < count; i++) {
+            if (values[i].len == 0 && tt_str_eq_c(scan.key, names[i])) {
+                values[i] = scan.value;
+            }
+        }
+    }
+}
+
+static int64_t count_instances(struct tt_str resources)
+{
+    enum { MODE, INSTANCES, COUNT };
+    static const char *const names[COUNT] = {"mode", "instances"};
     int64_t count = 0;
-    size_t i, n;
-    yyjson_val *resource;
-    yyjson_arr_foreach(resources, i, n, resource)
-    {
-        if (tt_str_eq_c(tt_json_get_str(resource, "mode"), "managed")) {
-            count += (int64_t)yyjson_arr_size(yyjson_obj_get(resource, "instances"));
+    for (struct tt_json_scan scan = tt_json_scan_of(resources, '['); tt_json_scan_next(&scan);) {
+        struct tt_str values[COUNT] = {0};
+        find_members(scan.value, names, COUNT, values);
+        if (tt_str_eq(values[MODE], TT_STR("\"managed\""))) {
+            struct tt_json_scan instances = tt_json_scan_of(values[INSTANCES], '[');
+            while (tt_json_scan_next(&instances)) {
+                count++;
+            }
         }
     }
     return count;
 }
 
-static bool copy_str(struct tt_arena *arena, struct tt_str text, struct tt_str *ret_text)
+/* Decodes the JSON string `json`. Any other value yields "". */
+static int read_string(struct tt_arena *arena, struct tt_str json, struct tt_str *ret_text,
+                       struct tt_err *err)
 {
-    text = tt_utf8_head(text, TEXT_MAX);
-    const char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
-    *ret_text = tt_str(copy, copy ? text.len : 0);
-    return copy != NULL;
+    yyjson_doc *doc = NULL;
+    bool is_string = json.len > 0 && json.len <= STRING_SIZE_MAX && json.ptr[0] == '"';
+    int r = is_string ? tt_json_read(arena, json, &doc, err) : TT_OK;
+    *ret_text =
+        doc != NULL ? tt_utf8_head(tt_json_str_of(yyjson_doc_get_root(doc)), TEXT_MAX) : TT_STR("");
+    return r;
 }
 
 int terraform_head_read(struct tt_arena *arena, struct tt_str state,
                         struct terraform_head *ret_head, struct tt_err *err)
 {
-    TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    yyjson_doc *doc = NULL;
-    tt_arena_hold_secret(scratch);
-    int r = tt_json_read_large(scratch, state, TT_API_TERRAFORM_SIZE_MAX, &doc, err);
+    enum { VERSION, ENCRYPTED_DATA, SERIAL, RESOURCES, LINEAGE, TERRAFORM_VERSION, COUNT };
+    static const char *const names[COUNT] = {"version",   "encrypted_data", "serial",
+                                             "resources", "lineage",        "terraform_version"};
+    struct tt_str values[COUNT] = {0};
+    if (state.len > TT_API_TERRAFORM_SIZE_MAX) {
+        return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
+    }
+    int r = tt_json_scan_validate(state, err);
     if (r) {
         return TT_WRAP(err, r, "not a Terraform state");
     }
-    yyjson_val *root = yyjson_doc_get_root(doc);
+    find_members(state, names, COUNT, values);
     /* OpenTofu's encrypted states expose little more than serial and lineage. */
-    bool is_encrypted = yyjson_obj_get(root, "encrypted_data") != NULL;
-    if (!yyjson_is_obj(root) || (!yyjson_obj_get(root, "version") && !is_encrypted)) {
+    bool is_encrypted = values[ENCRYPTED_DATA].len > 0;
+    if (values[VERSION].len == 0 && !is_encrypted) {
         return TT_FAIL(err, TT_EBADREQUEST, "not a Terraform state: it has no version");
     }
-    struct terraform_head head = {
-        .serial = tt_json_get_i64(root, "serial", 0),
-        .resource_count = is_encrypted ? -1 : count_instances(yyjson_obj_get(root, "resources")),
-    };
-    if (!copy_str(arena, tt_json_get_str(root, "lineage"), &head.lineage) ||
-        !copy_str(arena, tt_json_get_str(root, "terraform_version"), &head.version)) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the state is too large");
-    }
-    *ret_head = head;
-    return TT_OK;
+    *ret_head = (struct terraform_head){.resource_count =
+                                            is_encrypted ? -1 : count_instances(values[RESOURCES])};
+    (void)tt_str_to_i64(values[SERIAL], &ret_head->serial); /* otherwise 0 */
+    r = read_string(arena, values[LINEAGE], &ret_head->lineage, err);
+    return r ? r : read_string(arena, values[TERRAFORM_VERSION], &ret_head->version, err);
 }
 
 int terraform_pack(struct tt_arena *arena, struct tt_str state, struct tt_str *ret_packed,

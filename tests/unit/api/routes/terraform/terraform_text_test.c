@@ -61,6 +61,21 @@ static void invalid_state_is_rejected(void **state)
     }
 }
 
+/* A tree of this state would take 128 MiB. */
+static void dense_state_needs_no_tree(void **state)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct terraform_head head;
+    tt_buf_init(&text, TT_API_TERRAFORM_SIZE_MAX);
+    tt_buf_c(&text, "{\"version\":4,\"outputs\":[");
+    while (text.len < TT_API_TERRAFORM_SIZE_MAX - 100) {
+        tt_buf_c(&text, "0,0,0,0,0,0,0,0,");
+    }
+    tt_buf_c(&text, "0], \"serial\" : 7\n}");
+    assert_int_equal(terraform_head_read(*state, tt_buf_view(&text), &head, NULL), TT_OK);
+    assert_int_equal(head.serial, 7);
+}
+
 /* Uses repetitive lines, as real resources have, up to the API's size limit. */
 static void large_state_round_trips(void **state)
 {
@@ -107,6 +122,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(header_counts_managed_instances, setup, teardown),
         cmocka_unit_test_setup_teardown(encrypted_opentofu_state_is_accepted, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_state_is_rejected, setup, teardown),
+        cmocka_unit_test_setup_teardown(dense_state_needs_no_tree, setup, teardown),
         cmocka_unit_test_setup_teardown(large_state_round_trips, setup, teardown),
         cmocka_unit_test_setup_teardown(incompressible_state_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(corrupt_data_does_not_unpack, setup, teardown),
