@@ -8,6 +8,8 @@
 #include "base/intmath.h"
 
 enum { RETRY_MS = 500 };
+/* Server memory for each slot of a namespace. Parsing can take a fifth of it. */
+enum { MEMORY_PER_SLOT = 384 << 20 };
 
 static void on_retry(struct tt_timer *timer);
 
@@ -17,6 +19,8 @@ void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_
                                              .egress_hosts = env->egress_hosts,
                                              .sandbox = env->sandbox,
                                              .fetches_max = GITOPS_FETCHES_MAX};
+    uint64_t slots = env->memory > 0 ? tt_u64_max(env->memory / MEMORY_PER_SLOT, 1) : UINT64_MAX;
+    fetches->namespace_slots_max = tt_u64_min(slots, GITOPS_NAMESPACE_FETCHES_MAX);
     tt_list_init(&fetches->queue);
     fetches->clock = tt_clock_real();
     /* Git competes with the whole server for CPU time, not only with other fetches. */
@@ -89,7 +93,7 @@ static bool take_slot(struct gitops_fetches *fetches, struct gitops_fetch_owner 
         vacant = slot->state == FETCH_FREE ? slot : vacant;
         count += slot->state != FETCH_FREE && tt_str_eq_c(ns, slot->ns);
     }
-    if (vacant == NULL || count >= GITOPS_NAMESPACE_FETCHES_MAX || is_throttled(fetches, ns)) {
+    if (vacant == NULL || count >= fetches->namespace_slots_max || is_throttled(fetches, ns)) {
         return false;
     }
     *vacant = (struct gitops_fetch){.fetches = fetches, .owner = owner, .state = FETCH_RESERVED};

@@ -49,6 +49,7 @@ struct gitops_fetches {
     struct tt_git_fetcher *fetcher; /* NULL before the first fetch */
     struct tt_timer closer;
     struct gitops_fetch slots[GITOPS_FETCHES_MAX];
+    uint64_t namespace_slots_max; /* depends on the server's memory */
     struct tt_list queue;
     _Atomic uint64_t running_count, waiting_count, result_counts[FETCH_RESULT_COUNT];
     _Atomic uint64_t waiting_since_ms; /* queued_ms of the first owner in the queue; 0: none */

@@ -1,4 +1,4 @@
-/* Tests the CPU share of fetches on a virtual clock. This file replaces the Git fetcher. */
+/* Tests fetch slots and CPU shares on a virtual clock. This file replaces the Git fetcher. */
 #include "reconciler/gitops/fetches.h"
 
 #include <setjmp.h>
@@ -106,8 +106,36 @@ static void namespace_beyond_its_share_waits(void **state)
     tt_free(fetches);
 }
 
+static void assert_namespace_slots(uint64_t memory_mib, size_t count)
+{
+    TT_AUTO_FREE struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
+    struct gitops_fetch_owner owners[GITOPS_NAMESPACE_FETCHES_MAX + 2];
+    gitops_fetches_init(fetches,
+                        &(struct tt_domain_env){.data_dir = ".", .memory = memory_mib << 20});
+    for (size_t i = 0; i < count + 2; i++) {
+        owners[i] =
+            (struct gitops_fetch_owner){.key = tt_str_c(i <= count ? "greedy/a" : "other/a")};
+        tt_list_init(&owners[i].link);
+        assert_int_equal(gitops_fetch_reserve(fetches, &owners[i]), i != count);
+    }
+    gitops_fetch_release(fetches, &owners[0]);
+    assert_non_null(owners[count].fetch);
+    gitops_fetches_fini(fetches);
+}
+
+static void namespace_slots_depend_on_memory(void **state)
+{
+    (void)state;
+    assert_namespace_slots(256, 1);
+    assert_namespace_slots(512, 1);
+    assert_namespace_slots(1024, 2);
+    assert_namespace_slots(65536, 4);
+    assert_namespace_slots(0, 4);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_beyond_its_share_waits)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_beyond_its_share_waits),
+                                       cmocka_unit_test(namespace_slots_depend_on_memory)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
