@@ -169,6 +169,19 @@ static void merge_member(struct merge *m, const struct tt_field *field, const st
     }
 }
 
+/* Reports whether `item` is a port that cannot be valid beside the ports with `names`. Ports merge
+ * by number, but their names must be unique, and only a Service's sole port may be unnamed. */
+static bool is_conflicting_port(const struct tt_type *type, const struct keyed_list *names,
+                                yyjson_mut_val *item)
+{
+    bool is_service = tt_str_eq_c(type->name, "io.k8s.api.core.v1.ServicePort");
+    if (!is_service && !tt_str_eq_c(type->name, "io.k8s.api.core.v1.ContainerPort")) {
+        return false;
+    }
+    const struct keyed_item name = {.text = tt_json_mut_get_str(item, "name")};
+    return name.text.len > 0 ? same_item(names, &name, 0) != NULL : is_service && names->count > 0;
+}
+
 /* Merges lists by key. The manifest's items come first, in its order, followed by the items of
  * other writers. */
 static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field,
@@ -189,12 +202,15 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
         }
         append(m, result, merged);
     }
+    struct keyed_list names = read_keys(result, TT_STR("name"));
     for (size_t i = 0; i < stored.count; i++) {
         const struct keyed_item *item = &stored.items[i];
-        if (same_item(&desired, item, 0) == NULL && same_item(&applied, item, 0) == NULL) {
+        if (same_item(&desired, item, 0) == NULL && same_item(&applied, item, 0) == NULL &&
+            !is_conflicting_port(field->type->item, &names, item->val)) {
             append(m, result, copy(m, item->val));
         }
     }
+    tt_free(names.items);
     tt_free(stored.items);
     tt_free(applied.items);
     tt_free(desired.items);

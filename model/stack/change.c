@@ -4,6 +4,7 @@
 #include "model/stack/change.h"
 #include "model/object/autoscaled.h"
 
+#include "model/crd/prune.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/ready.h"
@@ -462,6 +463,7 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (!is_plain(world) && !tt_ignore_drop_foreign(change, &world->stack, manifest)) {
         return TT_TOO_LARGE(err, "the stack");
     }
+    tt_crd_prune(desired);
     tt_applied_get(world->arena, change->old.root, &last);
     last = tt_stack_convert_applied(world, &change->old, last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {

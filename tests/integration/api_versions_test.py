@@ -173,13 +173,48 @@ class ApiVersions(unittest.TestCase):
         wait_for("the rejection", lambda: "would delete the custom" in str(self.get(url)))
         self.assertEqual(self.get(path(obj)), obj)
 
-    def check_workflow(self, build, part, field):
+    def test_stored_fields_that_left_the_schema_do_not_block_updates(self):
+        def gizmo(name, value, **spec):
+            return manifest("example.com/v1", "Gizmo", name, spec={"count": value, **spec})
+
+        def spec(*fields):
+            part = {"type": "object", "properties": {name: {"type": "integer"} for name in fields}}
+            schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": part}}}
+            version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+            names = {"kind": "Gizmo", "plural": "gizmos"}
+            return dict(group="example.com", scope="Namespaced", names=names, versions=[version])
+
+        crd = {"metadata": {"name": "gizmos.example.com"}, "spec": spec("count", "kept", "old")}
+        self.call("POST", CRDS, crd, codes=(201,))
+        wait_for("the CRD", lambda: "items" in self.get(collection(gizmo("", 0))))
+        for name in "a", "task":
+            self.create(gizmo(name, 1, kept=1, old=1))
+        self.call("PATCH", f"{CRDS}/gizmos.example.com", {"spec": spec("count", "kept")}, MERGE)
+        self.check_workflow(gizmo, "spec", "count", "gizmo")
+        self.apply("gizmo", gizmo("a", 2))
+        self.assertEqual(self.get(path(gizmo("a", 2)))["spec"], {"count": 2, "kept": 1})
+        with self.assertRaisesRegex(AssertionError, "unknown field"):
+            self.write_stack("gizmo", gizmo("a", 3, old=1))
+
+    def test_a_stack_repairs_a_changed_port_number(self):
+        def check(name, port, *foreign):
+            service = manifest("v1", "Service", name, spec={"ports": [{**port, "port": 80}]})
+            self.apply(name, service)
+            url = path(service)
+            self.call("PATCH", url, {"spec": {"ports": [{**port, "port": 81}, *foreign]}}, MERGE)
+            wait_for("the repair", lambda: self.get(url)["spec"]["ports"][0]["port"] == 80)
+            self.assertEqual(len(self.get(url)["spec"]["ports"]), 1 + len(foreign))
+
+        check("named", {"name": "http"}, {"name": "metrics", "port": 90})
+        check("unnamed", {})
+
+    def check_workflow(self, build, part, field, name=None):
         task = {"Type": "Task", "Resource": "object:apply"}
         states = {
             "Create": {**task, "Parameters": build("task", 2), "Next": "Update"},
             "Update": {**task, "Parameters": build("task", 3), "End": True},
         }
-        api, name = "workflow.tutti.dev/v1", field.lower()
+        api, name = "workflow.tutti.dev/v1", name or field.lower()
         definition = json.dumps({"StartAt": "Create", "States": states})
         self.create(manifest(api, "StateMachine", name, spec={"definition": definition}))
         url = path(self.create(manifest(api, "Execution", name, spec={"stateMachine": name})))
