@@ -159,7 +159,8 @@ struct tt_json_scan tt_json_scan_of(struct tt_str text, char bracket)
     return (struct tt_json_scan){.rest = matches ? text : TT_STR(""), .is_object = bracket == '{'};
 }
 
-/* Returns the next key or value, and removes it and any `separator` that follows it. */
+/* Returns the next key or value, and removes it and any `separator` that follows it. Malformed
+ * text ends the scan. */
 static struct tt_str cut_value(struct tt_str *rest, char separator)
 {
     skip_space(rest);
@@ -167,7 +168,10 @@ static struct tt_str cut_value(struct tt_str *rest, char separator)
     /* The block scanner is faster, but includes the whitespace after a scalar. */
     bool ok = peek(rest) == '{' || peek(rest) == '[' ? advance(rest, tt_json_find_first(*rest).len)
                                                      : take_value(rest, 0);
-    TT_ASSERT(ok); /* the text is validated */
+    if (!ok) {
+        *rest = TT_STR("");
+        return *rest;
+    }
     value.len -= rest->len;
     (void)take_token(rest, separator); /* absent after the last value */
     return value;
@@ -181,8 +185,8 @@ bool tt_json_scan_next(struct tt_json_scan *scan)
     }
     if (scan->is_object) {
         struct tt_str key = cut_value(&scan->rest, ':');
-        scan->key = tt_str(key.ptr + 1, key.len - 2);
+        scan->key = key.len >= 2 ? tt_str(key.ptr + 1, key.len - 2) : TT_STR("");
     }
     scan->value = cut_value(&scan->rest, ',');
-    return true;
+    return scan->value.len > 0;
 }
