@@ -18,6 +18,7 @@
 enum {
     PENDING_MAX = 64 * 1024,
     LINE_MAX_SIZE = HTTP_HEADER_BYTES_MAX,
+    LINE_KEEP_MAX = 4096,      /* a larger buffer is freed after use */
     CHUNK_MAX = 16 * 1024 - 8, /* with its framing, a chunk fills one TLS record */
 };
 
@@ -49,18 +50,28 @@ static int on_message_begin(llhttp_t *parser)
     TT_ASSERT(!h1->ex);
     h1->ex = http_exchange_new(h1->conn);
     h1->has_headers = false;
-    tt_buf_reset(&h1->url);
     return HPE_OK;
 }
 
 static int append(struct http1 *h1, struct tt_buf *buf, const char *at, size_t size)
 {
+    /* Unfinished fields count too, so that the limit bounds the memory of a connection. */
+    size_t total = h1->ex->header_bytes + h1->url.len + h1->name.len + h1->value.len + size;
     tt_buf_append(buf, at, size);
-    if (!tt_buf_ok(buf)) {
+    if (!tt_buf_ok(buf) || total > h1->conn->account->share->header_bytes_max) {
         h1->ex->reject_status = 431;
         return HPE_USER;
     }
     return HPE_OK;
+}
+
+static void clear_line(struct tt_buf *buf)
+{
+    if (buf->cap > LINE_KEEP_MAX) {
+        tt_buf_fini(buf);
+        tt_buf_init(buf, LINE_MAX_SIZE);
+    }
+    tt_buf_reset(buf);
 }
 
 static int on_url(llhttp_t *parser, const char *at, size_t size)
@@ -73,6 +84,7 @@ static int on_url_complete(llhttp_t *parser)
 {
     struct http1 *h1 = parser->data;
     http_request_target(h1->ex, tt_buf_view(&h1->url));
+    clear_line(&h1->url);
     return HPE_OK;
 }
 
@@ -102,8 +114,8 @@ static int on_header_value_complete(llhttp_t *parser)
         h1->ex->request.upgrade = copy ? tt_str(copy, value.len) : TT_STR_NONE;
     }
     (h1->has_headers ? http_request_trailer : http_request_header)(h1->ex, name, value);
-    tt_buf_reset(&h1->name);
-    tt_buf_reset(&h1->value);
+    clear_line(&h1->name);
+    clear_line(&h1->value);
     return h1->ex->reject_status == 0 ? HPE_OK : HPE_USER;
 }
 

@@ -416,6 +416,21 @@ static void connections_of_a_client_are_limited(void **state)
     web_down(&web);
 }
 
+static void unfinished_fields_count_toward_the_header_limit(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    struct tt_http_limits limits = {.header_timeout_ms = 600000};
+    TT_AUTO_FREE char *head = tt_xasprintf("GET /%012000d HTTP/1.1\r\n%012000d: %012000d", 0, 0, 0);
+    web_up(&web, &limits);
+    raw_connect(&web, &raw, web.h1_tls);
+    raw_text(&raw, head);
+    assert_true(raw_wait(&web, &raw, "HTTP/1.1 431 ", 1));
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
 /* Connects with retries. The header timeout also applies to the handshake, which a stalled machine
  * can exceed. */
 static void raw_connect_with_retries(struct web *web, struct raw *raw)
@@ -510,6 +525,7 @@ int main(void)
         cmocka_unit_test(memory_of_a_handler_counts_against_the_tenant),
         cmocka_unit_test(connections_of_a_client_are_limited),
         cmocka_unit_test(incomplete_request_times_out),
+        cmocka_unit_test(unfinished_fields_count_toward_the_header_limit),
         cmocka_unit_test(body_bytes_of_a_client_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
