@@ -463,7 +463,6 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (!is_plain(world) && !tt_ignore_drop_foreign(change, &world->stack, manifest)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    tt_crd_prune(desired);
     tt_applied_get(world->arena, change->old.root, &last);
     last = tt_stack_convert_applied(world, &change->old, last);
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
@@ -498,6 +497,7 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     if (r != TT_OK) {
         return r;
     }
+    tt_crd_prune(&change->old); /* on both sides, so that pruning alone causes no update */
     if (!start_from_old(change)) {
         return TT_TOO_LARGE(err, "the stack");
     }

@@ -189,8 +189,13 @@ class ApiVersions(unittest.TestCase):
         wait_for("the CRD", lambda: "items" in self.get(collection(gizmo("", 0))))
         for name in "a", "task":
             self.create(gizmo(name, 1, kept=1, old=1))
+        idle = gizmo("idle", 1, kept=None)
+        self.apply("idle", idle)
+        version = self.call("PATCH", path(idle), {"spec": {"old": 1}}, MERGE)["metadata"]
         self.call("PATCH", f"{CRDS}/gizmos.example.com", {"spec": spec("count", "kept")}, MERGE)
         self.check_workflow(gizmo, "spec", "count", "gizmo")
+        self.apply("idle", idle, manifest("v1", "ConfigMap", "unrelated"))
+        self.assertEqual(self.get(path(idle))["metadata"], version)
         self.apply("gizmo", gizmo("a", 2))
         self.assertEqual(self.get(path(gizmo("a", 2)))["spec"], {"count": 2, "kept": 1})
         with self.assertRaisesRegex(AssertionError, "unknown field"):
