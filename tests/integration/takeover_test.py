@@ -149,6 +149,14 @@ class Takeover(DeputyTest):
         self.assertEqual(self.finish(self.start("run", "flow"))["phase"], "Succeeded")
         self.assertEqual(self.status(self.web)["author"]["username"], "ann")
 
+    def test_workflow_cannot_take_over(self):
+        self.create()
+        patch = named("web", apiVersion=f"{INFRA}/v1", kind="Stack")
+        patch["metadata"] |= self.takeover(self.web)["metadata"]
+        self.call("POST", self.machines, machine("flow", "object:apply", patch))
+        self.assertIn("may not take an object over", str(self.finish(self.start("run", "flow"))))
+        self.assertEqual(self.status(self.web)["author"]["username"], "ann")
+
 
 if __name__ == "__main__":
     run_tests(__doc__)
