@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "base/headroom.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/os.h"
@@ -159,6 +160,7 @@ static void turn(struct tt_loop *loop)
     if (loop->config.on_turn) {
         loop->config.on_turn(loop->config.ctx);
     }
+    tt_headroom_attach(loop->config.headroom);
 }
 
 /* Runs after the turn's timers and close callbacks, just before the loop blocks. */
@@ -251,6 +253,7 @@ static void finish(struct tt_loop *loop)
     tt_mailbox_close(loop->box);
     tt_mailbox_drain(loop->box);
     run_until_idle(loop);
+    tt_headroom_attach(NULL);
     uv_close((uv_handle_t *)&loop->waker, NULL);
     uv_close((uv_handle_t *)&loop->prepare, NULL);
     uv_close((uv_handle_t *)&loop->check, NULL);

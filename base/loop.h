@@ -26,8 +26,9 @@ struct tt_loop_config {
     /* Runs on the loop's thread after each batch of callbacks, before it blocks; use it to coalesce
      * writes. May be NULL. */
     void (*on_turn)(void *ctx);
-    void *ctx;             /* retained */
-    uint64_t stall_ms_max; /* slower callbacks are logged; 0: 10 ms */
+    void *ctx;                    /* retained */
+    uint64_t stall_ms_max;        /* slower callbacks are logged; 0: 10 ms */
+    struct tt_headroom *headroom; /* borrowed; throttles the arenas of the thread; may be NULL */
 };
 struct tt_loop *tt_loop_new(const struct tt_loop_config *config, struct tt_err *err) TT_MUST_USE;
 int tt_loop_start(struct tt_loop *loop, struct tt_err *err) TT_MUST_USE;

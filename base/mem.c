@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/headroom.h"
 #include "base/intmath.h"
 #include "base/large.h"
 
@@ -73,6 +74,11 @@ void *tt_xcalloc(size_t count, size_t size)
     return p;
 }
 
+size_t tt_usable_size(void *p)
+{
+    return tt_large_owns(p) ? tt_large_size(p) : malloc_usable_size(p);
+}
+
 /* Reallocates a block into, out of or within the large-block allocator. Returns NULL if both the
  * old and the new block belong on the heap. */
 static void *realloc_large(void *p, size_t size)
@@ -83,7 +89,7 @@ static void *realloc_large(void *p, size_t size)
     }
     void *moved = was_large ? tt_xmalloc(size) : tt_large_alloc(size);
     if (moved && p) {
-        memcpy(moved, p, tt_size_min(size, was_large ? tt_large_size(p) : malloc_usable_size(p)));
+        memcpy(moved, p, tt_size_min(size, tt_usable_size(p)));
         tt_free(p);
     }
     return moved;
@@ -203,6 +209,7 @@ static struct arena_chunk *chunk_new(size_t cap)
     if (!tt_size_add(offsetof(struct arena_chunk, bytes), cap, &size)) {
         abort_out_of_memory();
     }
+    tt_headroom_throttle(size);
     struct arena_chunk *chunk = tt_xmalloc(size);
     chunk->next = NULL;
     chunk->cap = cap;

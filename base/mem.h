@@ -27,6 +27,8 @@ char *tt_xstrndup(const char *s, size_t size) __attribute__((malloc, returns_non
 char *tt_xasprintf(const char *fmt, ...) TT_PRINTF(1, 2)
 __attribute__((malloc, returns_nonnull));
 void tt_free(void *p); /* accepts NULL */
+/* Returns the capacity of an allocated block in bytes, or 0 for NULL. */
+size_t tt_usable_size(void *p);
 
 /* Allocates uninitialized memory whose size comes from external input; free it with tt_free.
  * Returns NULL if `size` exceeds `size_max`, memory is exhausted or a test injects a failure. */

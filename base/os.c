@@ -60,3 +60,15 @@ void tt_wakeup_close(const struct tt_wakeup *wakeup)
         (void)close(wakeup->write_fd);
     }
 }
+
+void tt_cond_init_monotonic(pthread_cond_t *cond)
+{
+    pthread_condattr_t attributes;
+    int r = pthread_condattr_init(&attributes);
+    TT_ASSERT(r == 0);
+    r = pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    TT_ASSERT(r == 0);
+    r = pthread_cond_init(cond, &attributes);
+    TT_ASSERT(r == 0);
+    (void)pthread_condattr_destroy(&attributes);
+}

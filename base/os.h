@@ -27,5 +27,7 @@ void tt_thread_set_name(pthread_t thread, const char *name);
 /* Sets the nice value of the calling thread. Returns false and sets errno if that fails, as it
  * always does with TT_PORTABLE. */
 bool tt_thread_set_nice(int value);
+/* Initializes a condition variable whose timed waits use the monotonic clock. */
+void tt_cond_init_monotonic(pthread_cond_t *cond);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/intmath.h"
+#include "base/os.h"
 
 /* Happy path: the worker alternates between a chunk of work and a timed wait.
  * Failure modes: cancellation ends a wait immediately. A chunk that took very long, for example
@@ -23,15 +24,8 @@ struct tt_pace *tt_pace_new(unsigned share_percent)
     TT_ASSERT(share_percent >= 1 && share_percent <= 100);
     struct tt_pace *pace = TT_NEW(struct tt_pace);
     pace->share_percent = share_percent;
-    pthread_condattr_t attributes;
-    int r = pthread_condattr_init(&attributes);
-    TT_ASSERT(r == 0);
-    r = pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    TT_ASSERT(r == 0);
-    r = pthread_cond_init(&pace->cancelled, &attributes);
-    TT_ASSERT(r == 0);
-    (void)pthread_condattr_destroy(&attributes);
-    r = pthread_mutex_init(&pace->lock, NULL);
+    tt_cond_init_monotonic(&pace->cancelled);
+    int r = pthread_mutex_init(&pace->lock, NULL);
     TT_ASSERT(r == 0);
     return pace;
 }

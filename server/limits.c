@@ -10,6 +10,7 @@
 
 #include "api/admission/capacity.h"
 #include "base/file.h"
+#include "base/headroom.h"
 #include "base/intmath.h"
 #include "base/log.h"
 
@@ -104,16 +105,24 @@ uint64_t server_memory(const char *root)
 
 static void measure(struct server_limits *limits)
 {
-    limits->own = server_limits_for(server_memory(""), limits->options->store_limits);
+    uint64_t memory = server_memory("");
+    tt_headroom_set_limit(limits->headroom, memory);
+    limits->own = server_limits_for(memory, limits->options->store_limits);
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
 }
 
 void server_limits_init(struct server_limits *limits, const struct server_options *options,
                         struct tt_replica *replica)
 {
-    *limits = (struct server_limits){.options = options, .replica = replica};
+    *limits = (struct server_limits){
+        .options = options, .replica = replica, .headroom = tt_headroom_new(0)};
     measure(limits);
     tt_store_set_limits(tt_replica_store(replica), limits->own);
+}
+
+void server_limits_fini(struct server_limits *limits)
+{
+    tt_headroom_free(TT_TAKE(limits->headroom));
 }
 
 /* ---- the members' rows ---- */
@@ -265,9 +274,15 @@ static void write_namespaces(const struct tt_version *version, struct tt_buf *bu
     }
 }
 
-void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf)
+void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf)
 {
-    TT_AUTO(tt_version) version = tt_store_version(store);
+    write_gauge(buf, "tutti_memory_headroom_bytes", "Free memory beyond the server's reserve.",
+                tt_headroom_measure(limits->headroom));
+    tt_buf_printf(buf,
+                  "# HELP tutti_memory_waits_total Requests and passes that waited for memory.\n"
+                  "# TYPE tutti_memory_waits_total counter\ntutti_memory_waits_total %" PRIu64 "\n",
+                  tt_headroom_wait_count(limits->headroom));
+    TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(limits->replica));
     write_gauge(buf, "tutti_store_usage_bytes", "Memory that counts towards the store's limit.",
                 tt_usage_total(version));
     write_gauge(buf, "tutti_store_limit_bytes", "Usage at which new objects are rejected.",

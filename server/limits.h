@@ -15,9 +15,10 @@
 struct server_limits {
     const struct server_options *options;
     struct tt_replica *replica;
-    struct tt_store_limits own; /* what this server can hold */
-    uint64_t measure_ms;        /* monotonic; when to read the memory limit again */
-    struct tt_propose_op op;    /* updates the rows; valid while is_proposing */
+    struct tt_headroom *headroom; /* owned; follows the memory limit */
+    struct tt_store_limits own;   /* what this server can hold */
+    uint64_t measure_ms;          /* monotonic; when to read the memory limit again */
+    struct tt_propose_op op;      /* updates the rows; valid while is_proposing */
     bool is_proposing;
     bool is_warned; /* the store was above the warning threshold at the last tick */
 };
@@ -29,7 +30,9 @@ void server_limits_init(struct server_limits *limits, const struct server_option
  * outcome of a proposal is delivered to `reply`. Also rereads the memory limit periodically, and
  * logs a warning when the store approaches its limit. */
 void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply);
-void server_limits_write_metrics(struct tt_store *store, struct tt_buf *buf);
+void server_limits_fini(struct server_limits *limits);
+/* Writes the metrics of the store and the headroom. Any thread may call it. */
+void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf);
 
 /* Returns the smallest memory limit, in bytes, of this process's cgroup (v1 or v2) and its
  * ancestors, or UINT64_MAX if there is none. `root` is prepended to /proc and /sys. */

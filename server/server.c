@@ -74,7 +74,7 @@ struct server {
     struct tt_pool *pool, *slow_pool;  /* owned; slow_pool is one niced thread for snapshots */
     struct server_reclaimer reclaimer; /* for the store; runs on `pool` */
     struct server_store_clock store_clock;
-    struct server_limits limits;                   /* main loop only */
+    struct server_limits limits;                   /* changed by the main loop only */
     struct server_renewal renewal;                 /* main loop only */
     struct server_introduction introduction;       /* main loop only; rediscovers the members */
     struct tt_registry *registry;                  /* owned; immutable registry of kinds */
@@ -255,7 +255,8 @@ static int open_thread(struct server *server, const char *ip, const struct serve
     struct api_thread *thread = &server->threads[server->thread_count++];
     char name[16];
     (void)snprintf(name, sizeof name, "api-%u", (unsigned)(server->thread_count % 100));
-    const struct tt_loop_config loop = {.name = name, .mailbox_max = API_MAILBOX_MAX};
+    const struct tt_loop_config loop = {
+        .name = name, .mailbox_max = API_MAILBOX_MAX, .headroom = server->limits.headroom};
     const struct server_options *o = &server->options;
     bool has_signed = o->workflow_listen != NULL;
     const char *signed_host = ip != NULL ? ip : o->workflow_host;
@@ -315,7 +316,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
                   "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
                   server->reconcilers.disabled_count);
-    server_limits_write_metrics(tt_replica_store(server->replica), buf);
+    server_limits_write_metrics(&server->limits, buf);
     server_audit_write_metrics(server->audit, buf);
     server_backups_write_metrics(server->backups, buf);
     server_skew_write_metrics(server->skew, buf);
@@ -417,7 +418,8 @@ static int open_api(struct server *server, struct tt_err *err)
     count = tt_u64_min(count, TT_API_WORKERS_MAX - extra) + extra;
     uint64_t listeners =
         count * (1u + (server->options.workflow_listen != NULL) + (server->console_tls != NULL));
-    const struct server_share share = server_share(server_descriptors(), memory, listeners);
+    struct server_share share = server_share(server_descriptors(), memory, listeners);
+    share.http.headroom = server->limits.headroom;
     while (r == TT_OK && server->thread_count < count) {
         r = open_thread(server, server->thread_count < count - extra ? NULL : extra_ip, &share,
                         err);
@@ -437,6 +439,7 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
                                       .clock = tt_clock_real(),
                                       .actor = tt_str_c(server->actor),
                                       .seal = server_keys_pass_seal(server->keys),
+                                      .headroom = server->limits.headroom,
                                       .webhooks = server->webhooks};
     const struct tt_domain_env env = {.cluster = common.cluster,
                                       .ca_bundle = server->ca_bundle,
@@ -771,6 +774,7 @@ void server_free(struct server *server)
     tt_pool_free(server->pool);
     tt_pool_free(server->slow_pool);
     server_reclaimer_fini(&server->reclaimer);
+    server_limits_fini(&server->limits);
     tt_registry_free(server->registry);
     server_keys_free(server->keys);
     tt_tls_context_unref(server->api_tls);

@@ -73,6 +73,7 @@ struct server_share server_share(uint64_t descriptors, uint64_t memory, uint64_t
                      (uint32_t)tt_u64_max(per_tenant / threads, CONNECTIONS_MIN),
                  .unauth_max = (uint32_t)tt_u64_max(unauthenticated / threads, CONNECTIONS_MIN),
                  .body_bytes_max = bytes_per_thread(BODY_BYTES_MAX, memory, threads),
+                 .headroom_divisor = (uint32_t)(2 * threads),
                  .large_path = TT_API_TERRAFORM_PATH,
                  .large_body_size_max = TT_API_TERRAFORM_SIZE_MAX,
                  .response_bytes_max = bytes_per_thread(RESPONSE_BYTES_MAX, memory, threads),

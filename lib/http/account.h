@@ -35,11 +35,12 @@ struct http_account {
     struct http_share *share; /* also charged for this usage */
     /* Also charged: the namespace of a ServiceAccount. NULL: none. */
     struct http_account *tenant;
-    uint32_t refs;         /* referencing connections; freed at 0 */
-    uint32_t requests;     /* being handled or responded to */
-    size_t body_bytes;     /* request bytes awaiting a response */
-    size_t out_bytes;      /* queued response bytes */
-    size_t retained_bytes; /* see retained.h; only in the account of http_account_owner */
+    uint32_t refs;                 /* referencing connections; freed at 0 */
+    uint32_t requests;             /* being handled or responded to */
+    size_t body_bytes;             /* request bytes awaiting a response */
+    size_t out_bytes;              /* queued response bytes */
+    size_t retained_bytes;         /* see retained.h; only in the account of http_account_owner */
+    size_t shed_count, shed_bytes; /* the connections that overload.c is closing */
     struct http_slice reads, flushes; /* only in the account of http_account_owner */
     char key[272];                    /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
 };
@@ -57,6 +58,13 @@ void http_exchange_charge(struct tt_http_exchange *ex);
 /* Reports whether the connection's tenant (see retained.h) retains less than retained_max plus
  * `extra_bytes`. Always returns true if the client has a server, agent or site certificate. */
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
+
+/* Charges the connection's tenant for the `size` bytes that the protocol's library holds, beyond
+ * what every connection may. Returns false if the connection must be closed for them. */
+bool http_conn_charge(struct http_conn *conn, size_t size);
+/* Reports whether the connection may start another request: its tenant retains less than
+ * retained_max, and all unauthenticated clients (if it is one) are below exchanges_max. */
+bool http_conn_may_begin(const struct http_conn *conn);
 
 /* Reports whether the connection's tenant has time left for flushes in this iteration. */
 bool http_conn_may_flush(const struct http_conn *conn);

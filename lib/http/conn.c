@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/share.h"
+#include "lib/tls/address.h"
 
 enum { FILL_ROUNDS_MAX = 32, SLICE_NS = 10000000 };
 
@@ -87,6 +88,7 @@ static void authenticate(struct http_conn *conn, struct tt_str identity)
 {
     tt_unauth_conn_remove(&conn->unauth);
     http_account_move(conn, identity);
+    http_overload_authenticated(conn);
 }
 
 bool http_conn_may_begin(const struct http_conn *conn)
@@ -106,6 +108,7 @@ static bool is_over_limit(const struct http_conn *conn)
            (account->refs > limits->connections_per_client_max || total > limits->connections_max ||
             (!conn->is_component && own > 1 &&
              (own > limits->connections_per_tenant_max ||
+              own > conn->server->overload.connections_max ||
               !tt_share_fits(own, total, limits->connections_max))));
 }
 
@@ -190,6 +193,7 @@ static void conn_free(struct http_conn *conn)
     if (conn->protocol) {
         conn->protocol->close(conn);
     }
+    (void)http_conn_charge(conn, 0); /* releases the charge */
     tt_unauth_conn_remove(&conn->unauth);
     tt_list_remove(&conn->dirty_link);
     tt_list_remove(&conn->link);
@@ -217,6 +221,9 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
         server->stats.connections_cut++;
         close(fd);
         return;
+    }
+    if (server->limits.headroom) {
+        tt_socket_limit_buffers(fd, true);
     }
     struct http_conn *conn = TT_NEW(struct http_conn);
     conn->server = server;

@@ -12,7 +12,21 @@
 #include "base/json.h"
 #include "lib/http/gateway.h"
 
-enum { ARENA_CHUNK = 8 * 1024, ARENA_MAX = 64 * 1024 * 1024, HELD_SIZE_MIN = 64 * 1024 };
+enum { ARENA_MAX = 64 * 1024 * 1024, HELD_SIZE_MIN = 64 * 1024 };
+
+static void free_buffers_above(struct tt_http_exchange *ex, size_t size)
+{
+    if (ex->body_cap > size) {
+        tt_free(ex->body);
+        ex->body = NULL;
+        ex->body_cap = 0;
+    }
+    if (ex->copy_cap > size) {
+        tt_free(ex->copy);
+        ex->copy = NULL;
+        ex->copy_cap = 0;
+    }
+}
 
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
 {
@@ -27,7 +41,7 @@ struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
         }
     } else {
         ex = TT_NEW(struct tt_http_exchange);
-        ex->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+        ex->arena = tt_arena_new(HTTP_ARENA_CHUNK, ARENA_MAX);
         ex->server = server;
         ex->parts = ex->inline_parts;
         ex->parts_cap = HTTP_INLINE_PARTS;
@@ -44,6 +58,11 @@ struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
     tt_list_push_back(&conn->exchanges, &ex->link);
     conn->exchange_count++;
     conn->account->share->exchanges++;
+    /* Otherwise, the buffers that another tenant left in the pool could use up this one's limit. */
+    if (http_account_owner(conn->account)->retained_bytes > server->overload.retained_max / 4) {
+        free_buffers_above(ex, 0);
+    }
+    http_exchange_charge(ex);
     return ex;
 }
 
@@ -61,16 +80,7 @@ static void exchange_free(struct tt_http_exchange *ex)
 /* Resets an exchange for reuse, keeping small buffers. */
 static void exchange_reset(struct tt_http_exchange *ex)
 {
-    if (ex->body_cap > HTTP_KEEP_MAX) {
-        tt_free(ex->body);
-        ex->body = NULL;
-        ex->body_cap = 0;
-    }
-    if (ex->copy_cap > HTTP_KEEP_MAX) {
-        tt_free(ex->copy);
-        ex->copy = NULL;
-        ex->copy_cap = 0;
-    }
+    free_buffers_above(ex, HTTP_KEEP_MAX);
     if (ex->parts != ex->inline_parts) {
         tt_free(ex->parts);
         ex->parts = ex->inline_parts;
@@ -432,7 +442,8 @@ static bool may_queue(struct tt_http_exchange *ex, size_t size)
     const struct http_account *account = ex->conn->account;
     bool may_retain = http_conn_may_retain(ex->conn, ex->retained_bytes);
     if (size > SMALL_WRITE &&
-        !http_conn_may_retain(ex->conn, ex->retained_bytes + limits->retained_max / 2)) {
+        !http_conn_may_retain(ex->conn,
+                              ex->retained_bytes + ex->server->overload.retained_max / 2)) {
         http_conn_abort(ex->conn);
         return false;
     }

@@ -28,6 +28,7 @@ enum {
 
 struct http2 {
     nghttp2_session *session;    /* owned; its user data is the connection */
+    size_t session_size;         /* bytes that the session has allocated */
     uint32_t continuation_count; /* in the current header block */
     size_t block_size;           /* its decoded bytes, plus 32 per field */
     bool is_rejected;            /* a limit was exceeded */
@@ -237,6 +238,10 @@ static bool h2_fill(struct http_conn *conn)
         }
         http_conn_write(conn, tt_str((const char *)bytes, (size_t)size));
     }
+    /* Queued frames outlive their streams, so the exchanges do not account for them. */
+    if (!http_conn_charge(conn, h2->session_size)) {
+        http_conn_abort(conn);
+    }
     return !http_conn_may_fill(conn);
 }
 
@@ -252,7 +257,8 @@ static int h2_receive(struct http_conn *conn, struct tt_str bytes)
         terminate_session(conn);
     }
     /* nghttp2 queues a reset for each refused stream, even if the client reads none of them. */
-    return nghttp2_session_get_outbound_queue_size(h2->session) > QUEUED_FRAMES_MAX ? TT_EBUSY : 0;
+    bool is_flood = nghttp2_session_get_outbound_queue_size(h2->session) > QUEUED_FRAMES_MAX;
+    return is_flood || !http_conn_charge(conn, h2->session_size) ? TT_EBUSY : 0;
 }
 
 static size_t put_header(nghttp2_nv *nv, struct tt_str name, struct tt_str value, uint8_t flags)
@@ -371,38 +377,44 @@ static void create_callbacks(struct tt_http_server *server)
     server->h2_options = option;
 }
 
+static void *count_block(struct http2 *h2, void *p)
+{
+    h2->session_size += tt_usable_size(p);
+    return p;
+}
+
 static void *h2_malloc(size_t size, void *ctx)
 {
-    (void)ctx;
-    return tt_xmalloc(size);
+    return count_block(ctx, tt_xmalloc(size));
 }
 
 static void *h2_calloc(size_t count, size_t size, void *ctx)
 {
-    (void)ctx;
-    return tt_xcalloc(count, size);
+    return count_block(ctx, tt_xcalloc(count, size));
 }
 
 static void *h2_realloc(void *p, size_t size, void *ctx)
 {
-    (void)ctx;
-    return tt_xrealloc(p, size);
+    struct http2 *h2 = ctx;
+    h2->session_size -= tt_usable_size(p);
+    return count_block(h2, tt_xrealloc(p, size));
 }
 
 static void h2_free(void *p, void *ctx)
 {
-    (void)ctx;
+    struct http2 *h2 = ctx;
+    h2->session_size -= tt_usable_size(p);
     tt_free(p);
 }
 
 static int h2_open(struct http_conn *conn, struct tt_err *err)
 {
-    nghttp2_mem memory = {NULL, h2_malloc, h2_free, h2_calloc, h2_realloc};
     struct tt_http_server *server = conn->server;
     if (!server->h2_callbacks) {
         create_callbacks(server);
     }
     struct http2 *h2 = TT_NEW(struct http2);
+    nghttp2_mem memory = {h2, h2_malloc, h2_free, h2_calloc, h2_realloc};
     int r = nghttp2_session_server_new3(&h2->session, server->h2_callbacks, conn,
                                         server->h2_options, &memory);
     if (r < 0) {

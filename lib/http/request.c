@@ -332,9 +332,10 @@ void http_request_body(struct tt_http_exchange *ex, struct tt_str bytes)
         http_request_reject(ex, 429, "too many request bytes in flight across all clients");
         return;
     }
+    size_t own = http_account_owner(account)->body_bytes;
     if (share == &ex->server->auth_share && !ex->conn->is_component &&
-        !tt_share_fits(http_account_owner(account)->body_bytes + bytes.len,
-                       share->body_bytes + bytes.len, share->body_bytes_max)) {
+        (own - ex->body_len >= ex->server->overload.budget ||
+         !tt_share_fits(own + bytes.len, share->body_bytes + bytes.len, share->body_bytes_max))) {
         http_request_reject(ex, 429, "too many request bytes in flight for this user or namespace");
         return;
     }

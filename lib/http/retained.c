@@ -3,15 +3,23 @@
  * because an unread response keeps it alive. */
 #include "lib/http/retained.h"
 
+#include "base/intmath.h"
 #include "lib/http/server_internal.h"
 
-enum { EXCHANGE_SIZE = 2048 }; /* the struct and the codec's stream */
+enum {
+    EXCHANGE_SIZE = 2048,         /* the struct and the codec's stream */
+    CODEC_FREE_SIZE = 64 << 10,   /* an idle HTTP/2 session takes about half of it */
+    CODEC_STREAM_SIZE = 1024,     /* included in EXCHANGE_SIZE */
+    CODEC_UNAUTH_MAX = 128 << 10, /* fits the largest field that nghttp2 decodes */
+};
 
 void http_exchange_charge(struct tt_http_exchange *ex)
 {
-    /* The unanswered part of the body has its own limits. */
-    size_t size = EXCHANGE_SIZE + tt_arena_used(ex->arena) + ex->buffer_size + ex->part_size +
-                  ex->out_bytes + (ex->body_cap > HTTP_KEEP_MAX ? ex->body_cap - ex->body_len : 0);
+    /* The unanswered part of the body has its own limits. The buffers that the exchange kept in
+     * the pool count even if this request does not use them. */
+    size_t size = EXCHANGE_SIZE + tt_size_max(tt_arena_used(ex->arena), HTTP_ARENA_CHUNK) +
+                  ex->buffer_size + ex->part_size + ex->out_bytes + (ex->body_cap - ex->body_len) +
+                  tt_size_min(ex->copy_cap, HTTP_KEEP_MAX);
     http_account_owner(ex->conn->account)->retained_bytes += size - ex->retained_bytes;
     ex->retained_bytes = size;
 }
@@ -19,7 +27,19 @@ void http_exchange_charge(struct tt_http_exchange *ex)
 bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes)
 {
     return conn->is_component || http_account_owner(conn->account)->retained_bytes <
-                                     conn->server->limits.retained_max + extra_bytes;
+                                     conn->server->overload.retained_max + extra_bytes;
+}
+
+bool http_conn_charge(struct http_conn *conn, size_t size)
+{
+    size -= tt_size_min(size, CODEC_FREE_SIZE + (size_t)conn->exchange_count * CODEC_STREAM_SIZE);
+    if (conn->account->share == &conn->server->unauth_share) {
+        return size <= CODEC_UNAUTH_MAX;
+    }
+    bool has_grown = size > conn->codec_bytes;
+    http_account_owner(conn->account)->retained_bytes += size - conn->codec_bytes;
+    conn->codec_bytes = size;
+    return !has_grown || http_conn_may_retain(conn, conn->server->overload.retained_max / 2);
 }
 
 bool tt_http_may_allocate(struct tt_http_exchange *ex)

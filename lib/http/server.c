@@ -36,6 +36,7 @@ static void apply_defaults(struct tt_http_limits *limits)
     DEFAULT(response_bytes_per_client_max, 32u << 20);
     DEFAULT(response_bytes_max, 512u << 20);
     DEFAULT(retained_max, 128u << 20);
+    DEFAULT(headroom_divisor, 2);
     DEFAULT(resets_per_second_max, 500);
     DEFAULT(idle_timeout_ms, 300000);
     DEFAULT(header_timeout_ms, 10000);
@@ -98,6 +99,7 @@ void http_server_has_dirty(struct tt_http_server *server)
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct tt_http_server *server = prepare->data;
+    http_overload_update(server);
     if (!tt_list_empty(&server->dirty)) {
         tt_loop_mark(server->loop, "http flush");
         flush_dirty(server);
@@ -184,6 +186,7 @@ int tt_http_server_new(const struct tt_http_server_config *config,
     }
     server->port = tt_tls_listener_port(server->listener);
     start_handles(server);
+    http_overload_update(server);
     *ret_server = server;
     return 0;
 }

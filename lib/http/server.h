@@ -91,7 +91,11 @@ struct tt_http_limits {
     size_t response_bytes_per_client_max;
     /* Across all authenticated clients. Above this, each stream queues one write at a time. */
     size_t response_bytes_max;
-    size_t retained_max;            /* bytes per tenant (retained.h); default 128 MiB */
+    size_t retained_max; /* bytes per tenant (retained.h); default 128 MiB */
+    /* Borrowed; may be NULL. Lowers the limits of each tenant to this headroom divided by
+     * headroom_divisor, and limits its socket buffers (overload.h). */
+    const struct tt_headroom *headroom;
+    uint32_t headroom_divisor;      /* default 2 */
     uint32_t resets_per_second_max; /* HTTP/2 rapid reset budget per connection */
     uint64_t idle_timeout_ms;       /* 0 = 300 s; at most 10 s if unauthenticated */
     /* Timeout for the handshake and for receiving a request, plus one second per 16 KiB of body; 0

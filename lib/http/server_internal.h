@@ -13,6 +13,7 @@
 
 #include "base/map.h"
 #include "lib/http/account.h"
+#include "lib/http/overload.h"
 #include "lib/http/server.h"
 #include "lib/tls/stream.h"
 
@@ -25,6 +26,7 @@ enum {
      * `writable` is called. */
     HTTP_FILL_MAX = HTTP_QUEUE_MAX / 2 + 1,
     HTTP_KEEP_MAX = 16 * 1024, /* a pooled exchange keeps buffers up to this size */
+    HTTP_ARENA_CHUNK = 8 * 1024,
     HTTP_INLINE_PARTS = 6,
     HTTP_PARTS_MAX = 16 * 1024, /* parts queued on one stream */
     HTTP_RESPONSE_HEADERS_MAX = 24,
@@ -142,6 +144,7 @@ struct http_conn {
     struct tt_unauth_conn unauth;         /* in server->unauth_conns until authenticated */
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
+    size_t codec_bytes;       /* last charged by http_conn_charge */
     bool wants_drain;         /* an exchange may be waiting for on_drain */
     bool is_component;        /* the peer is a server, an agent or a site, and thus no tenant */
     bool is_aborting;         /* abort at the next flush */
@@ -159,6 +162,7 @@ struct tt_http_server {
     struct tt_tls_context *tls;     /* retained */
     struct tt_http_limits limits;   /* with defaults applied */
     struct tt_http_handler handler; /* copied */
+    struct http_overload overload;
     bool keeps_headers;
     const struct tt_http_header *default_headers; /* borrowed; see gateway.h */
     size_t default_header_count;
@@ -198,9 +202,6 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
 /* Reports whether the TLS write queue is below HTTP_FILL_MAX and the connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-/* Reports whether the connection may start another request: its tenant retains less than
- * retained_max, and all unauthenticated clients (if it is one) are below exchanges_max. */
-bool http_conn_may_begin(const struct http_conn *conn);
 /* Increments `counter`, which must be conn->budget_resets or conn->budget_frames; both reset every
  * second. Returns false if the count exceeds `max`, and leaves the reaction to the caller. */
 bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);

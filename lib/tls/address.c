@@ -144,3 +144,17 @@ void tt_socket_tune(int fd, uint32_t user_timeout_ms)
         option_set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, (int)user_timeout_ms);
     }
 }
+
+void tt_socket_limit_buffers(int fd, bool is_limited)
+{
+#ifdef SO_BUF_LOCK
+    enum { BUFFER_SIZE = 64 << 10 }; /* the kernel doubles it (socket(7)) */
+    const int no_locks = 0;
+    if (setsockopt(fd, SOL_SOCKET, SO_BUF_LOCK, &no_locks, sizeof no_locks) == 0 && is_limited) {
+        option_set(fd, SOL_SOCKET, SO_SNDBUF, BUFFER_SIZE);
+        option_set(fd, SOL_SOCKET, SO_RCVBUF, BUFFER_SIZE);
+    }
+#else
+    (void)fd, (void)is_limited;
+#endif
+}

@@ -715,6 +715,13 @@ void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused)
     poll_update(stream);
 }
 
+void tt_tls_stream_autotune(struct tt_tls_stream *stream)
+{
+    if (stream->fd >= 0) {
+        tt_socket_limit_buffers(stream->fd, false);
+    }
+}
+
 void tt_tls_stream_close(struct tt_tls_stream *stream)
 {
     if (state_of(stream) == STREAM_OPEN) {

@@ -60,6 +60,8 @@ size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
 /* Pauses or resumes reading, for backpressure. */
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);
+/* Reverts tt_socket_limit_buffers for the socket of the stream. */
+void tt_tls_stream_autotune(struct tt_tls_stream *stream);
 /* Starts a graceful close: sends the queued bytes, then close_notify. Discards them, without an
  * error, if the stream is not yet open or the peer accepts none for 1.5 s. Delivers no more data.
  * `closed` runs later. Idempotent. */

@@ -91,15 +91,20 @@ static struct tt_unauth_conn *find_victim(const struct tt_unauth_set *set)
     return found;
 }
 
+struct tt_unauth_conn *tt_unauth_set_evict(struct tt_unauth_set *set, size_t count_max)
+{
+    struct tt_unauth_conn *victim = set->count > count_max ? find_victim(set) : NULL;
+    if (victim) {
+        tt_unauth_conn_remove(victim);
+    }
+    return victim;
+}
+
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                          const char *remote)
 {
     TT_ASSERT(!conn->set);
-    struct tt_unauth_conn *victim = NULL;
-    if (set->count >= set->count_max) {
-        victim = find_victim(set);
-        tt_unauth_conn_remove(victim);
-    }
+    struct tt_unauth_conn *victim = tt_unauth_set_evict(set, set->count_max - 1);
     conn->set = set;
     conn->bucket = bucket_join(set, remote);
     tt_list_push_back(&set->list, &conn->link);

@@ -35,6 +35,9 @@ uint32_t tt_unauth_set_count(const struct tt_unauth_set *set);
  * close. Returns NULL otherwise. */
 struct tt_unauth_conn *tt_unauth_set_add(struct tt_unauth_set *set, struct tt_unauth_conn *conn,
                                          const char *remote);
+/* Removes a connection if the set has more than `count_max`, and returns it for the caller to
+ * close. Returns NULL otherwise. */
+struct tt_unauth_conn *tt_unauth_set_evict(struct tt_unauth_set *set, size_t count_max);
 /* Records that an unauthenticated connection made progress (it opened or received a response),
  * which makes its eviction less likely. Does nothing if the connection is not in a set. */
 void tt_unauth_conn_progress(struct tt_unauth_conn *conn);

@@ -702,6 +702,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
                                                .mailbox_max = MAILBOX_MAX,
                                                .on_start = loop_started,
                                                .on_stop = loop_stopping,
+                                               .headroom = config->headroom,
                                                .ctx = engine};
     engine->loop = tt_loop_new(&loop_config, err);
     if (engine->loop != NULL) {

@@ -100,6 +100,7 @@ struct tt_engine_config {
     struct tt_effects *effects;               /* borrowed; executes effects; NULL: none */
     struct tt_crash_guard *crash_guard;       /* borrowed; records crashes; NULL: none */
     struct tt_queue_budget *queue_budget;     /* borrowed; shared by engines; NULL: none */
+    struct tt_headroom *headroom;             /* borrowed; may be NULL */
     struct tt_controller *const *controllers; /* the array and its items are borrowed */
     size_t controller_count;                  /* 0: the engine stays idle */
     /* Minimum interval between reads of new store versions. Each read wakes the thread, which takes

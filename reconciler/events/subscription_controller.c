@@ -6,10 +6,7 @@
  * acknowledged events, the working copy is discarded and loaded again. */
 #include "reconciler/events/events.h"
 
-#include <malloc.h>
-
 #include "base/intmath.h"
-#include "base/large.h"
 #include "base/map.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
@@ -422,9 +419,7 @@ size_t tt_subscription_cache_size(struct tt_controller *controller)
     size_t size = 0;
     for (size_t at = 0; tt_map_next(self_of(controller)->subscribers, &at, &key, &value);) {
         const struct subscriber *subscriber = value;
-        void *pending = subscriber->progress.pending;
-        size += subscriber->row.cap +
-                (tt_large_owns(pending) ? tt_large_size(pending) : malloc_usable_size(pending));
+        size += subscriber->row.cap + tt_usable_size(subscriber->progress.pending);
     }
     return size;
 }

@@ -765,6 +765,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
                                         .mailbox_max = MAILBOX_MAX,
                                         .on_start = loop_started,
                                         .on_stop = loop_stopping,
+                                        .headroom = config->headroom,
                                         .ctx = effects};
     effects->loop = tt_loop_new(&loop, err);
     preview_runner_init(&effects->previews, &effects->config, effects->loop);

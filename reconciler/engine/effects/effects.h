@@ -27,6 +27,7 @@ struct tt_effects_config {
     const struct tt_clock *clock;    /* for deadlines */
     const struct tt_pass_seal *seal; /* decrypts Secrets for effectors; may be NULL */
     const struct tt_sealer *sealer;  /* encrypts effector state; NULL: no key */
+    struct tt_headroom *headroom;    /* may be NULL */
     struct tt_str actor;             /* SPIFFE identity that commits */
     struct tt_effector *effectors[TT_EFFECTORS_MAX]; /* owned, even if creation fails */
     size_t effector_count;
