@@ -18,6 +18,7 @@
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
+#include "model/object/decode.h"
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
 
@@ -201,19 +202,64 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                : TT_TOO_LARGE(err, "the object");
 }
 
-/* Requests a takeover if the update changes the spec of an object that runs as its author. An edit
- * by a less privileged user of the site would otherwise block all later deliveries. */
-static int take_over(struct tt_arena *arena, yyjson_mut_doc *doc, yyjson_mut_val *merged,
-                     yyjson_mut_val *live, struct tt_err *err)
+/* Returns a copy of the object's spec with defaults, and without the fields that the site owns or
+ * that need no permissions. Returns NULL if the arena is full. */
+static yyjson_mut_val *authorized_spec(const struct deliver_input *input, yyjson_mut_doc *doc,
+                                       yyjson_mut_val *object)
+{
+    static const char *const operational[] = {TT_OPERATIONAL_FIELDS};
+    yyjson_mut_val *copy = tt_json_copy(doc, object);
+    if (copy == NULL ||
+        (input->kind != NULL && !kinds_fill_defaults(doc, input->kind->type, copy, false))) {
+        return NULL;
+    }
+    strip_local_fields(input, copy);
+    yyjson_mut_val *spec = yyjson_mut_obj_get(copy, "spec");
+    for (size_t i = 0; i < sizeof operational / sizeof operational[0]; i++) {
+        (void)tt_json_remove(spec, tt_str_c(operational[i])); /* may be absent */
+    }
+    return spec;
+}
+
+/* Reports whether the merged spec may have fields that a user of the site has added. A state
+ * machine is authorized only for its definition, which the merge replaces as a whole. */
+static bool has_added_fields(const struct deliver_input *input, yyjson_mut_doc *desired,
+                             yyjson_mut_val *merged)
+{
+    if (tt_str_eq_c(tt_json_get_str(input->desired, "kind"), "StateMachine")) {
+        return false;
+    }
+    yyjson_mut_val *spec = authorized_spec(input, desired, yyjson_mut_doc_get_root(desired));
+    return spec == NULL || !tt_json_equal(spec, authorized_spec(input, desired, merged));
+}
+
+/* Requests a takeover if the update restores the hub's spec of an object that runs as its author.
+ * With added fields, the update is an ordinary edit, which the server rejects if they would gain
+ * permissions. The server does not check a change of the ServiceAccount (ADR 0677). */
+static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
+                     yyjson_mut_val *merged, yyjson_mut_val *live, struct tt_err *err)
 {
     struct tt_str group = tt_placed_group(tt_json_mut_get_text(live, "apiVersion"));
+    struct tt_str account = tt_json_mut_get_text(merged, "spec.serviceAccountName");
+    bool changes_account =
+        account.len > 0 &&
+        !tt_str_eq(account, tt_json_mut_get_text(live, "spec.serviceAccountName"));
     if (!tt_str_ends(group, TT_STR(".tutti.dev")) ||
-        tt_json_mut_get(live, "status.author") == NULL ||
         tt_json_equal(yyjson_mut_obj_get(merged, "spec"), yyjson_mut_obj_get(live, "spec"))) {
         return TT_OK;
     }
-    const char *token = tt_takeover_token(arena, live);
-    return token != NULL && mark(doc, merged, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
+    if (changes_account && has_added_fields(input, desired, merged)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "spec fields that were added at the site would run as the ServiceAccount "
+                       "%.*s: remove them, or set spec.serviceAccountName at the site",
+                       TT_STR_ARG(account));
+    }
+    if (account.len > 0 || tt_json_mut_get(live, "status.author") == NULL ||
+        has_added_fields(input, desired, merged)) {
+        return TT_OK;
+    }
+    const char *token = tt_takeover_token(input->arena, live);
+    return token != NULL && mark(desired, merged, "metadata.annotations", TT_REAUTHORIZE_ANNOTATION,
                                  tt_str_c(token))
                ? TT_OK
                : TT_TOO_LARGE(err, "the object");
@@ -314,7 +360,7 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     bool is_same = is_equivalent(input, merged, object);
     *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
     *ret_body = merged;
-    return is_same ? TT_OK : take_over(input->arena, live, merged, object, err);
+    return is_same ? TT_OK : take_over(input, desired, merged, object, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

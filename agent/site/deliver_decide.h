@@ -2,7 +2,8 @@
  *
  * Ownership: everything is allocated in the arena.
  * Thread: any.
- * Errors: TT_EBADREQUEST for an invalid manifest; TT_ETOOLARGE if the arena is full. */
+ * Errors: TT_EBADREQUEST for an invalid manifest; TT_EFORBIDDEN if fields that the site has added
+ * would run as another ServiceAccount; TT_ETOOLARGE if the arena is full. */
 #ifndef AGENT_SITE_DELIVER_DECIDE_H
 #define AGENT_SITE_DELIVER_DECIDE_H
 

@@ -9,6 +9,11 @@
 #include "lib/json/json.h"
 #include "model/kinds/infra/author.h"
 
+/* The members of a spec that change how an object operates, but not what it may do (ADR 0561). */
+#define TT_OPERATIONAL_FIELDS                                                                      \
+    "suspend", "attempt", "failurePolicy", "progressDeadlineSeconds", "driftPolicy", "driftLimit", \
+        "deletionPolicy"
+
 /* Returns "UID/GENERATION" for a stored object, or NULL if the arena is full. */
 static inline const char *tt_takeover_token(struct tt_arena *arena, yyjson_mut_val *stored)
 {
