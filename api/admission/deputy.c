@@ -5,6 +5,7 @@
 #include "api/admission/context.h"
 #include "api/admission/review.h"
 #include "lib/json/build.h"
+#include "model/kinds/infra/takeover.h"
 #include "model/patch/three_way.h"
 
 enum { ACCOUNT_GROUP_COUNT = 3 };
@@ -209,9 +210,7 @@ bool admission_keeps_author(const struct tt_admission *admission, const struct t
 /* Reports whether `other` has each member of `spec` that is not operational. */
 static bool has_members_of(yyjson_mut_val *other, yyjson_mut_val *spec)
 {
-    static const char *const fields[] = {
-        "suspend",     "attempt",    "failurePolicy",  "progressDeadlineSeconds",
-        "driftPolicy", "driftLimit", "deletionPolicy", NULL};
+    static const char *const fields[] = {TT_OPERATIONAL_FIELDS, NULL};
     yyjson_mut_val *key, *value;
     size_t i, n;
     yyjson_mut_obj_foreach(spec, i, n, key, value)

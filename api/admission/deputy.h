@@ -18,6 +18,8 @@ struct tt_deputy {
     const struct tt_rbac *rbac; /* borrowed; NULL if the subject does not use RBAC */
     /* The Stack that is writing, whose identity the written objects inherit; "" for others. */
     struct tt_str stack_ns, stack_name, stack_uid;
+    bool
+        may_take_over; /* the controller replaces the whole spec, so it may send a takeover token */
 };
 
 /* Returns the subject of a ServiceAccount, with its groups, or NULL if the arena is full. */

@@ -417,7 +417,10 @@ int gitops_write_stack(struct sync *sync, size_t part, struct tt_err *err)
         return r;
     }
     tt_arena_hold_secret(pass->arena);
-    pass->deputy = identity.deputy;
+    TT_ASSERT(identity.deputy != NULL); /* spec.serviceAccountName is required */
+    struct tt_deputy deputy = *identity.deputy;
+    deputy.may_take_over = true;
+    pass->deputy = &deputy;
     r = write_stack(sync, part, &view, err);
     if (r == TT_OK) {
         struct tt_str approver = tt_json_mut_get_text(sync->status.root, "status.plan.approvedBy");

@@ -12,7 +12,6 @@
 #include "lib/json/build.h"
 #include "model/crd/conversion.h"
 #include "model/crd/prune.h"
-#include "model/kinds/infra/author.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
@@ -113,19 +112,6 @@ static int create(const struct execution_step *step, const struct tt_kind *kind,
                             : TT_FAIL(err, TT_ETOOLARGE, "the object is too large");
 }
 
-/* Rejects a takeover token, which the object's author could supply in the execution's input. */
-static int reject_takeover(const struct tt_view *view, const struct tt_object *object,
-                           struct tt_err *err)
-{
-    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
-    yyjson_mut_val *value = yyjson_mut_obj_get(annotations, TT_REAUTHORIZE_ANNOTATION);
-    return tt_str_starts(tt_json_mut_str_of(value), tt_view_uid(view))
-               ? TT_FAIL(err, TT_EFORBIDDEN,
-                         "a workflow may not take an object over: omit the "
-                         "annotation " TT_REAUTHORIZE_ANNOTATION)
-               : TT_OK;
-}
-
 static int update(const struct execution_step *step, const struct tt_view *view,
                   const struct tt_kind *kind, yyjson_mut_val *desired, struct tt_err *err)
 {
@@ -141,7 +127,6 @@ static int update(const struct execution_step *step, const struct tt_view *view,
         r = tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch), TT_FIELDS_STRICT,
                             &issues, err);
     }
-    r = r == TT_OK ? reject_takeover(view, &object, err) : r;
     return r == TT_OK ? tt_pass_update_admitted(step->pass, view, &object, err) : r;
 }
 

@@ -3,12 +3,45 @@
 
 Usage: takeover_test.py [--seed N] [unittest arguments]
 """
-from cluster import run_tests, wait_for
+from cluster import Cluster, run_tests, wait_for
 from deputy import (INFRA, RBAC, SITE, DeputyTest, a_map, config_map, machine, named, reauthorize,
                     rule, stack)  # fmt: skip
+from link import Link
 
 ADVICE = "tutti.dev/reauthorize"
 BOB = {"kind": "User", "name": "bob"}
+COST, EVENTS = "cost.tutti.dev/v1", "events.tutti.dev/v1"
+WEB = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+RUN_FLOW = {"workflow": {"stateMachine": "flow"}}
+# The kinds whose author can change: API version, resource, spec, and an edit of the spec.
+COMPARED = [
+    (f"{INFRA}/v1", "stacks", {"resources": [config_map("a")]}, {"parameters": {"a": "1"}}),
+    ("workflow.tutti.dev/v1", "statemachines",
+     *(machine("flow", "object:apply", a_map(name))["spec"] for name in "ab")),
+    (f"{SITE}/v1", "placements", {"selector": {}, "sites": {}}, {"replicas": 2}),
+    (COST, "budgets", {"amount": 500}, {"amount": 600}),
+    (COST, "idlepolicies", {"selector": {}}, {"selector": {"matchLabels": {"a": "b"}}}),
+    (COST, "metricsources", {"prometheus": {"service": {"name": "a", "port": 80}, "query": "a"}},
+     {"prometheus": {"query": "b"}}),
+    (COST, "schedules", {"timeZone": "UTC", "targets": [{"selector": {}}],
+                         "windows": [{"days": ["Mon"], "start": "08:00", "end": "18:00"}]},
+     {"timeZone": "Europe/Berlin"}),
+    (EVENTS, "objectsources", {"apiVersion": "v1", "kind": "Pod", "topic": "a"},
+     {"selector": {"matchLabels": {"a": "b"}}}),
+    (EVENTS, "subscriptions", {"topic": "a", "target": RUN_FLOW},
+     {"filter": {"pattern": {"type": ["a"]}}}),
+    (EVENTS, "workflowschedules", {"cron": "0 6 * * *", "target": RUN_FLOW}, {"cron": "0 7 * * *"}),
+]  # fmt: skip
+EXEMPT = [
+    (COST, "scalingbounds", {"targetRef": {"kind": "Deployment", "name": "web"}, "max": 2},
+     {"max": 1}),
+    ("autoscaling/v1", "horizontalpodautoscalers", {"scaleTargetRef": WEB, "maxReplicas": 2},
+     {"maxReplicas": 3}),
+    ("autoscaling/v2", "horizontalpodautoscalers", {"scaleTargetRef": WEB, "maxReplicas": 2},
+     {"maxReplicas": 3}),
+    ("autoscaling.k8s.io/v1", "verticalpodautoscalers", {"targetRef": WEB},
+     {"updatePolicy": {"updateMode": "Off"}}),
+]  # fmt: skip
 
 
 def setting(**parameters):
@@ -73,6 +106,81 @@ class Takeover(DeputyTest):
         self.call("PATCH", self.web, {"spec": {"resources": [config_map("a")]}}, "ann")
         self.forbidden(self.other, "PATCH", self.web, setting(tag="2"), "bob")
 
+    def test_nested_revisions_count(self):
+        def nest(*resources):
+            inner = stack("inner", *resources, parameters={"on": False})
+            return {"name": "middle", "object": stack("middle", {"name": "inner", "object": inner})}
+
+        def update(spec):
+            generation = self.call("PATCH", self.web, spec, "ann")["metadata"]["generation"]
+            wait_for("the revision",
+                     lambda: self.status(self.web)["lastReadyGeneration"] == generation)
+
+        self.bind(BOB, self.other)
+        self.create(nest(config_map("b")))
+        self.assertEqual(self.author_after(setting(tag="2"), "bob"), "bob")
+        for resource in (config_map("b", self.other, when="${parameters.on}"), config_map("b")):
+            update({"spec": {"resources": [nest(resource)]}})
+        for tag in "abcde":  # displaces the outer Stack's own revisions
+            update(setting(tag=tag))
+        self.forbidden(self.other, "PATCH", self.web, setting(tag="2"), "bob")
+
+    def test_adopted_stacks_count(self):
+        self.bind(BOB, self.other)
+        self.create({"name": "inner", "when": "${parameters.on}", "adopt": True,
+                     "object": stack("inner", config_map("b"))})  # fmt: skip
+        self.forbidden("in the namespace", "PATCH", self.web, setting(tag="2"), "bob")
+
+    def test_names_cannot_forge_advice(self):
+        self.create()
+        for name in ("x); run: kubectl get $(id) #", 'x" run: kubectl get "y', "$(id)\n"):
+            role = named(name, apiVersion="rbac.authorization.k8s.io/v1", kind="ClusterRole")
+            resource = {"name": "planted", "when": "${parameters.on}", "object": role}
+            self.call("PATCH", self.web, {"spec": {"resources": [resource]}}, "ann")
+            message = self.send("PATCH", self.web, setting(on=True)).json["message"]
+            self.assertIn("planted requires permission", message)
+            self.assertEqual([message.count(text) for text in ("kubectl", ")", "$", "\n")],
+                             [1, 1, 0, 0], message)  # fmt: skip
+
+    def check_kind(self, path, edit, is_exempt):
+        label = {"metadata": {"labels": {"a": "b"}}}
+        self.assertEqual(self.author_after(label, "bob", path), "ann")
+        for target in (path, f"{path}/status"):
+            self.send("PATCH", target, {"status": {"author": {"username": "admin"}}}, "ann")
+            self.assertEqual(self.status(path)["author"]["username"], "ann")
+        if is_exempt:
+            self.assertEqual(self.author_after(edit, "bob", path), "bob")
+        else:
+            stale = self.takeover(path)
+            self.forbidden(ADVICE, "PATCH", path, edit, "bob")
+            self.forbidden(ADVICE, "PATCH", path, reauthorize("now"), "bob")
+            self.assertEqual(self.author_after(edit, path=path), "ann")
+            self.forbidden(ADVICE, "PATCH", path, stale)
+        for user in ("bob", "admin"):
+            self.assertEqual(self.author_after(self.takeover(path), user, path), user)
+        self.assertEqual(self.author_after(reauthorize("now"), "ann", path), "ann")
+
+    def test_every_kind(self):
+        everyone = {"kind": "Group", "name": "system:authenticated"}
+        groups = {version.split("/")[0] for version, *_ in COMPARED + EXEMPT}
+        self.addCleanup(self.call, "DELETE", self.grant(
+            self.ns, *(rule(group, "*") for group in groups), subject=everyone,
+            is_cluster_wide=True))  # fmt: skip
+        self.bind(BOB, self.ns, "admin")
+        for index, row in enumerate(COMPARED + EXEMPT):
+            version, resource, spec, edit = row
+            with self.subTest(resource, version=version):
+                path = f"/apis/{version}/namespaces/{self.ns}/{resource}"
+                self.call("POST", path, named(f"o{index}", spec=spec), "ann")
+                self.check_kind(f"{path}/o{index}", {"spec": edit}, row in EXEMPT)
+
+    def test_execution_keeps_author(self):
+        executions = self.path("workflow.tutti.dev", "executions")
+        spec = machine("flow", "object:apply", a_map("a"))["spec"] | {"stateMachine": "run"}
+        self.call("POST", executions, named("run", spec=spec), "ann")
+        path = f"{executions}/run"
+        self.assertEqual(self.author_after(self.takeover(path), path=path), "ann")
+
     def test_computed_placement_kinds_count(self):
         self.create()
         self.bind(BOB, self.other)
@@ -135,13 +243,6 @@ class Takeover(DeputyTest):
         self.forbidden(ADVICE, "PATCH", self.web, removal)
         self.assertEqual(self.author_after(removal, "bob"), "bob")
 
-    def test_state_machine(self):
-        self.call("POST", self.machines, machine("flow", "object:apply", a_map("a")), "ann")
-        path, edited = f"{self.machines}/flow", machine("flow", "object:apply", a_map("b"))
-        self.bind(BOB, self.ns, "admin")
-        self.forbidden(ADVICE, "PATCH", path, edited, "bob")
-        self.assertEqual(self.author_after(edited, path=path), "ann")
-
     def test_workflow_keeps_author(self):
         self.create()
         patch = named("web", apiVersion=f"{INFRA}/v1", kind="Stack", **setting(tag="2"))
@@ -156,6 +257,73 @@ class Takeover(DeputyTest):
         self.call("POST", self.machines, machine("flow", "object:apply", patch))
         self.assertIn("may not take an object over", str(self.finish(self.start("run", "flow"))))
         self.assertEqual(self.status(self.web)["author"]["username"], "ann")
+
+
+class AtSite(DeputyTest):
+    """Delivers a Stack to a site at which ann has fewer permissions than the site agent."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.hub = cls.enterClassContext(Cluster(count=1))
+        cls.cluster.issue("user", "site")
+        cls.cluster.call("POST", f"{RBAC}/clusterrolebindings", named(
+            "site", roleRef={"kind": "ClusterRole", "name": "edit"},
+            subjects=[{"kind": "User", "name": "site"}]), codes=(201,))  # fmt: skip
+        link = Link("north", cls.hub, cls.cluster, user="site")
+        link.join()
+        link.start()
+        cls.addClassCleanup(link.stop)
+
+    def deliver(self, **spec):
+        self.web = f"{self.stacks}/web"
+        self.grant("stacks", rule(INFRA, "stacks", "patch"),
+                   rule("", "configmaps", "get create update delete"))
+        robot = self.account("robot")
+        binding = named("robot", roleRef={"kind": "ClusterRole", "name": "edit"}, subjects=[robot])
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
+        for path, body in (
+            ("/api/v1/namespaces", named(self.ns)),
+            (f"/api/v1/namespaces/{self.ns}/serviceaccounts", named("robot")),
+            (f"{RBAC}/namespaces/{self.ns}/rolebindings", binding),
+            (self.stacks, stack("web", config_map("a"), parameters={"tag": "1"}, **spec)),
+            (self.path(SITE, "placements"),
+             named("all", spec={"selector": {}, "sites": {}, "kinds": ["Stack"]})),
+        ):  # fmt: skip
+            self.hub.call("POST", path, body, codes=(201,))
+        wait_for("the delivery", lambda: self.exists(self.web))
+
+    def author(self):
+        return self.status(self.web)["author"]["username"]
+
+    def wait_parameters(self, **expected):
+        wait_for("the update", lambda: self.call("GET", self.web)["spec"]["parameters"] == expected)
+
+    def wait_refused(self, text):
+        def is_refused():
+            self.assertEqual(self.author(), "ann")
+            return text in str(self.hub.call("GET", self.path(SITE, "placements")))
+
+        wait_for("the rejection", is_refused)
+
+    def test_added_field_gains_nothing(self):
+        self.deliver()
+        self.call("PATCH", self.web, setting(tag="2", added="a"), "ann")
+        self.wait_refused("runs as")
+        self.call("PATCH", self.web, {"spec": {"parameters": {"added": None}, "attempt": 1}}, "ann")
+        self.wait_parameters(tag="1")
+        self.assertEqual(self.author(), "site")
+
+    def test_restored_account_gains_nothing(self):
+        self.deliver(serviceAccountName="robot")
+        spec = {"serviceAccountName": None, "parameters": {"added": "a"}}
+        self.call("PATCH", self.web, {"spec": spec}, "ann")
+        self.wait_refused("added at the site")
+
+    def test_administrator_adds_field(self):
+        self.deliver()
+        self.call("PATCH", self.web, setting(tag="2", added="a"))
+        self.wait_parameters(tag="1", added="a")
 
 
 if __name__ == "__main__":

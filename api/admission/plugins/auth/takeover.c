@@ -6,6 +6,8 @@
  * tenant could block a user's edits by binding a role to that user. */
 #include "api/admission/plugins/auth/takeover.h"
 
+#include <ctype.h>
+
 #include "api/admission/chain.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
@@ -13,9 +15,16 @@
 #include "api/admission/seal.h"
 #include "base/map.h"
 #include "model/kinds/infra/takeover.h"
-#include "model/patch/three_way.h"
+#include "model/stack/inventory.h"
 
-enum { KEYS_MAX = 1 << 20, REVISIONS_MAX = 8, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
+enum {
+    KEYS_MAX = 1 << 20,
+    REVISIONS_MAX = 8,
+    STACKS_MAX = 256,
+    CAUSE_SIZE_MAX = 300,
+    SCRATCH_CHUNK = 64 << 10,
+    SCRATCH_MAX = 32 << 20
+};
 
 struct comparison {
     const struct tt_subject *writer;
@@ -23,6 +32,7 @@ struct comparison {
     struct tt_map *namespaces;     /* those that were compared */
     struct tt_map *roles;          /* keys of the roles that `previous` is known to have in `ns` */
     struct tt_str ns;              /* being compared; "" for the cluster scope */
+    size_t stack_count;            /* Stacks whose revisions were compared */
     bool is_raised;                /* the writer has an additional permission in `ns` */
 };
 
@@ -93,6 +103,13 @@ static bool overrides_stacks(yyjson_mut_val *manifest)
     return has_stacks && yyjson_mut_obj_get(spec, "overrides") != NULL;
 }
 
+/* Reports whether the resource may adopt a Stack, whose revisions no inventory leads to yet. */
+static bool adopts_stack(yyjson_mut_val *resource)
+{
+    return yyjson_mut_is_true(yyjson_mut_obj_get(resource, "adopt")) &&
+           tt_str_eq_c(tt_json_mut_get_text(resource, "object.kind"), "Stack");
+}
+
 /* Compares the namespaces of a manifest and of its resources, including disabled ones. Returns
  * false if the manifest can reach any namespace. The document depth limit bounds the recursion. */
 static bool compare_manifest(struct comparison *comparison, yyjson_mut_val *manifest)
@@ -105,15 +122,16 @@ static bool compare_manifest(struct comparison *comparison, yyjson_mut_val *mani
     yyjson_mut_arr_iter resources =
         yyjson_mut_arr_iter_with(tt_json_mut_get(manifest, "spec.resources"));
     for (yyjson_mut_val *resource; (resource = yyjson_mut_arr_iter_next(&resources)) != NULL;) {
-        if (!compare_manifest(comparison, yyjson_mut_obj_get(resource, "object"))) {
+        if (adopts_stack(resource) ||
+            !compare_manifest(comparison, yyjson_mut_obj_get(resource, "object"))) {
             return false;
         }
     }
     return true;
 }
 
-static bool compare_revision(struct comparison *comparison, const struct tt_item *item,
-                             struct tt_arena *scratch)
+static bool compare_stored(struct comparison *comparison, const struct tt_item *item,
+                           struct tt_arena *scratch)
 {
     const struct tt_admission *admission = comparison->previous;
     struct tt_str text;
@@ -130,13 +148,9 @@ static bool compare_revision(struct comparison *comparison, const struct tt_item
 
 /* Compares the namespaces of the revisions that a rollback could restore under the new author.
  * Returns false if they can reach any namespace, or cannot all be read into `scratch`. */
-static bool compare_revisions(struct comparison *comparison, const struct tt_object *object,
+static bool compare_revisions(struct comparison *comparison, struct tt_object_ref ref,
                               struct tt_arena *scratch)
 {
-    if (!tt_str_eq_c(object->kind->kind, "Stack")) {
-        return true;
-    }
-    struct tt_object_ref ref = admission_ref(object);
     ref.resource = TT_STR("stackrevisions");
     struct tt_str key = admission_key(comparison->previous, &ref);
     /* Their names are STACK-GENERATION, and ':' follows '9'. */
@@ -149,7 +163,39 @@ static bool compare_revisions(struct comparison *comparison, const struct tt_obj
     for (const struct tt_item *item; ok && (item = tt_scan_next(scan)) != NULL;) {
         uint64_t generation;
         if (tt_str_to_u64(tt_str_skip(item->key, key.len + 1), &generation)) {
-            ok = ++count <= REVISIONS_MAX && compare_revision(comparison, item, scratch);
+            ok = ++count <= REVISIONS_MAX && compare_stored(comparison, item, scratch);
+        }
+    }
+    return ok;
+}
+
+static bool is_stack(const struct tt_object_ref *ref)
+{
+    return tt_str_eq_c(ref->group, TT_STACK_GROUP) && tt_str_eq_c(ref->resource, TT_STACK_PLURAL);
+}
+
+/* Compares the revisions of a Stack and of the nested Stacks, which inherit its identity. A nested
+ * Stack's stored spec counts too, because it can still become a revision. Returns false like
+ * compare_revisions. STACKS_MAX bounds the recursion. */
+static bool compare_history(struct comparison *comparison, const struct tt_object_ref *stack,
+                            struct tt_arena *scratch)
+{
+    struct tt_admission *admission = comparison->previous;
+    const struct tt_stack_id id = {stack->ns, stack->name};
+    struct tt_inventory rows = {0};
+    bool ok = ++comparison->stack_count <= STACKS_MAX &&
+              compare_revisions(comparison, *stack, scratch) &&
+              tt_inventory_read(admission->version, scratch, &id, &rows, NULL) == TT_OK;
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct tt_object_ref *ref = &rows.items[i].ref;
+        if (admission->scanned_size != NULL) {
+            *admission->scanned_size += rows.items[i].item->value.bytes.len;
+        }
+        if (ok && is_stack(ref)) {
+            const struct tt_item *item =
+                tt_version_get(admission->version, admission_key(admission, ref));
+            ok = (item == NULL || compare_stored(comparison, item, scratch)) &&
+                 compare_history(comparison, ref, scratch);
         }
     }
     return ok;
@@ -166,9 +212,11 @@ static int compare(const struct tt_subject *writer, struct tt_admission *previou
                                     .ns = TT_STR(""),
                                     .is_raised = !tt_auth_uses_rbac(writer)};
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    const struct tt_object_ref ref = admission_ref(object);
+    tt_arena_hold_secret(scratch);
     compare_scope(&comparison, TT_STR(""));
     int r = object->kind->namespaced && compare_manifest(&comparison, object->root) &&
-                    compare_revisions(&comparison, object, scratch)
+                    (!is_stack(&ref) || compare_history(&comparison, &ref, scratch))
                 ? TT_OK
                 : admission_each(previous, &all, compare_namespace, &comparison, err);
     tt_map_free(comparison.namespaces);
@@ -183,6 +231,24 @@ static int compare(const struct tt_subject *writer, struct tt_admission *previou
                    TT_STR_ARG(comparison.ns));
 }
 
+/* Copies a plugin's message, which can quote the author's spec, so that it cannot imitate the
+ * advice that follows. Omits quoted text other than a single word, and masks parentheses, control
+ * characters and shell syntax. */
+static void sanitize_cause(const char *cause, char ret_text[CAUSE_SIZE_MAX])
+{
+    const char *first = strchr(cause, '"'), *last = strrchr(cause, '"');
+    TT_AUTO_FREE char *text = first != NULL && memchr(first, ' ', (size_t)(last - first)) != NULL
+                                  ? tt_xasprintf("%.*s\"...%s", (int)(first - cause), cause, last)
+                                  : tt_xasprintf("%s", cause);
+    size_t size = 0;
+    for (; size < CAUSE_SIZE_MAX - 1 && text[size] != '\0'; size++) {
+        bool is_safe =
+            isalnum((unsigned char)text[size]) || strchr(" \"'*,-./:[]_", text[size]) != NULL;
+        ret_text[size] = (char)(is_safe ? text[size] : '?');
+    }
+    ret_text[size] = '\0';
+}
+
 /* Authorizes an administrator's update for the previous author, and restores that author. */
 static int keep_author(struct tt_admission *writer, struct tt_admission *previous,
                        struct tt_object *object, const struct tt_object *old, struct tt_err *err)
@@ -194,9 +260,11 @@ static int keep_author(struct tt_admission *writer, struct tt_admission *previou
     tt_err_init(&why);
     int r = admission_chain_update(previous, object, old, &why);
     if (r != TT_OK) {
+        char cause[CAUSE_SIZE_MAX];
+        sanitize_cause(tt_err_cause(&why), cause);
         return TT_FAIL(err, r, "%s runs as \"%.*s\", who may not make this change (%s)",
                        admission_title(object, writer->arena), TT_STR_ARG(previous->subject->user),
-                       tt_err_cause(&why));
+                       cause);
     }
     r = admission_keep_field(object, old, "status.author", err);
     (void)tt_json_remove_path(object->root, "status.author.stack"); /* no Stack wrote this spec */
@@ -357,10 +425,12 @@ int admission_check_takeover(struct tt_admission *admission, struct tt_object *o
     if (r != TT_OK || !tt_str_starts(value, tt_json_mut_get_text(old->root, "metadata.uid"))) {
         return r;
     }
-    if (writer_of(admission) == NULL) { /* a Stack would revert the replacement without end */
+    /* The object's author could supply the token, for example in the input of a workflow. */
+    if (admission->subject == NULL &&
+        (admission->deputy == NULL || !admission->deputy->may_take_over)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
-                       "a controller may not set " TT_REAUTHORIZE_ANNOTATION
-                       " to the object's UID");
+                       "a workflow or controller may not take an object over: omit the "
+                       "annotation " TT_REAUTHORIZE_ANNOTATION);
     }
     /* A stored token would turn the next takeover into a no-op, and one for a future generation
      * could reach an exported manifest. */

@@ -11,7 +11,7 @@
 /* Checks an update after the plugins have run. If they have replaced the identity of `old` with a
  * more privileged writer who has not sent tt_takeover_token, restores the author for a cluster
  * administrator or an operational change, and otherwise rejects the update. Replaces a token with
- * a counter. */
+ * a counter. Rejects a controller's token unless its deputy has may_take_over. */
 int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 

@@ -47,7 +47,9 @@ static int bound_update(struct tt_admission *admission, struct tt_object *bound,
                         const struct tt_object *old, struct tt_err *err)
 {
     int r = admission_authorize_deputy(admission, old, authorize_bound, err);
-    return r != TT_OK ? r : bound_create(admission, bound, err);
+    return r != TT_OK || admission_keeps_author(admission, bound, old)
+               ? r
+               : bound_create(admission, bound, err);
 }
 
 const struct tt_admission_plugin admission_scaling_bound_plugin = {
