@@ -187,7 +187,7 @@ const struct ctl_command ctl_site_commands[] = {
                 "Site's labels no longer match a Placement.\n\n"
                 "The Placement's Ready condition shows the change and the command to run.\n\n"
                 "Examples:\n"
-                "  tuttictl site confirm shop-7 shop=5be1c0d9",
+                "  tuttictl site confirm shop-7 shop=5be1c0d97a3f42e688d10c5fb2947e31",
         .args_min = 2,
         .args_max = 2,
         .needs_session = true,

@@ -1,15 +1,13 @@
 #include "reconciler/sites/hold.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
-#include "base/crc32c.h"
 #include "base/map.h"
 #include "model/kinds/storage/stateful.h"
 #include "model/object/strategy.h"
 #include "model/stack/graph.h"
 
-enum { DISRUPTED_MAX = 10, SHARE = 4 };
+enum { DISRUPTED_MAX = 10, SHARE = 4, ROUNDS_MAX = 4 };
 
 static bool is_same_member(yyjson_val *before, yyjson_mut_val *now, const char *name)
 {
@@ -103,7 +101,8 @@ bool hold_deletes_data(const struct tt_kinds *kinds, yyjson_val *manifest)
 
 /* The differences between the inputs of two versions of a Stack's spec. */
 struct inputs {
-    struct tt_map *changed; /* owned; the names of the parameters that differ */
+    struct tt_map *changed;   /* owned; the names of the parameters that differ */
+    struct tt_map *resources; /* owned; the names of the resources that may differ */
     bool has_other_definitions, has_other_locals;
 };
 
@@ -139,36 +138,98 @@ static int reads_changed_input(void *ctx, struct tt_str reference, const struct 
     struct tt_str root = TT_STR(""), name;
     (void)path; /* any field may force a replacement */
     if (!tt_path_next(&reference, &root) || !tt_str_eq_c(root, "parameters")) {
-        return tt_str_eq_c(root, "locals") && inputs->has_other_locals;
+        return tt_str_eq_c(root, "locals") ? inputs->has_other_locals
+                                           : tt_map_get(inputs->resources, root) != NULL;
     }
     return inputs->has_other_definitions || !tt_path_next(&reference, &name) ||
            tt_map_get(inputs->changed, name) != NULL;
 }
 
-bool hold_changes_data(const struct tt_kinds *kinds, yyjson_val *before, yyjson_mut_val *now)
+/* Reports whether the manifest is a StatefulSet that may delete the claims of removed replicas. In
+ * a Stack, the policy can be an expression. */
+static bool deletes_scaled_claims(yyjson_mut_val *manifest)
 {
-    struct inputs inputs = {.changed = changed_parameters(yyjson_obj_get(before, "parameters"),
-                                                          yyjson_mut_obj_get(now, "parameters")),
-                            .has_other_definitions =
-                                !is_same_member(before, now, "parameterDefinitions")};
-    const struct tt_reference_visit visit = {reads_changed_input, &inputs};
-    struct tt_map *by_name = index_resources(now);
-    bool is_changed = false;
+    yyjson_mut_val *policy = tt_json_mut_get(manifest, "spec.persistentVolumeClaimRetentionPolicy");
+    struct tt_str action = tt_json_mut_get_text(policy, "whenScaled");
+    return yyjson_mut_is_str(policy) || (action.len > 0 && !tt_str_eq_c(action, "Retain"));
+}
+
+/* Adds the resources of `before` that differ from those in `by_name`, or that reference a changed
+ * input, to inputs->resources. Returns false if it adds none. */
+static bool propagate_changes(struct inputs *inputs, yyjson_val *before,
+                              const struct tt_map *by_name)
+{
+    const struct tt_reference_visit visit = {reads_changed_input, inputs};
+    bool has_added = false;
     yyjson_val *old;
     size_t index, count;
-    inputs.has_other_locals =
-        !is_same_member(before, now, "locals") ||
+    inputs->has_other_locals |=
         tt_references_each(NULL, yyjson_obj_get(before, "locals"), NULL, &visit) != 0;
     yyjson_arr_foreach(yyjson_obj_get(before, "resources"), index, count, old)
     {
-        yyjson_mut_val *resource = tt_map_get(by_name, tt_json_get_str(old, "name"));
-        is_changed = is_changed || (is_stateful_resource(kinds, old) &&
-                                    (resource == NULL || !tt_json_same(resource, old) ||
-                                     tt_references_each(NULL, old, NULL, &visit) != 0));
+        struct tt_str name = tt_json_get_str(old, "name");
+        yyjson_mut_val *resource = tt_map_get(by_name, name);
+        if (tt_map_get(inputs->resources, name) == NULL &&
+            (resource == NULL || !tt_json_same(resource, old) ||
+             tt_references_each(NULL, old, NULL, &visit) != 0)) {
+            TT_IGNORE(tt_map_set(inputs->resources, name, old, NULL)); /* has room for all */
+            has_added = true;
+        }
+    }
+    return has_added;
+}
+
+/* Compares two specs of a Stack. If a change still propagates after ROUNDS_MAX rounds, every
+ * resource counts as changed, which keeps the time linear. */
+static bool changes_stack_data(const struct tt_kinds *kinds, yyjson_val *before,
+                               yyjson_mut_val *now)
+{
+    yyjson_val *resources = yyjson_obj_get(before, "resources"), *old;
+    struct inputs inputs = {.changed = changed_parameters(yyjson_obj_get(before, "parameters"),
+                                                          yyjson_mut_obj_get(now, "parameters")),
+                            .resources = tt_map_new(yyjson_arr_size(resources) + 1, NULL),
+                            .has_other_definitions =
+                                !is_same_member(before, now, "parameterDefinitions"),
+                            .has_other_locals = !is_same_member(before, now, "locals")};
+    struct tt_map *by_name = index_resources(now);
+    bool is_propagating = true, is_changed = false;
+    size_t index, count;
+    for (int round = 0; is_propagating && round < ROUNDS_MAX; round++) {
+        is_propagating = propagate_changes(&inputs, before, by_name);
+    }
+    yyjson_arr_foreach(resources, index, count, old)
+    {
+        struct tt_str name = tt_json_get_str(old, "name");
+        is_changed |=
+            (is_propagating || tt_map_get(inputs.resources, name) != NULL) &&
+            (is_stateful_resource(kinds, old) ||
+             deletes_scaled_claims(yyjson_mut_obj_get(tt_map_get(by_name, name), "object")));
     }
     tt_map_free(by_name);
+    tt_map_free(inputs.resources);
     tt_map_free(inputs.changed);
     return is_changed;
+}
+
+bool hold_changes_data(const struct tt_kinds *kinds, yyjson_val *before, yyjson_mut_val *now)
+{
+    const struct tt_kind *kind = tt_kinds_kind(kinds, tt_json_get_str(before, "apiVersion"),
+                                               tt_json_get_str(before, "kind"));
+    struct tt_str built_in = kind != NULL && kind->defined_at == 0 ? kind->kind : TT_STR("");
+    yyjson_val *old = yyjson_obj_get(before, "spec");
+    yyjson_mut_val *spec = yyjson_mut_obj_get(now, "spec");
+    if (tt_str_eq_c(built_in, "Stack")) {
+        return changes_stack_data(kinds, old, spec);
+    }
+    if (tt_str_eq_c(built_in, "StatefulSet")) {
+        return deletes_scaled_claims(now) &&
+               (tt_json_mut_get_i64(spec, "replicas", 1) < tt_json_get_i64(old, "replicas", 1) ||
+                !is_same_member(old, spec, "ordinals"));
+    }
+    bool updates_in_place =
+        tt_str_eq_c(built_in, "PersistentVolumeClaim") || tt_str_eq_c(built_in, "StateMachine");
+    return !updates_in_place && tt_object_is_stateful(kind, before) &&
+           !is_same_member(before, now, "spec");
 }
 
 /* ---- confirmation ---- */
@@ -178,19 +239,14 @@ bool hold_is_mass(const struct hold *hold)
     return hold->disrupted > DISRUPTED_MAX && (uint64_t)hold->disrupted * SHARE > hold->total;
 }
 
-void hold_add(struct hold *hold, struct tt_str item)
-{
-    hold->checksum = tt_crc32c(hold->checksum, item.ptr, item.len);
-}
-
-void hold_add_resources(struct hold *hold, yyjson_mut_val *stack)
+static void write_resource_names(struct tt_buf *text, yyjson_mut_val *stack)
 {
     yyjson_mut_val *resource;
     size_t index, count;
     yyjson_mut_arr_foreach(tt_json_mut_get(stack, "spec.resources"), index, count, resource)
     {
-        hold_add(hold, tt_json_mut_get_str(resource, "name"));
-        hold_add(hold, TT_STR(" "));
+        tt_buf_str(text, tt_json_mut_get_str(resource, "name"));
+        tt_buf_char(text, ' ');
     }
 }
 
@@ -208,7 +264,7 @@ bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
     tt_buf_printf(&text, "%s/%.*s ", binding->resource, TT_STR_ARG(binding->name));
     if (object != NULL && tt_strategy_of(binding->group, binding->plural)->is_encrypted) {
-        hold_add_resources(hold, object);
+        write_resource_names(&text, object);
         hold_write_generation(&text, binding->stored_stack != NULL ? binding->stored_stack
                                                                    : binding->source);
         hold_write_generation(&text, placement); /* for its overrides */
@@ -218,13 +274,13 @@ bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
     if (!tt_buf_ok(&text)) {
         return false;
     }
-    hold_add(hold, tt_buf_view(&text));
+    sites_digest_add(&hold->checksum, tt_buf_view(&text));
     return true;
 }
 
 void hold_evaluate(struct hold *hold, struct tt_str confirmed)
 {
-    (void)snprintf(hold->code, sizeof hold->code, "%08" PRIx32, hold->checksum);
+    sites_digest_format(&hold->checksum, hold->code);
     hold->is_withdrawal_held = !tt_str_eq_c(confirmed, hold->code);
     hold->is_held = hold->is_withdrawal_held && hold_is_mass(hold);
 }

@@ -22,18 +22,17 @@
 
 struct tt_item;
 
-enum { HOLD_CODE_SIZE = 9 };
 struct hold {
-    struct tt_str site;           /* the site's name; borrowed */
-    uint32_t total;               /* the namespace's workloads at the site */
-    uint32_t disrupted;           /* those to be deleted, stopped or replaced */
-    uint32_t checksum;            /* of the desired state; computed only if needed */
-    char code[HOLD_CODE_SIZE];    /* the checksum as text */
-    bool is_held;                 /* nothing is changed in this pass */
-    bool is_withdrawal_held;      /* indirect deletions wait */
-    const char *indirect;         /* a Delivery whose change needs confirmation, or NULL */
-    const struct tt_item *source; /* the hub object of a withdrawn `indirect`, or NULL */
-    bool keeps_dependencies;      /* the update of a workload may wait for its wave */
+    struct tt_str site;                /* the site's name; borrowed */
+    uint32_t total;                    /* the namespace's workloads at the site */
+    uint32_t disrupted;                /* those to be deleted, stopped or replaced */
+    struct sites_digest checksum;      /* of the desired state; computed only if needed */
+    char code[SITES_DIGEST_TEXT_SIZE]; /* the checksum as text */
+    bool is_held;                      /* nothing is changed in this pass */
+    bool is_withdrawal_held;           /* indirect deletions wait */
+    const char *indirect;              /* a Delivery whose change needs confirmation, or NULL */
+    const struct tt_item *source;      /* the hub object of a withdrawn `indirect`, or NULL */
+    bool keeps_dependencies;           /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
  * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove
@@ -41,19 +40,14 @@ struct hold {
 bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether withdrawing the manifest may delete data that the hub cannot restore. */
 bool hold_deletes_data(const struct tt_kinds *kinds, yyjson_val *manifest);
-/* Reports whether updating a Stack's spec from `before` to `now` may delete or replace a stateful
- * resource: the resource differs, or a parameter or local that it references does. */
+/* Reports whether updating a manifest from `before` to `now` may delete data by scaling down or
+ * replacing something. In a Stack, it may if a stateful resource differs, or anything that the
+ * resource references does. */
 bool hold_changes_data(const struct tt_kinds *kinds, yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
  * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of
  * them. */
 bool hold_is_mass(const struct hold *hold);
-/* Adds an item of a site's desired state to hold->checksum, with which a user confirms a mass
- * change. The order of the items matters. */
-void hold_add(struct hold *hold, struct tt_str item);
-/* Adds the names of a Stack's resources to hold->checksum, with which a user confirms a mass
- * change. The rest of the Stack is omitted because it may be secret and the checksum is public. */
-void hold_add_resources(struct hold *hold, yyjson_mut_val *stack);
 /* Adds a binding's type, name and manifest, if it has one, to hold->checksum. The checksum is
  * public, so it excludes the content of encrypted kinds, such as Secrets and Stacks. In its place,
  * it has a Stack's resource names and the generations of the Stack and of `placement`, the

@@ -2,23 +2,24 @@
  * object, if any, and placement_binding.overrides. It is omitted if there is neither. */
 #include "reconciler/sites/indirect.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "model/stack/graph.h"
 
 #define ORIGIN      "site.tutti.dev/origin"
 #define ANNOTATIONS "metadata.annotations"
-enum { ORIGIN_SIZE = TT_PLACED_NAME_SIZE + HOLD_CODE_SIZE + 1 };
+enum { ORIGIN_SIZE = TT_PLACED_NAME_SIZE + SITES_DIGEST_TEXT_SIZE + 1 };
 
 static struct tt_str format_origin(const struct placement_binding *binding, char text[ORIGIN_SIZE])
 {
-    if (binding->stored_stack == NULL && binding->overrides == 0) {
+    char overrides[SITES_DIGEST_TEXT_SIZE] = "00000000"; /* none */
+    if (!sites_digest_is_empty(&binding->overrides)) {
+        sites_digest_format(&binding->overrides, overrides);
+    } else if (binding->stored_stack == NULL) {
         return TT_STR("");
     }
-    (void)snprintf(text, ORIGIN_SIZE, "%.*s/%08" PRIx32, /* fits */
-                   TT_STR_ARG(tt_json_get_str(binding->stored_stack, "metadata.name")),
-                   binding->overrides);
+    (void)snprintf(text, ORIGIN_SIZE, "%.*s/%s", /* fits */
+                   TT_STR_ARG(tt_json_get_str(binding->stored_stack, "metadata.name")), overrides);
     return tt_str_c(text);
 }
 

@@ -16,9 +16,9 @@
  * all namespaces share the thread. */
 #include "reconciler/sites/placement_decide.h"
 
-#include "base/crc32c.h"
 #include "base/intmath.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/kinds/storage/stateful.h"
 #include "model/object/selector.h"
 #include "model/patch/strategic.h"
 #include "reconciler/sites/dependencies.h"
@@ -168,20 +168,19 @@ static int apply_override(struct decider *decider, yyjson_val *change, yyjson_va
                : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }
 
-/* Adds an override of a Stack to binding->overrides. */
+/* Adds an override to binding->overrides. */
 static void record_override(struct placement_binding *binding, yyjson_val *change)
 {
     yyjson_val *sites = yyjson_obj_get(change, "sites");
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_JSON_SIZE_MAX);
-    if (strcmp(binding->resource, "stacks") != 0) {
+    if (tt_resource_is_disposable(binding->group, binding->plural)) {
         return;
     }
-    tt_buf_char(&text, ' ');
     if (sites != NULL) {
         tt_json_write(&text, sites);
     }
-    binding->overrides = tt_crc32c(binding->overrides, text.ptr, text.len);
+    sites_digest_add(&binding->overrides, tt_buf_view(&text));
 }
 
 static int override(struct decider *decider, yyjson_val *site, yyjson_val *workload,

@@ -246,13 +246,12 @@ static bool is_moved(const struct placement_binding *binding)
     return binding->is_lost && binding->object != NULL;
 }
 
-/* Reports whether the Delivery already matches the binding. */
+/* Reports whether the Delivery's spec already matches the binding. */
 static bool is_delivered(const struct tt_view *view, const struct placement_binding *binding,
                          yyjson_mut_val *desired)
 {
     yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
-           (binding->primary != NULL || indirect_has_origin(binding, view->root)) &&
            (local == sent || tt_json_iequal(local, sent)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
            placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
@@ -406,6 +405,13 @@ static bool has_ready_needs(const struct placement_pass *run,
     return true;
 }
 
+/* Reports whether a workload that had failed over runs at the binding's site again. */
+static bool has_returned(const struct placement_binding *binding, const struct tt_view *delivery)
+{
+    return binding->object != NULL && !binding->is_lost &&
+           yyjson_is_true(tt_json_get(delivery->root, "spec.moved"));
+}
+
 /* Compares a binding with its Delivery, and updates the tally and the site's hold. */
 static int compare_delivery(struct placement_pass *run, size_t at, struct delivery *delivery,
                             struct tt_err *err)
@@ -435,11 +441,12 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
     if (binding->primary != NULL) {
         return TT_OK;
     }
-    if (state != SETTLED_NOT && binding->object == NULL) {
+    if (is_same && !indirect_has_origin(binding, view->root)) {
+        run->results[at] = OUT_OF_DATE; /* only an annotation, which the site ignores */
+    } else if (state != SETTLED_NOT && binding->object == NULL) {
         settled_record(run->settled, run->locations[at].key, state, run->pass->version);
     }
-    if (binding->object != NULL && !binding->is_lost &&
-        yyjson_is_true(tt_json_get(view->root, "spec.moved"))) {
+    if (has_returned(binding, view)) {
         r = tt_map_set(run->returned, delivery->ref.name, run, err);
     }
     if (!is_same) {

@@ -53,11 +53,10 @@ void placement_record_update(struct placement_pass *run, size_t at, const struct
     count_disrupted(run, binding, delivery);
     keep_dependencies(run, binding, delivery);
     if (delivery->item != NULL && binding->object != NULL &&
-        strcmp(binding->resource, "stacks") == 0 &&
         run->tallies[binding->placement].paused == NULL &&
         !indirect_has_origin(binding, delivery->root) &&
-        hold_changes_data(run->pass->kinds, tt_json_get(delivery->root, "spec.object.spec"),
-                          yyjson_mut_obj_get(binding->object, "spec"))) {
+        hold_changes_data(run->pass->kinds, tt_json_get(delivery->root, "spec.object"),
+                          binding->object)) {
         run->results[at] = DELETES_DATA;
         hold->indirect = run->locations[at].ref.name.ptr;
     }
@@ -271,7 +270,7 @@ static int compute_selection_checksum(const struct placement_pass *run, const st
     if (!tt_buf_ok(&text)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    hold_add(hold, tt_buf_view(&text));
+    sites_digest_add(&hold->checksum, tt_buf_view(&text));
     return TT_OK;
 }
 

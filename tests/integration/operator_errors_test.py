@@ -12,6 +12,7 @@ from deputy import CRDS, SITE, DeputyTest, config_map, named, stack
 
 HOSTS = "/apis/network.tutti.dev/v1/virtualhosts"
 POOLS = "/apis/network.tutti.dev/v1/addresspools"
+SAME_CRC = ("oqrgzuqff", "jshrytitw")  # a CRC-32C collision
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 CONTAINERS = [{"name": "c", "image": "none"}]
 
@@ -293,7 +294,7 @@ class OperatorErrors(DeputyTest):
         self.call("POST", placements, named("web", spec={"selector": {}, "sites": {}}))
         self.call("PATCH", site, {"metadata": {"labels": {"kind": None}}})
         token = wait_for("the hold", lambda: re.search(
-            rf"{self.ns}=\w{{8}}", str(self.status(f"{placements}/all"))))[0]  # fmt: skip
+            rf"{self.ns}=\w+", str(self.status(f"{placements}/all"))))[0]  # fmt: skip
         self.call("POST", self.path("apps", "deployments"),
                   named("web", spec={**workload(), "replicas": 0}))
         wait_for("the Delivery", lambda: len(self.placed()) == 2)
@@ -382,6 +383,71 @@ class OperatorErrors(DeputyTest):
         wait_for("the claim", lambda: len(self.placed()) == 2)
         self.call("PATCH", f"{self.stacks}/db", {"spec": {"resources": [config_map("config")]}})
         wait_for("the direct removal", lambda: len(self.placed()) == 1)
+
+    def check_override(self, kind, spec, marker):
+        """Checks that a label selects the override only after a confirmation."""
+        site = self.place(1, kinds=[kind], overrides=[
+            {"sites": {"matchLabels": {"small": "yes"}}, "spec": spec}])  # fmt: skip
+        self.call("PATCH", site, {"metadata": {"labels": {"small": "yes"}}})
+        self.cluster.ctl(*self.wait_held(lambda: marker not in str(self.placed())))
+        wait_for("the confirmed change", lambda: marker in str(self.placed()))
+
+    def create_database(self):
+        self.call("POST", self.path("apps", "statefulsets"), named("db", spec={
+            **workload(), "replicas": 3,
+            "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}))  # fmt: skip
+
+    def test_override_keeps_replicas(self):
+        self.create_database()
+        self.check_override("StatefulSet", {"replicas": 2}, "'replicas': 2")
+
+    def test_override_scales_up(self):
+        self.create_database()
+        site = self.place(1, kinds=["StatefulSet"], overrides=[
+            {"sites": {"matchLabels": {"region": "north"}}, "spec": {"replicas": 2}}])  # fmt: skip
+        self.call("PATCH", site, {"metadata": {"labels": {"region": None}}})
+        wait_for("the update", lambda: "'replicas': 3" in str(self.placed()))
+
+    def test_override_keeps_events(self):
+        self.call("POST", self.path("events.tutti.dev", "topics"), named("orders", spec={}))
+        self.check_override("Topic", {"retention": "1h"}, "'1h'")
+
+    def test_override_keeps_referencing_data(self):
+        data = claim_resource()
+        data["object"]["spec"] = data["object"]["spec"] | {"storageClassName": "${config.data.v}"}
+        config = resource("config", "v1", "ConfigMap", data={"v": "${parameters.disk}"})
+        self.call("POST", self.stacks,
+                  stack("db", data, config, suspend=True, parameters={"disk": "ssd"}))
+        self.check_override("Stack", {"parameters": {"disk": "hdd"}}, "'hdd'")
+
+    def test_colliding_selectors_keep_data(self):
+        first, second = SAME_CRC
+        data = {**claim_resource(), "when": "${parameters.disk != 'none'}"}
+        self.call("POST", self.stacks, stack("db", data, suspend=True, parameters={"disk": "ssd"}))
+        site = self.place(1, kinds=["Stack"], overrides=[
+            {"sites": {"matchLabels": {key: "yes"}},
+             "spec": {"parameters": {"disk": disk}}}
+            for key, disk in ((first, "ssd"), (second, "none"))])  # fmt: skip
+        self.call("PATCH", site, {"metadata": {"labels": {first: "yes"}}})
+        wait_for("the origin", lambda: "annotations" in self.placed()[0]["metadata"])
+        self.call("PATCH", site, {"metadata": {"labels": {first: None, second: "yes"}}})
+        self.wait_held(lambda: "'ssd'" in str(self.placed()))
+
+    def test_colliding_changes_have_different_codes(self):
+        for i in range(11):
+            self.call("POST", self.path("apps", "deployments"),
+                      named(f"w{i}", spec={**workload(), "replicas": 0}))
+        self.place(11)
+        path = f"{self.path(SITE, 'placements')}/all"
+
+        def message_for(value):
+            spec = {"template": {"metadata": {"annotations": {"a": value}}}}
+            patch = {"spec": {"overrides": [{"sites": {}, "spec": spec}]}}
+            latest = self.call("PATCH", path, patch)["metadata"]["generation"]
+            wait_for("the status", lambda: self.status(path).get("observedGeneration") == latest)
+            return self.wait_reason(path, "Held")
+
+        self.assertNotEqual(*map(message_for, SAME_CRC))
 
     def test_confirmation_needs_no_placement(self):
         for i in range(11):

@@ -105,7 +105,7 @@ static inline void include_stacks(struct tt_object *placement)
 
 /* ---- mass changes ---- */
 
-enum { MANY = 11, TOKEN_SIZE = 9 };
+enum { MANY = 11, TOKEN_SIZE = 33 };
 
 static inline void add_many(struct world *world)
 {

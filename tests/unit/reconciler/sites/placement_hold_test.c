@@ -88,6 +88,24 @@ static void confirmation_does_not_cover_other_overrides(void **state)
     confirm_and_check(world, "\"none\"");
 }
 
+static void set_crc_origin(struct tt_object *object)
+{
+    assert_true(tt_json_put_str(object->doc, tt_json_mut_get(object->root, "metadata.annotations"),
+                                TT_STR("site.tutti.dev/origin"), TT_STR("/5be1c0d9")));
+}
+
+static void outdated_origin_causes_no_redelivery(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, ALL, override_with_none);
+    add_stacks(world);
+    world_edit(world, delivery("shop.stacks.s00"), set_crc_origin);
+    settle(world);
+    check(world, delivery("shop.stacks.s00"), "metadata.annotations",
+          "{\"site.tutti.dev/origin\":\"/877ca293faab8c8a0103654232710efa\"}");
+    check(world, delivery("shop.stacks.s00"), "metadata.generation", "1");
+}
+
 static void select_nothing(struct tt_object *placement)
 {
     assert_true(tt_json_set_str(placement->doc, placement->root, "spec.selector.matchLabels.a",
@@ -157,6 +175,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(confirmation_does_not_cover_other_parameters),
         TEST(confirmation_does_not_cover_other_overrides),
+        TEST(outdated_origin_causes_no_redelivery),
         TEST(repeated_removal_needs_a_new_confirmation),
         TEST(stateless_workloads_follow_the_labels),
         TEST(held_withdrawal_allows_deliveries_and_deletion),
