@@ -86,7 +86,11 @@ static void adjust(struct trial *trial, const struct pod_info *pod, int sign)
         trial->removed = tt_map_new(NAMESPACES_MAX, NULL);
     }
     intptr_t before = (intptr_t)tt_map_get(trial->removed, pod->ns), after = before - sign;
-    TT_IGNORE(tt_map_set(trial->removed, pod->ns, (void *)after, NULL)); /* it has room for all */
+    if (after == 0) {
+        (void)tt_map_remove(trial->removed, pod->ns); /* a map cannot store NULL */
+    } else {
+        TT_IGNORE(tt_map_set(trial->removed, pod->ns, (void *)after, NULL)); /* has room for all */
+    }
     if (before <= excess && after <= excess) {
         trial->used.pods -= sign * pod->requests.pods;
     }

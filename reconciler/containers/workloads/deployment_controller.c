@@ -738,7 +738,9 @@ static int reconcile_deployment(struct tt_controller *self, struct tt_pass *pass
                                 const struct tt_view *view, struct tt_err *err)
 {
     struct deployment_pass *rec = tt_arena_alloc(pass->arena, sizeof *rec);
-    TT_ASSERT(rec != NULL); /* fits in an empty arena */
+    if (rec == NULL) {
+        return TT_TOO_LARGE(err, "the Deployment");
+    }
     memset(rec, 0, sizeof *rec);
     rec->pass = pass;
     rec->controller = self;

@@ -241,6 +241,17 @@ static void victims_free_a_slot_despite_excess_pods(void **state)
     assert_int_equal(grace_of(*state, "p104"), 30);
 }
 
+static void excess_pods_can_all_be_reprieved(void **state)
+{
+    add_pods(*state, 101, "");
+    add_pod(*state, "slow", HALF, SLOW);
+    preempt_from(*state, "prod");
+    assert_int_equal(grace_of(*state, "p100"), -1);
+    assert_int_equal(grace_of(*state, "slow"), 30);
+    advance(*state, 100);
+    assert_true(is_bound(*state));
+}
+
 static void terminating_victim_frees_a_slot_of_its_namespace(void **state)
 {
     world_create(
@@ -400,6 +411,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(daemonset_yields_only_the_reserved_node, setup, teardown),
         cmocka_unit_test_setup_teardown(terminating_victim_frees_a_slot_of_its_namespace, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(excess_pods_can_all_be_reprieved, setup, teardown),
         cmocka_unit_test_setup_teardown(batches_do_not_wait_for_each_other, setup, teardown),
         cmocka_unit_test_setup_teardown(victims_free_a_slot_despite_excess_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(victim_that_always_conflicts_is_force_deleted, setup,
