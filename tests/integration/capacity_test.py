@@ -6,6 +6,7 @@ Usage: capacity_test.py [--seed N] [unittest arguments]
 import http.server
 import json
 import re
+import subprocess
 import threading
 import time
 import unittest
@@ -416,6 +417,32 @@ class Capacity(unittest.TestCase):
                               codes=(200, 404))  # an election may repeat the request
             self.cluster.wait_equal()
             self.create(f"{NAMESPACES}/default/configmaps", "fits")
+
+    def test_server_without_headroom_takes_turns_and_reports_it(self):
+        # The kernel does not enforce this limit, so it can be less than the server uses.
+        script = ("mount -t tmpfs none $0 && mkdir $0/memory && echo 4194304 | "
+                  'tee $0/memory.max >$0/memory/memory.limit_in_bytes && exec "$@"')
+        wrapper = ["unshare", "--mount", "sh", "-c", script, "/sys/fs/cgroup"]
+        if subprocess.run([*wrapper, "true"], capture_output=True, check=False).returncode != 0:
+            self.skipTest("cannot create a mount namespace")
+        self.cluster = Cluster(count=1, options=["--store-limit", "1Gi"])
+        self.cluster.enter = wrapper
+        path = "/apis/apps/v1/namespaces/default/replicasets"
+        spec = replica_set(2, "")
+        spec["template"]["spec"]["containers"][0]["args"] = [""] * 100_000
+        names = []
+
+        def has_waited():
+            for _ in range(3):  # the later requests overlap with the controller's passes
+                names.append(f"r{len(names)}")
+                self.create(path, names[-1], spec=spec)
+            return metric(self.cluster.leader(), "tutti_memory_waits_total")
+
+        with self.cluster:
+            wait_for("a thread waits for its turn", has_waited)
+            wait_for("the last ReplicaSet has its pods", lambda: self.cluster.call(
+                "GET", f"{path}/{names[-1]}")["status"].get("replicas") == 2)
+            self.assertIn("s1 is low on memory", self.cluster.ctl("doctor", code=2))
 
 
 if __name__ == "__main__":

@@ -199,6 +199,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lacks audit records and cannot fetch them."
+      - alert: TuttiMemoryLow
+        expr: min_over_time(tutti_memory_headroom_bytes[5m]) == 0 or increase(tutti_memory_waits_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is low on memory and is shedding load."
       - alert: TuttiStoreFilling
         expr: max by (job) (tutti_store_usage_bytes / tutti_store_limit_bytes) > 0.8
         for: 5m

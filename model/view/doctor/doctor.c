@@ -179,6 +179,15 @@ static void check_store(struct findings *findings, struct tt_str metrics)
     check_namespaces(findings, metrics);
 }
 
+static void check_memory(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    /* A server of an earlier release has no such sample. */
+    if (tt_str_find_str(metrics, TT_STR("\ntutti_memory_headroom_bytes 0\n")) >= 0) {
+        add_finding(findings, "%.*s is low on memory and is shedding load", TT_STR_ARG(name));
+        add_hint(findings, "docs/ops/capacity.md, \"When memory is low\"");
+    }
+}
+
 static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)
 {
     uint64_t expiry_s = renamed_sample(metrics, "tutti_ca_expiration_timestamp_seconds",
@@ -310,6 +319,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     check_store(findings, metrics);
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);
+    check_memory(findings, name, metrics);
     check_clock(findings, name, metrics);
     check_backups(findings, name, metrics);
     check_encryption_key(findings, name, metrics);

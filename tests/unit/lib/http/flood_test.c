@@ -3,6 +3,7 @@
 #include <nghttp2/nghttp2.h>
 #include <time.h>
 
+#include "base/headroom.h"
 #include "lib/http/retained.h"
 #include "tests/unit/lib/http/raw.h"
 #include "tests/unit/lib/http/web_call.h"
@@ -511,6 +512,122 @@ static void repeated_trailers_end_the_connection(void **state)
     web_down(&web);
 }
 
+static void queued_frames_count_against_the_tenant(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    struct tt_buf frames;
+    const struct tt_http_limits limits = {.retained_max = 16 << 10, .header_timeout_ms = 600000};
+    web_up(&web, &limits);
+    evil_connect(&web, &raw, &frames);
+    for (uint32_t i = 0; i < 1000; i++) { /* one TLS record; each refusal queues a frame */
+        put_frame(&frames, F_HEADERS, END_HEADERS, 2 * i + 1, tt_str(get_root, sizeof get_root));
+    }
+    raw_send(&raw, tt_buf_view(&frames));
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
+    raw_end(&web, &raw);
+    tt_buf_fini(&frames);
+    honest_client_is_served(&web);
+    web_down(&web);
+}
+
+static void open_stream(struct web *web, struct raw *raw)
+{
+    raw_connect(web, raw, web->h1_tls);
+    raw_text(raw, "GET /stream HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_true(raw_wait(web, raw, " 200 OK", 1));
+}
+
+static void pooled_buffers_count_against_the_tenant(void **state)
+{
+    (void)state;
+    struct web web;
+    struct web_call wc;
+    struct raw raws[2];
+    const struct tt_http_limits limits = {.retained_max = 32 << 10};
+    web_open(&web, &limits);
+    web_exchange(&web, &wc, "POST", "/echo", tt_str(web.big, 16000));
+    open_stream(&web, &raws[0]); /* inherits both buffers of the echo */
+    raw_connect(&web, &raws[1], web.h1_tls);
+    raw_text(&raws[1], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_true(raw_wait(&web, &raws[1], "HTTP/1.1 429 ", 1));
+    raw_end(&web, &raws[0]);
+    raw_end(&web, &raws[1]);
+    web_close(&web, &wc);
+}
+
+static void low_memory_closes_only_the_large_connections(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw large, small;
+    struct tt_headroom *headroom = tt_headroom_new(UINT64_C(1) << 40);
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    open_stream(&web, &large);
+    tt_http_retain(web.held[0], 64 << 20);
+    open_stream(&web, &small);
+    tt_headroom_set_limit(headroom, 0);
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &large));
+    honest_client_is_served(&web);
+    assert_false(small.closed);
+    tt_http_retain(web.held[1], 8 << 20);
+    raw_end(&web, &large);
+    raw_connect(&web, &large, web.h1_tls);
+    raw_text(&large, "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_true(raw_wait(&web, &large, "HTTP/1.1 429 ", 1));
+    raw_end(&web, &large);
+    raw_end(&web, &small);
+    web_down(&web);
+    tt_headroom_free(headroom);
+}
+
+static void low_memory_closes_the_newest_connections(void **state)
+{
+    (void)state;
+    enum { KEPT = 128 };
+    struct web web;
+    struct raw raws[KEPT + 1];
+    struct tt_headroom *headroom = tt_headroom_new(UINT64_C(1) << 40);
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    for (size_t i = 0; i <= KEPT; i++) {
+        raw_connect(&web, &raws[i], web.h1_tls);
+        raw_text(&raws[i], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+        assert_true(raw_wait(&web, &raws[i], " 200 OK", 1));
+    }
+    tt_headroom_set_limit(headroom, 0);
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raws[KEPT]));
+    for (size_t i = 0; i <= KEPT; i++) {
+        assert_int_equal(raws[i].closed, i == KEPT);
+        raw_end(&web, &raws[i]);
+    }
+    web_down(&web);
+    tt_headroom_free(headroom);
+}
+
+static void further_connections_have_small_socket_buffers(void **state)
+{
+    (void)state;
+    enum { PART_SIZE = 16 << 10 };
+    struct web web;
+    struct raw raws[2];
+    struct tt_headroom *headroom = tt_headroom_new(0);
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    open_stream(&web, &raws[0]);
+    open_stream(&web, &raws[1]);
+    tt_tls_stream_pause(raws[1].stream, true);
+    const struct tt_http_part part = {tt_str(web.big, PART_SIZE), &web, web_release};
+    for (int turns = 0; turns < 500; turns++) {
+        TT_IGNORE(tt_http_stream_write(web.held[1], &part, 1)); /* fails once the backlog is full */
+        (void)uv_run(tt_loop_uv(web.fixture.loop), UV_RUN_NOWAIT);
+    }
+    assert_in_range(web.released * PART_SIZE, 1, 1 << 20); /* includes the client's buffer */
+    raw_end(&web, &raws[0]);
+    raw_end(&web, &raws[1]);
+    web_down(&web);
+    tt_headroom_free(headroom);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -527,6 +644,11 @@ int main(void)
         cmocka_unit_test(incomplete_request_times_out),
         cmocka_unit_test(unfinished_fields_count_toward_the_header_limit),
         cmocka_unit_test(body_bytes_of_a_client_are_limited),
+        cmocka_unit_test(queued_frames_count_against_the_tenant),
+        cmocka_unit_test(pooled_buffers_count_against_the_tenant),
+        cmocka_unit_test(low_memory_closes_only_the_large_connections),
+        cmocka_unit_test(low_memory_closes_the_newest_connections),
+        cmocka_unit_test(further_connections_have_small_socket_buffers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
