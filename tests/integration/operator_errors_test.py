@@ -218,7 +218,12 @@ class OperatorErrors(DeputyTest):
         for name, value, code in (("static", "other", 422), ("unset", "gold", 403)):
             patch = {"spec": {"storageClassName": value}}
             self.assertEqual(self.send("PATCH", f"{claims}/{name}", patch).code, code)
+        limit = "local.storageclass.storage.k8s.io/persistentvolumeclaims"
+        self.call("PATCH", f"{quotas}/q", {"spec": {"hard": {limit: "0"}}})
+        wait_for("the limit", lambda: limit in self.status(f"{quotas}/q")["used"])
         set_default("true")
+        wait_for("the Event", lambda: "exceeded quota" in str(self.items(f"{self.core}/events")))
+        self.call("DELETE", f"{quotas}/q")
         wait_for("the class", lambda: ["", "local"] == [
             claim["spec"].get("storageClassName") for claim in self.items(claims)])  # fmt: skip
 

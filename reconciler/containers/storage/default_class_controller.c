@@ -42,9 +42,15 @@ static int reconcile_claim(struct tt_controller *self, struct tt_pass *pass,
     if (r != TT_OK || name.len == 0 || (r = tt_pass_edit(pass, claim, &object, err)) != TT_OK) {
         return r;
     }
-    return tt_json_set_str(object.doc, object.root, "spec.storageClassName", name)
-               ? tt_pass_update_admitted(pass, claim, &object, err)
-               : TT_TOO_LARGE(err, "the claim");
+    r = tt_json_set_str(object.doc, object.root, "spec.storageClassName", name)
+            ? tt_pass_update_admitted(pass, claim, &object, err)
+            : TT_TOO_LARGE(err, "the claim");
+    if (r == TT_EFORBIDDEN || r == TT_EINVALID) {
+        tt_pass_event(pass, claim, TT_EVENT_WARNING, "FailedBinding",
+                      "cannot assign the default StorageClass %.*s: %s", TT_STR_ARG(name),
+                      tt_err_cause(err));
+    }
+    return r;
 }
 
 static const struct tt_controller declaration = {
