@@ -72,6 +72,7 @@ struct keyed_item {
     struct tt_str text;  /* the key, if it is a string */
     int64_t number;      /* the key, if is_number */
     bool is_number;
+    struct tt_str qualifier; /* the second list-map key, such as the protocol of a port, or "" */
 };
 struct keyed_list {
     struct keyed_item *items; /* owned */
@@ -98,27 +99,47 @@ static bool has_same_key(const struct keyed_item *a, const struct keyed_item *b)
                         : a->text.ptr != NULL && b->text.ptr != NULL && tt_str_eq(a->text, b->text);
 }
 
-/* Returns the list item that has the key of `like`, after skipping `skip` such items, or NULL. */
-static yyjson_mut_val *same_item(const struct keyed_list *list, const struct keyed_item *like,
-                                 size_t skip)
+/* Reads the items of the list `field`. Their merge key can repeat if the schema has a second
+ * list-map key, which is then a string. */
+static struct keyed_list read_items(yyjson_mut_val *arr, const struct tt_field *field)
 {
+    struct keyed_list list = read_keys(arr, field->merge_key);
+    const struct tt_field *second =
+        field->list_key_count > 1 ? tt_type_field(field->type->item, field->list_keys[1]) : NULL;
+    for (size_t i = 0; second != NULL && i < list.count; i++) {
+        struct tt_str text = tt_json_mut_str_of(tt_json_member(list.items[i].val, second->name));
+        list.items[i].qualifier = text.len > 0 ? text : tt_json_str_of(second->default_value);
+    }
+    return list;
+}
+
+static size_t count_same_key(const struct keyed_list *list, const struct keyed_item *like)
+{
+    size_t count = 0;
     for (size_t i = 0; i < list->count; i++) {
-        if (has_same_key(&list->items[i], like) && skip-- == 0) {
-            return list->items[i].val;
+        count += has_same_key(&list->items[i], like);
+    }
+    return count;
+}
+
+/* Returns the item of `list` that corresponds to `like`, an item of `desired`, or NULL. If the
+ * merge key repeats in either list, the qualifier must match too. Duplicates match in order. */
+static yyjson_mut_val *same_item(const struct keyed_list *list, const struct keyed_list *desired,
+                                 const struct keyed_item *like)
+{
+    bool is_unique = like->qualifier.len == 0 ||
+                     (count_same_key(list, like) == 1 && count_same_key(desired, like) == 1);
+    size_t skip = 0;
+    for (const struct keyed_item *item = desired->items; item != like; item++) {
+        skip += has_same_key(item, like) && tt_str_eq(item->qualifier, like->qualifier);
+    }
+    for (const struct keyed_item *item = list->items; item < list->items + list->count; item++) {
+        if (has_same_key(item, like) &&
+            (is_unique || tt_str_eq(item->qualifier, like->qualifier)) && skip-- == 0) {
+            return item->val;
         }
     }
     return NULL;
-}
-
-/* Counts the items before `like` in its list that have its key. A key can repeat, as with the ports
- * of two protocols, and such items are matched in order. */
-static size_t count_earlier(const struct keyed_list *list, const struct keyed_item *like)
-{
-    size_t count = 0;
-    for (const struct keyed_item *item = list->items; item != like; item++) {
-        count += has_same_key(item, like);
-    }
-    return count;
 }
 
 static void append(struct merge *m, yyjson_mut_val *arr, yyjson_mut_val *val)
@@ -170,7 +191,8 @@ static void merge_member(struct merge *m, const struct tt_field *field, const st
 }
 
 /* Reports whether `item` is a port that cannot be valid beside the ports with `names`. Ports merge
- * by number, but their names must be unique, and only a Service's sole port may be unnamed. */
+ * by number, but their names must be unique, and only a Service's sole port may be unnamed. The
+ * schema expresses neither rule. */
 static bool is_conflicting_port(const struct tt_type *type, const struct keyed_list *names,
                                 yyjson_mut_val *item)
 {
@@ -179,7 +201,10 @@ static bool is_conflicting_port(const struct tt_type *type, const struct keyed_l
         return false;
     }
     const struct keyed_item name = {.text = tt_json_mut_get_str(item, "name")};
-    return name.text.len > 0 ? same_item(names, &name, 0) != NULL : is_service && names->count > 0;
+    if (is_service && names->count > 0 && (name.text.len == 0 || names->items[0].text.len == 0)) {
+        return true;
+    }
+    return name.text.len > 0 && count_same_key(names, &name) > 0;
 }
 
 /* Merges lists by key. The manifest's items come first, in its order, followed by the items of
@@ -187,17 +212,16 @@ static bool is_conflicting_port(const struct tt_type *type, const struct keyed_l
 static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field,
                                    yyjson_mut_val *live, yyjson_mut_val *last, yyjson_mut_val *next)
 {
-    struct keyed_list stored = read_keys(live, field->merge_key);
-    struct keyed_list applied = read_keys(last, field->merge_key);
-    struct keyed_list desired = read_keys(next, field->merge_key);
+    struct keyed_list stored = read_items(live, field);
+    struct keyed_list applied = read_items(last, field);
+    struct keyed_list desired = read_items(next, field);
     yyjson_mut_val *result = yyjson_mut_arr(m->doc);
     for (size_t i = 0; i < desired.count; i++) {
         const struct keyed_item *item = &desired.items[i];
-        size_t skip = count_earlier(&desired, item);
-        yyjson_mut_val *current = same_item(&stored, item, skip);
+        yyjson_mut_val *current = same_item(&stored, &desired, item);
         yyjson_mut_val *merged = copy(m, current != NULL ? current : item->val);
         if (current != NULL && merged != NULL) {
-            yyjson_mut_val *const both[2] = {same_item(&applied, item, skip), item->val};
+            yyjson_mut_val *const both[2] = {same_item(&applied, &desired, item), item->val};
             merge_member(m, field, field->type->item, merged, both);
         }
         append(m, result, merged);
@@ -205,7 +229,7 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
     struct keyed_list names = read_keys(result, TT_STR("name"));
     for (size_t i = 0; i < stored.count; i++) {
         const struct keyed_item *item = &stored.items[i];
-        if (same_item(&desired, item, 0) == NULL && same_item(&applied, item, 0) == NULL &&
+        if (count_same_key(&desired, item) == 0 && count_same_key(&applied, item) == 0 &&
             !is_conflicting_port(field->type->item, &names, item->val)) {
             append(m, result, copy(m, item->val));
         }

@@ -213,6 +213,29 @@ class ApiVersions(unittest.TestCase):
         check("named", {"name": "http"}, {"name": "metrics", "port": 90})
         check("unnamed", {})
 
+    def check_port_repair(self, name, ports, *drifts):
+        service = manifest("v1", "Service", name, spec={"ports": ports})
+        self.apply(name, service)
+        url = path(service)
+        expected = self.get(url)["spec"]["ports"]
+        for drift in drifts:
+            self.call("PATCH", url, {"spec": {"ports": drift}}, MERGE)
+            wait_for("the repair", lambda: self.get(url)["spec"]["ports"] == expected)
+
+    def test_a_stack_repairs_ports_with_one_number(self):
+        tcp, udp = {"name": "tcp", "port": 53}, {"name": "udp", "port": 53, "protocol": "UDP"}
+        self.check_port_repair("dns", [tcp, udp], [{**tcp, "port": 54}, udp], [udp, tcp])
+
+    def test_a_stack_restores_an_unnamed_port(self):
+        self.check_port_repair("sole", [{"port": 80}], [{"name": "http", "port": 81}])
+
+    def test_a_workflow_cannot_write_a_request_only_kind(self):
+        review = manifest("authorization.k8s.io/v1", "LocalSubjectAccessReview", "a")
+        task = {"Type": "Task", "Resource": "object:create", "Parameters": review, "End": True}
+        spec = {"definition": json.dumps({"StartAt": "A", "States": {"A": task}})}
+        with self.assertRaisesRegex(AssertionError, "workflows cannot manage this kind"):
+            self.create(manifest("workflow.tutti.dev/v1", "StateMachine", "review", spec=spec))
+
     def check_workflow(self, build, part, field, name=None):
         task = {"Type": "Task", "Resource": "object:apply"}
         states = {
