@@ -458,16 +458,19 @@ class Plans(Base):
 
     def test_rollback_ignores_the_revisions_of_a_deleted_stack(self):
         path = f"{self.stacks}/s"
-        self.policy("keep", "plan.summary.delete == 0")
         self.call("POST", self.stacks, stack("s", config_map("a", {})), code=201)
         self.await_stack("s")
+        self.policy("keep", "false")  # stops the controller before it deletes the revisions
         finalizers = ["orphan", "infra.tutti.dev/resources", "example.com/hold"]
         self.call("PATCH", path, {"metadata": {"finalizers": finalizers}})
         self.call("DELETE", path)
+        self.await_stack("s", "PlanDenied")
         wait_for("orphaned revisions",
                  lambda: "orphan" not in self.call("GET", path)["metadata"]["finalizers"])
         self.call("PATCH", path, {"metadata": {"finalizers": None}})
         self.call("POST", self.stacks, stack("s", config_map("b", {})), code=201)
+        revision = self.call("GET", f"{self.stacks[:-1]}revisions/s-1")
+        self.assertNotIn("ownerReferences", revision["metadata"])
         self.cluster.ctl("rollback", "s", "-n", self.ns, "--to-revision", "1", code=None)
         self.assertEqual(self.call("GET", path)["metadata"]["generation"], 1)
 

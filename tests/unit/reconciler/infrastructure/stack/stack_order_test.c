@@ -251,9 +251,28 @@ static void denied_teardown_is_reported_during_its_backoff(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void invalid_stack_retries_until_its_kind_is_defined_again(void **state)
+{
+    struct world *world = *state;
+    char json[] = DEFINITION;
+    const struct tt_definition parts = {TT_STR("parts." TT_MANAGED_GROUP),
+                                        tt_str_c(double_quoted(json)), 3};
+    create(world, PART("a", "1"));
+    tt_registry_define(world->registry, &parts, 0, 2);
+    world->now_ms += 60000; /* consumes the resync of the ready Stack */
+    world_run(world);
+    assert_non_null(strstr(not_ready_reason(world), "unknown kind"));
+    tt_registry_define(world->registry, &parts, 1, 3);
+    world->now_ms += 60000;
+    world_run(world);
+    assert_string_equal(not_ready_reason(world), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(invalid_stack_retries_until_its_kind_is_defined_again,
+                                        setup, teardown),
         TEST(removed_dependent_in_a_module_is_deleted_first),
         TEST(removed_dependent_below_a_module_is_deleted_first),
         TEST(removed_chain_through_sibling_modules_is_deleted_in_reverse),
