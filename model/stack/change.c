@@ -545,8 +545,9 @@ static void reject_unowned(const struct tt_stack_world *world, struct tt_stack_c
     change->why =
         is_owned(world, change->stored)
             ? tt_arena_printf(world->arena,
-                              "%s belongs to the stack %.*s: remove it from that stack first "
-                              "(deletionPolicy: Retain keeps the object)",
+                              "%s belongs to the stack %.*s: to move it, apply that stack with "
+                              "deletionPolicy: Retain on the resource, then without the resource, "
+                              "and only then add it here with adopt: true",
                               kind, TT_STR_ARG(owner))
         : tt_is_placed(change->stored)
             ? tt_arena_printf(world->arena, "%s belongs to a hub: withdraw it there first", kind)

@@ -7,6 +7,17 @@ from cluster import run_tests, wait_for
 from deputy import DeputyTest, config_map, named, rule, stack
 
 
+def claim(name, storage_class="manual", **resource):
+    spec = {"storageClassName": storage_class, "accessModes": ["ReadWriteOnce"],
+            "resources": {"requests": {"storage": "1Gi"}}}  # fmt: skip
+    item = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": spec}
+    return {"name": name, "object": item, **resource}
+
+
+def nested(name, *resources, **spec):
+    return {"name": name, "object": stack(name, *resources, **spec)}
+
+
 class Safeguards(DeputyTest):
     def create(self, *resources, **spec):
         self.web = f"{self.stacks}/web"
@@ -67,6 +78,65 @@ class Safeguards(DeputyTest):
         wait_for("the repair", lambda: "dev/repair" not in self.send("GET", self.web).text)
         for name, value in {"listed-x": "1", "later": "2", "frozen": "2"}.items():
             self.assertEqual(self.call("GET", f"{self.maps}/{name}")["data"]["a"], value, name)
+
+    def claims(self):
+        """Returns the UIDs of the claims that are not being deleted, by name."""
+        items = self.call("GET", f"/api/v1/namespaces/{self.ns}/persistentvolumeclaims")["items"]
+        return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items
+                if "deletionTimestamp" not in item["metadata"]}  # fmt: skip
+
+    def wait_keeping(self, claims, name, text):
+        """Waits for `text` in the status of a Stack, and checks that `claims` remain."""
+
+        def is_reported():
+            found = text in str(self.status(f"{self.stacks}/{name}"))
+            self.assertLessEqual(claims.items(), self.claims().items())
+            return found
+
+        wait_for(f"{name} reports {text}", is_reported)
+
+    def test_referenced_value_deletes_data_only_on_request(self):
+        value = "${source.data.a}"
+        self.create(config_map("source", ignoreChanges=["data"]), claim("top", value),
+                    nested("inner", claim("deep", "${parameters.a}"), parameters={"a": value}))
+        before = self.claims()
+        self.call("PATCH", f"{self.maps}/source", {"data": {"a": "2"}})
+        self.wait_keeping(before, "inner", "changing spec")
+        self.edit(outputs={"a": "unrelated"})
+        self.wait_keeping(before, "web", "unrelated")
+        self.cluster.ctl("drift", "--repair", "-n", self.ns)
+        wait_for("the repair", lambda: not before.items() & self.claims().items())
+        self.wait_reason(self.web, "Synced")
+
+    def test_malformed_repair_request_is_reported(self):
+        self.create(config_map("db"))
+        for value in "{", "yes", '{"resources":["db"]}':
+            self.call("PATCH", self.web,
+                      {"metadata": {"annotations": {"infra.tutti.dev/repair": value}}})
+            wait_for("the removal", lambda: "dev/repair" not in self.send("GET", self.web).text)
+        events = f"/api/v1/namespaces/{self.ns}/events"
+        wait_for("the Event", lambda: "InvalidRepairRequest" in self.send("GET", events).text)
+
+    def test_move_out_of_a_nested_stack_keeps_data(self):
+        self.create(nested("a", claim("up"), claim("across"), claim("gone")), nested("b"),
+                    failurePolicy="Keep")  # fmt: skip
+        before = self.claims()
+        del before["gone"]
+        self.edit(resources=[nested("a"), claim("up", adopt=True),
+                             nested("b", claim("across", adopt=True), failurePolicy="Keep")])
+        self.wait_keeping(before, "web", "'lastReadyGeneration': 2")
+        wait_for("the pruning", lambda: self.claims() == before)
+
+    def test_move_into_a_nested_stack_reports_the_steps(self):
+        self.create(claim("data"))
+        before = self.claims()
+        self.edit(resources=[nested("inner", claim("data"))])
+        self.wait_keeping(before, "web", "only then add it here with adopt: true")
+        steps = ([claim("data", deletionPolicy="Retain")], [],
+                 [nested("inner", claim("data", adopt=True))])
+        for generation, resources in enumerate(steps, 3):
+            self.edit(resources=resources)
+            self.wait_keeping(before, "web", f"'lastReadyGeneration': {generation}")
 
 
 if __name__ == "__main__":

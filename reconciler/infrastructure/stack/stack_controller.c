@@ -420,11 +420,12 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     }
     stack_read_repair(stack);
     r = reconcile_resources(stack, err);
-    tt_map_free(TT_TAKE(stack->repairs));
     pass->deputy = NULL;
-    return r == TT_OK && !stack->is_replacing && tt_repair_is_requested(stack->view.root)
-               ? stack_finish_repair(stack, err)
-               : r;
+    if (r == TT_OK && !stack->is_replacing && tt_repair_request(stack->view.root).len > 0) {
+        r = stack_finish_repair(stack, err);
+    }
+    tt_map_free(TT_TAKE(stack->repairs));
+    return r;
 }
 
 /* Reads the graph of the newest spec. The graph of an invalid spec has no resources. */

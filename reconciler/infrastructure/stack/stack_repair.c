@@ -1,16 +1,39 @@
 /* A request covers the resources that the user has reviewed. It replaces only an object that
  * existed at the review, and whose replacement the review showed.
  *
- * Failure: a malformed request covers nothing. */
+ * Failure: a malformed request covers nothing, and is removed with a warning Event. */
 #include "reconciler/infrastructure/stack/stack_repair.h"
 
 #include "model/object/repair.h"
+
+static bool covers_all(const struct stack_pass *stack)
+{
+    return tt_str_eq_c(tt_repair_request(stack->view.root), "true");
+}
+
+static bool lists_replacement(const struct stack_pass *stack, struct tt_str name)
+{
+    return yyjson_equals_str(tt_map_get(stack->repairs, name), "replace");
+}
+
+static bool is_well_formed(yyjson_val *request)
+{
+    yyjson_val *resources = yyjson_obj_get(request, "resources"), *name, *action;
+    bool ok = yyjson_is_obj(resources) && tt_json_get_i64(request, "revision", 0) > 0;
+    size_t i, count;
+    yyjson_obj_foreach(resources, i, count, name, action)
+    {
+        ok = ok && yyjson_is_str(action);
+    }
+    return ok;
+}
 
 void stack_read_repair(struct stack_pass *stack)
 {
     struct tt_str text = tt_repair_request(stack->view.root);
     yyjson_doc *doc = NULL;
-    if (text.len == 0 || tt_json_read(stack->arena, text, &doc, NULL) != TT_OK) {
+    if (text.len == 0 || tt_json_read(stack->arena, text, &doc, NULL) != TT_OK ||
+        !(covers_all(stack) || is_well_formed(yyjson_doc_get_root(doc)))) {
         return;
     }
     yyjson_val *request = yyjson_doc_get_root(doc), *name, *action;
@@ -26,25 +49,30 @@ void stack_read_repair(struct stack_pass *stack)
 
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change)
 {
-    if (stack->repairs == NULL) {
-        return false;
+    struct tt_str name = change->resource->name;
+    if (change->kind == TT_STACK_REPLACE && change->item != NULL) {
+        return stack_repair_confirms(stack, name, change->item);
     }
-    if (tt_str_eq_c(tt_repair_request(stack->view.root), "true")) {
-        return true;
-    }
-    yyjson_val *action = tt_map_get(stack->repairs, change->resource->name);
-    if (change->kind != TT_STACK_REPLACE || change->item == NULL) {
-        return action != NULL;
-    }
-    return yyjson_equals_str(action, "replace") &&
-           change->item->create_revision <= stack->reviewed_at;
+    return stack->repairs != NULL &&
+           (covers_all(stack) || tt_map_get(stack->repairs, name) != NULL);
+}
+
+bool stack_repair_confirms(const struct stack_pass *stack, struct tt_str name,
+                           const struct tt_item *item)
+{
+    return stack->repairs != NULL &&
+           (covers_all(stack) ||
+            (lists_replacement(stack, name) && item->create_revision <= stack->reviewed_at));
 }
 
 int stack_finish_repair(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_object object;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        if (stack->states[i].is_drifted) {
+    for (size_t i = 0; stack->repairs != NULL && i < stack->graph.resource_count; i++) {
+        const struct stack_state *state = &stack->states[i];
+        /* The replacement of one resource can cause those of its dependents. */
+        if (state->is_drifted ||
+            (!stack_is_settled(state) && lists_replacement(stack, state->name))) {
             return TT_OK;
         }
     }
@@ -55,6 +83,11 @@ int stack_finish_repair(struct stack_pass *stack, struct tt_err *err)
     int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
         return r;
+    }
+    if (stack->repairs == NULL) {
+        tt_pass_event(stack->pass, &stack->view, TT_EVENT_WARNING, "InvalidRepairRequest",
+                      "removed the malformed annotation " TT_REPAIR_ANNOTATION
+                      ": run \"tuttictl drift --repair\" to request a repair");
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
                          TT_STR(TT_REPAIR_ANNOTATION));
