@@ -5,9 +5,15 @@
  * Failure: if a Stack is unreadable, the result is STACK_MOVE_UNKNOWN. */
 #include "reconciler/infrastructure/stack/stack_move.h"
 
+#include "model/object/condition.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
-#define ANY TT_STR("*")
+/* Recorded for a namespace in place of a kind. */
+#define UNOBSERVED TT_STR("*unobserved") /* a Stack's newest spec has not been reconciled */
+#define UNREPORTED TT_STR("*unreported") /* a Stack's status may omit objects of its newest spec */
+#define ANY        TT_STR("*")
+
+enum { LISTED_MAX = 256 }; /* entries of status.resources */
 
 static char *format_key(struct tt_str kind, struct tt_str ns, struct tt_str name)
 {
@@ -36,6 +42,19 @@ static bool is_applied(yyjson_val *root)
            tt_json_get_i64(root, "metadata.generation", -1);
 }
 
+/* Reports whether the status lists every resource of the observed spec that is not ready. */
+static bool is_reported(yyjson_val *root)
+{
+    struct tt_str reason = tt_json_get_str(tt_condition_find(root, "Ready"), "reason");
+    bool is_active = is_applied(root);
+    for (int step = STACK_WAITING; step <= STACK_DELETING; step++) {
+        /* An idle Stack can report Replacing too. */
+        is_active |= step != STACK_REPLACING && tt_str_eq_c(reason, stack_step_names[step]);
+    }
+    return is_active && (is_applied(root) ||
+                         yyjson_arr_size(tt_json_get(root, "status.resources")) < LISTED_MAX);
+}
+
 static bool search_stack(const struct stack_pass *stack, const struct tt_object_ref *ref,
                          unsigned depth);
 
@@ -61,7 +80,7 @@ static bool search_resource(const struct stack_pass *stack, const struct tt_obje
         return true;
     }
     if (is_unwritten) {
-        record(stack, ANY, ref.ns, ANY);
+        record(stack, UNREPORTED, ref.ns, ANY);
     }
     return stack_search(stack, &search, &ref, depth + 1);
 }
@@ -77,8 +96,10 @@ static bool search_stack(const struct stack_pass *stack, const struct tt_object_
     if (root == NULL || tt_json_get(root, "metadata.deletionTimestamp") != NULL) {
         return ok;
     }
-    if (!is_applied(root) && !tt_is_same_object(ref, &stack->view.ref)) {
-        record(stack, ANY, ref->ns, ANY);
+    bool is_observed = tt_json_get_i64(root, "status.observedGeneration", 0) ==
+                       tt_json_get_i64(root, "metadata.generation", -1);
+    if (!(is_observed && is_reported(root)) && !tt_is_same_object(ref, &stack->view.ref)) {
+        record(stack, is_observed ? UNREPORTED : UNOBSERVED, ref->ns, ANY);
     }
     yyjson_arr_foreach(tt_json_get(root, "status.resources"), i, count, status)
     {
@@ -105,6 +126,14 @@ static bool search_tree(const struct stack_pass *stack, const struct tt_object_r
     return search_stack(stack, &root.ref, 0) && is_known;
 }
 
+/* Reports whether `mark` is recorded for the namespace of this Stack or of the entry's object. */
+static bool is_marked(const struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                      struct tt_str mark)
+{
+    return is_recorded(stack, mark, stack->id.ns, ANY) ||
+           is_recorded(stack, mark, entry->ref.ns, ANY);
+}
+
 enum stack_move stack_find_move(const struct stack_pass *stack,
                                 const struct tt_inventory_entry *entry)
 {
@@ -116,7 +145,8 @@ enum stack_move stack_find_move(const struct stack_pass *stack,
     if (is_recorded(stack, entry->kind, entry->ref.ns, entry->ref.name)) {
         return STACK_MOVED;
     }
-    is_known = is_known && !is_recorded(stack, ANY, stack->id.ns, ANY) &&
-               !is_recorded(stack, ANY, entry->ref.ns, ANY);
+    /* A nested Stack may grant permissions, so another Stack must not delay its deletion for long. */
+    is_known = !is_marked(stack, entry, UNOBSERVED) &&
+               (stack_is_stack(&entry->ref) || (is_known && !is_marked(stack, entry, UNREPORTED)));
     return is_known || tt_view_is_deleting(&stack->view) ? STACK_NOT_MOVED : STACK_MOVE_UNKNOWN;
 }
