@@ -145,7 +145,7 @@ enum stack_move stack_find_move(const struct stack_pass *stack,
     if (is_recorded(stack, entry->kind, entry->ref.ns, entry->ref.name)) {
         return STACK_MOVED;
     }
-    /* A nested Stack may grant permissions, so another Stack must not delay its deletion for long. */
+    /* A nested Stack may grant permissions, so a stalled Stack must not delay its deletion. */
     is_known = !is_marked(stack, entry, UNOBSERVED) &&
                (stack_is_stack(&entry->ref) || (is_known && !is_marked(stack, entry, UNREPORTED)));
     return is_known || tt_view_is_deleting(&stack->view) ? STACK_NOT_MOVED : STACK_MOVE_UNKNOWN;
