@@ -10,8 +10,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-enum { YAML_INPUT_GROWTH_MAX = 6 /* factor by which a translation can exceed its source */ };
-
 /* Returns TT_OK if `text` is UTF-8 that libyaml reads in linear time. */
 int yaml_input_check(struct tt_str text, struct tt_err *err) TT_MUST_USE;
 /* Appends YAML with the same values on the same lines if `text` consists of JSON objects or arrays.

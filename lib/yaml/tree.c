@@ -16,12 +16,16 @@ enum {
     ANCHORS_MAX = 1000,
     TAG_SIZE_MAX = 256, /* libyaml copies the prefix of a %TAG directive into each tag */
     TEXT_SIZE_MAX = 1 << 30,
+    EVENT_SIZE_MAX = 4 << 20, /* input for one event; libyaml needs several times as much memory */
+    /* Keys grow by less than half in a translation of JSON. This is for escaped characters. */
+    ESCAPES_SIZE_MAX = 2 << 20,
 };
 
 struct yaml_tree {
     yaml_parser_t parser;
     struct tt_str source;    /* what the parser reads: the caller's text, or `json` */
     size_t read_size;        /* bytes that the parser has read */
+    size_t event_start;      /* read_size when the current event was requested */
     struct tt_buf json;      /* the translation of JSON text */
     struct tt_buf text;      /* of all scalars */
     struct tree_node *nodes; /* owned */
@@ -34,7 +38,12 @@ struct yaml_tree {
     struct tt_err error;
 };
 
-/* Supplies the source to libyaml and returns 1. Like kubectl, ends the last line if necessary,
+static bool is_event_too_large(const struct yaml_tree *tree)
+{
+    return tree->read_size - tree->event_start > EVENT_SIZE_MAX;
+}
+
+/* Feeds libyaml and returns 0 on failure. Like kubectl, ends the last line if necessary,
  * which affects a final block scalar. */
 static int read_source(void *data, unsigned char *buffer, size_t size, size_t *ret_size)
 {
@@ -46,14 +55,14 @@ static int read_source(void *data, unsigned char *buffer, size_t size, size_t *r
     *ret_size = tt_size_min(rest.len, size);
     memcpy(buffer, rest.ptr, *ret_size);
     tree->read_size += *ret_size;
-    return 1;
+    return !is_event_too_large(tree);
 }
 
 struct yaml_tree *yaml_tree_new(struct tt_str text)
 {
     struct yaml_tree *tree = TT_NEW(struct yaml_tree);
     tt_err_init(&tree->error);
-    tt_buf_init(&tree->json, YAML_INPUT_GROWTH_MAX * text.len + 1);
+    tt_buf_init(&tree->json, text.len + text.len / 2 + ESCAPES_SIZE_MAX);
     tt_buf_init(&tree->text, 2 * text.len + 1); /* the escape \L grows the most */
     tree->status = text.len <= TEXT_SIZE_MAX
                        ? yaml_input_check(text, &tree->error)
@@ -61,6 +70,12 @@ struct yaml_tree *yaml_tree_new(struct tt_str text)
     tree->source = text.len > 0 ? text : TT_STR("");
     if (tree->status == TT_OK && yaml_input_from_json(&tree->json, text)) {
         tree->source = tt_buf_view(&tree->json);
+    } else {
+        if (!tt_buf_ok(&tree->json)) {
+            tree->status =
+                TT_FAIL(&tree->error, TT_ETOOLARGE, "1: the text has too many control characters");
+        }
+        tt_buf_fini(&tree->json);
     }
     int is_ready = yaml_parser_initialize(&tree->parser);
     TT_ASSERT(is_ready);
@@ -108,6 +123,10 @@ static bool is_unquoted_colon(const yaml_parser_t *parser)
 static int fail_syntax(struct yaml_tree *tree)
 {
     const yaml_parser_t *parser = &tree->parser;
+    if (is_event_too_large(tree)) {
+        return TT_FAIL(&tree->error, TT_ETOOLARGE, "%zu: a value or comment is larger than %d MiB",
+                       parser->mark.line + 1, EVENT_SIZE_MAX >> 20);
+    }
     if (parser->problem == NULL) {
         return TT_FAIL(&tree->error, TT_ETOOLARGE, "1: the document is too large");
     }
@@ -256,6 +275,7 @@ static int load_document(struct yaml_tree *tree, bool allows_tags)
     int r = TT_OK;
     for (bool is_done = false; r == TT_OK && !is_done;) {
         yaml_event_t event;
+        tree->event_start = tree->read_size;
         if (!yaml_parser_parse(&tree->parser, &event)) {
             return fail_syntax(tree);
         }
