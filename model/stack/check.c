@@ -10,7 +10,7 @@
 enum {
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    HELD_MAX = 96 << 20,      /* bytes in the scratch arenas of the enclosing Stacks */
+    HELD_MAX = 32 << 20,      /* bytes in the scratch arenas of the enclosing Stacks */
     EXPANDED_MAX = 256 << 20, /* total bytes; parameters can expand a Stack 1000-fold */
 };
 
@@ -42,6 +42,20 @@ static void copy_issues(struct check *check, const struct tt_issues *found,
                       TT_STR_ARG(issue->message));
     }
     check->issues->dropped += found->dropped;
+}
+
+/* Adds the scratch arena's usage to the total and resets the arena. */
+static int count_expanded(struct check *check, struct tt_err *err)
+{
+    check->usage->expanded += tt_arena_used(check->scratch);
+    tt_arena_reset(check->scratch);
+    tt_arena_hold_secret(check->scratch); /* the next object may be a Secret too */
+    return check->usage->expanded <= EXPANDED_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "spec: the stack exceeds %d MiB after parameter interpolation: split it "
+                         "into several stacks",
+                         EXPANDED_MAX >> 20);
 }
 
 static int check_nested(struct check *check, const struct tt_stack_resource *resource,
@@ -114,6 +128,12 @@ static int check_resource(struct check *check, const struct tt_stack_resource *r
     yyjson_mut_doc_set_root(object.doc, object.root);
     r = check_object(&object, interp.unknown_count, &found, &own);
     if (r == TT_OK && tt_kind_is_stack(resource->kind)) {
+        copy_issues(check, &found, path);
+        r = count_expanded(check, err); /* frees the object, which contains all deeper levels */
+        if (r != TT_OK || tt_issues_total(check->issues) > before) {
+            return r;
+        }
+        tt_issues_init(&found, check->scratch);
         r = check_nested(check, resource, &found, &own);
     }
     if (r != TT_OK && tt_issues_total(&found) == 0) {
@@ -138,20 +158,6 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
     return outputs == NULL || interp.doc == NULL
                ? TT_OK
                : tt_interpolate(&interp, NULL, outputs, &path, &value, err);
-}
-
-/* Adds the scratch arena's usage to the total and resets the arena. */
-static int count_expanded(struct check *check, struct tt_err *err)
-{
-    check->usage->expanded += tt_arena_used(check->scratch);
-    tt_arena_reset(check->scratch);
-    tt_arena_hold_secret(check->scratch); /* the next object may be a Secret too */
-    return check->usage->expanded <= EXPANDED_MAX
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE,
-                         "spec: the stack exceeds %d MiB after parameter interpolation: split it "
-                         "into several stacks",
-                         EXPANDED_MAX >> 20);
 }
 
 /* Reports whether the resource must be checked again. The result depends on its own text, the

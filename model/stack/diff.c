@@ -9,6 +9,8 @@
 #include "model/stack/interpolate.h"
 #include "model/stack/retention.h"
 
+enum { MORE_MAX = 64 << 20, MORE_BUFFERED_MAX = 1 << 20 }; /* bytes of unlisted fields */
+
 struct walk {
     yyjson_mut_doc *doc;            /* owns list */
     yyjson_mut_val *list;           /* the differences */
@@ -19,6 +21,7 @@ struct walk {
     bool is_full;                   /* the document is full */
     uint64_t revision;              /* as in struct tt_diff */
     struct tt_buf *more;            /* borrowed; the unlisted fields, to be hashed */
+    size_t hashed_size;             /* bytes that `more` has replaced with their hash */
 };
 /* A value before and after the change. */
 struct both {
@@ -95,11 +98,36 @@ static void add_more(struct walk *walk, struct both vals, const struct tt_field_
     tt_buf_char(walk->more, '\n');
 }
 
+static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1,
+                   "two hex digits per byte");
+    if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
+        return false;
+    }
+    (void)tt_hex_encode(hash, sizeof hash, ret_text); /* fixed size */
+    return true;
+}
+
+/* Replaces a long text of unlisted fields with its hash. Fails the buffer beyond MORE_MAX. */
+static void compact_more(struct walk *walk)
+{
+    char hash[TT_DIFF_HASH_TEXT_SIZE];
+    if (walk->more->len > MORE_BUFFERED_MAX && hash_more(walk->more, hash)) {
+        walk->hashed_size += walk->more->len;
+        tt_buf_reset(walk->more);
+        tt_buf_c(walk->more, hash);
+        walk->more->failed = walk->hashed_size > MORE_MAX;
+    }
+}
+
 static void add_difference(struct walk *walk, struct both vals, const struct tt_field_path *path)
 {
     tt_arena_reset(walk->arena);
     if (walk->count++ >= TT_DIFF_FIELDS_MAX) {
         add_more(walk, vals, path);
+        compact_more(walk);
         return;
     }
     yyjson_mut_val *item = yyjson_mut_obj(walk->doc);
@@ -321,21 +349,9 @@ static void compare(struct walk *walk, const struct tt_type *type, struct both v
     }
 }
 
-static bool hash_more(const struct tt_buf *more, char ret_text[TT_DIFF_HASH_TEXT_SIZE])
-{
-    uint8_t hash[SHA256_DIGEST_LENGTH];
-    _Static_assert(TT_DIFF_HASH_TEXT_SIZE == 2 * SHA256_DIGEST_LENGTH + 1,
-                   "two hex digits per byte");
-    if (!tt_buf_ok(more) || SHA256((const uint8_t *)more->ptr, more->len, hash) == NULL) {
-        return false;
-    }
-    (void)tt_hex_encode(hash, sizeof hash, ret_text); /* fixed size */
-    return true;
-}
-
 int tt_diff(struct tt_diff *diff, yyjson_mut_doc *doc, yyjson_mut_val *list, struct tt_err *err)
 {
-    enum { PATHS_CHUNK = 16 << 10, PATHS_MAX = 1 << 20, MORE_MAX = 64 << 20 };
+    enum { PATHS_CHUNK = 16 << 10, PATHS_MAX = 1 << 20 };
     const struct tt_kind *kind = diff->kind;
     TT_ASSERT(kind != NULL);
     TT_AUTO(tt_arena) arena = tt_arena_new(PATHS_CHUNK, PATHS_MAX);

@@ -55,6 +55,8 @@ yyjson_val *tt_value_at(yyjson_val *root, struct tt_str path, size_t *work);
 /* Returns the memory size in bytes of a parsed value, including nested values and strings, or 0 for
  * NULL. This is not the length of its JSON text. */
 size_t tt_value_size(yyjson_val *val);
+/* Returns what tt_value_size would return for an immutable copy of `val`. */
+size_t tt_value_mut_size(yyjson_mut_val *val);
 /* Adds `size` to the cost counter *work, and returns TT_EINVALID if the total then exceeds
  * TT_STACK_READ_SIZE_MAX. A size of 0 only checks the limit. Returns TT_OK if `work` is NULL. */
 int tt_work_charge(size_t *work, size_t size, struct tt_err *err) TT_MUST_USE;

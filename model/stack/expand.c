@@ -16,6 +16,7 @@ enum {
     INSTANCE_WEIGHT = 4, /* each instance's entry is scanned and copied several times */
     SCRATCH_CHUNK = 4 << 10,
     SCRATCH_MAX = 16 << 20,
+    STATIC_SIZE_MAX = 16 << 20, /* limits tt_graph.static_size */
 };
 
 /* A value that must be known before apply. */
@@ -183,12 +184,22 @@ static int prepare_reference(void *ctx, struct tt_str text, const struct tt_fiel
     return r == TT_OK && local->is_sensitive ? use_sensitive(&site, text) : r;
 }
 
-/* Copies `value` into an immutable document in the arena. Returns NULL if that is full. */
-static yyjson_val *freeze(struct tt_arena *arena, yyjson_mut_val *value)
+/* Copies `value` into an immutable document in the arena, and adds its size to *static_size. */
+static int freeze(struct tt_arena *arena, yyjson_mut_val *value, size_t *static_size,
+                  yyjson_val **ret_value, struct tt_err *err)
 {
+    *static_size += tt_value_mut_size(value);
+    if (*static_size > STATIC_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "exceeds the memory limit of %d MiB for the locals, loops and parameters of "
+                       "a stack and the stacks that contain it",
+                       STATIC_SIZE_MAX >> 20);
+    }
     yyjson_alc alc;
     tt_json_alc(arena, &alc);
-    return yyjson_doc_get_root(yyjson_mut_val_imut_copy(value, &alc));
+    *ret_value = yyjson_doc_get_root(yyjson_mut_val_imut_copy(value, &alc));
+    return *ret_value != NULL ? TT_OK
+                              : TT_FAIL(err, TT_ETOOLARGE, "the stack exceeds the memory limit");
 }
 
 /* Evaluates `val` into the graph's arena. With `must_know`, an unknown value is an error. */
@@ -222,8 +233,9 @@ static int evaluate_static(const struct site *site, yyjson_val *val, bool must_k
                       "outer Stack computes from a resource: pass a value that uses only its "
                       "parameters and locals");
     }
-    *ret_value = freeze(site->expansion->graph->arena, value);
-    return *ret_value != NULL ? TT_OK : reject(site, TT_STR(""), "exceeds the memory limit");
+    struct tt_graph *graph = site->expansion->graph;
+    r = freeze(graph->arena, value, &graph->static_size, ret_value, &cause);
+    return r == TT_OK ? r : reject(site, TT_STR(""), tt_err_cause(&cause));
 }
 
 /* ---- locals ---- */
@@ -528,6 +540,7 @@ int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resourc
                      struct tt_graph_source *source, struct tt_err *err)
 {
     const struct tt_field_path path = {.name = TT_STR("object")};
+    source->static_size = outer->static_size;
     source->kinds = outer->kinds;
     source->ns = resource->ref.ns;
     source->spec = yyjson_obj_get(resource->object, "spec");
@@ -549,6 +562,6 @@ int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resourc
                        "spec.parameters: an expression for all parameters can use only parameters, "
                        "locals and each: give each parameter its own expression");
     }
-    source->spec = freeze(source->arena, yyjson_mut_obj_get(object, "spec"));
-    return source->spec != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
+    return freeze(source->arena, yyjson_mut_obj_get(object, "spec"), &source->static_size,
+                  &source->spec, err);
 }

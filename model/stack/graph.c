@@ -732,6 +732,7 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     yyjson_val *list =
         source->resources != NULL ? source->resources : yyjson_obj_get(source->spec, "resources");
     struct tt_graph graph = {.parameters = yyjson_obj_get(source->spec, "parameters"),
+                             .static_size = source->static_size,
                              .arena = source->arena,
                              .kinds = source->kinds,
                              .ns = source->ns};

@@ -58,6 +58,7 @@ struct tt_graph {
     yyjson_val *parameters;              /* an object or NULL */
     struct tt_stack_local *locals;       /* sorted by name (expand.h) */
     struct tt_stack_template *templates; /* sorted by name (expand.h) */
+    size_t static_size; /* bytes of the values evaluated for it and for the enclosing Stacks */
     uint32_t local_count, template_count;
     uint32_t *slots;              /* hash of the name → index + 1 */
     uint32_t *object_slots;       /* hash of the object reference → index + 1 */
@@ -74,6 +75,7 @@ struct tt_graph_source {
     bool is_refs_only;     /* skips dependencies, order and reference checks */
     yyjson_val *resources; /* overrides spec.resources; may be NULL */
     size_t *work;          /* borrowed; a cost counter shared with other graphs; may be NULL */
+    size_t static_size;    /* initial value for the graph; set by tt_nested_source */
 };
 /* Builds the dependency graph of source->spec in source->arena. Adds an issue for each invalid or
  * duplicate name, unsupported kind or bad reference, and returns TT_EINVALID if there are any.

@@ -11,6 +11,8 @@
 #include "model/stack/evaluate.h"
 
 enum { TEXT_SIZE_MAX = 1 << 20, SHOWN_MAX = 128 };
+enum { SCRATCH_CHUNK = 4 << 10, SCRATCH_MAX = 64 << 20 };
+enum { INSERTED_SIZE_MAX = 8 << 20 }; /* more than the tt_value_size of any storable object */
 
 /* The field that receives a value. */
 struct target {
@@ -161,6 +163,18 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
     return ret_result->value != NULL ? TT_OK : TT_TOO_LARGE(err, "the object");
 }
 
+/* Resolves a reference or an expression whose value becomes part of the result. */
+static int insert(struct tt_interpolate *interp, struct tt_str text, const struct target *target,
+                  struct tt_evaluation *ret_result, struct tt_err *err)
+{
+    int r = resolve(interp, text, target, ret_result, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    interp->inserted_size += tt_value_mut_size(ret_result->value);
+    return interp->inserted_size <= INSERTED_SIZE_MAX ? TT_OK : TT_TOO_LARGE(err, "the object");
+}
+
 /* ---- validation ---- */
 
 /* Validates the path of a reference to an object and returns its type, or NULL if it is invalid. */
@@ -198,8 +212,13 @@ static const struct tt_type *check_reference(struct tt_interpolate *interp, stru
         interp->unknown_count++;
         return check_source(interp, text, &source, target);
     }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_mut_doc *doc = interp->doc;
+    tt_arena_hold_secret(scratch);
+    interp->doc = tt_json_new(scratch); /* the value is discarded */
     /* Any other failure recurs when the value is interpolated. */
     bool is_valid = resolve(interp, text, target, &result, NULL) == TT_OK;
+    interp->doc = doc;
     interp->unknown_count += is_valid && result.value == NULL;
     return NULL;
 }
@@ -393,7 +412,7 @@ static int interpolate_whole(struct tt_interpolate *interp, struct tt_str refere
                              struct tt_err *err)
 {
     struct tt_evaluation result;
-    int r = resolve(interp, reference, target, &result, err);
+    int r = insert(interp, reference, target, &result, err);
     if (r != TT_OK) {
         return r;
     }
@@ -416,8 +435,8 @@ static int interpolate_segments(struct tt_interpolate *interp, struct tt_str tex
     tt_buf_init(&buf, TEXT_SIZE_MAX);
     while ((segment_type = tt_segment_next(&rest, &segment)) != TT_SEGMENT_END) {
         struct tt_evaluation result = {0};
-        int r = segment_type == TT_SEGMENT_TEXT ? TT_OK
-                                                : resolve(interp, segment, target, &result, err);
+        int r =
+            segment_type == TT_SEGMENT_TEXT ? TT_OK : insert(interp, segment, target, &result, err);
         if (r == TT_OK && segment_type == TT_SEGMENT_TEXT) {
             tt_buf_str(&buf, segment);
         } else if (r == TT_OK && result.value == NULL) {

@@ -37,6 +37,7 @@ struct tt_interpolate {
     int (*reveal)(void *ctx, const struct tt_object_ref *ref, yyjson_val **root,
                   struct tt_err *err);
     void *ctx;
+    size_t inserted_size;  /* bytes of the values that have replaced references */
     size_t unknown_count;  /* incremented for each unknown value */
     struct tt_str unknown; /* the first unknown reference */
     /* If set, enables validation mode: references are checked against the schemas instead of being

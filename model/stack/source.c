@@ -263,9 +263,24 @@ size_t tt_value_size(yyjson_val *val)
 {
     size_t size = 0;
     for (yyjson_val *end = val != NULL ? unsafe_yyjson_get_next(val) : NULL; val != end; val++) {
-        size += sizeof *val + (yyjson_is_str(val) ? yyjson_get_len(val) : 0);
+        size += sizeof *val + (yyjson_is_str(val) || yyjson_is_raw(val) ? yyjson_get_len(val) : 0);
     }
     return size;
+}
+
+size_t tt_value_mut_size(yyjson_mut_val *val)
+{
+    yyjson_mut_val *key, *item;
+    size_t i, n, size = val != NULL ? sizeof(yyjson_val) : 0;
+    yyjson_mut_obj_foreach(val, i, n, key, item)
+    {
+        size += tt_value_mut_size(key) + tt_value_mut_size(item);
+    }
+    yyjson_mut_arr_foreach(val, i, n, item)
+    {
+        size += tt_value_mut_size(item);
+    }
+    return size + (yyjson_mut_is_str(val) || yyjson_mut_is_raw(val) ? yyjson_mut_get_len(val) : 0);
 }
 
 int tt_work_charge(size_t *work, size_t size, struct tt_err *err)

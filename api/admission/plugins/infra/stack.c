@@ -24,8 +24,6 @@
 #include "model/stack/interpolate.h"
 #include "model/stack/retention.h"
 
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
-
 /* State for checking one stack, which may be nested. */
 struct checker {
     struct tt_admission *admission; /* borrowed */
@@ -40,6 +38,13 @@ struct checker {
 
 static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
                            struct tt_err *err);
+
+static struct tt_arena *new_scratch(void)
+{
+    struct tt_arena *scratch = tt_arena_new(8 << 10, 64 << 20);
+    tt_arena_hold_secret(scratch);
+    return scratch;
+}
 
 static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
                   struct tt_err *err)
@@ -392,8 +397,9 @@ static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct 
 static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
                            struct tt_err *err)
 {
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker checker = {
-        .admission = outer->admission, .scratch = outer->scratch, .work = outer->work, .err = err};
+        .admission = outer->admission, .scratch = scratch, .work = outer->work, .err = err};
     int r = read_nested(&checker, &outer->graph, part, err);
     return r == TT_OK ? authorize_graph(&checker, tt_json_get(part->object, "spec.outputs"), err)
                       : r;
@@ -402,18 +408,16 @@ static int authorize_stack(const struct checker *outer, const struct tt_stack_re
 int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
                        yyjson_val *outputs, struct tt_err *err)
 {
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker checker = {
         .admission = admission, .scratch = scratch, .graph = *graph, .err = err};
-    tt_arena_hold_secret(scratch);
     return authorize_graph(&checker, outputs, err);
 }
 
 int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
                             struct tt_err *err)
 {
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    tt_arena_hold_secret(scratch);
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
     int r = read_graph(&checker, ns, spec, err);
     return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
@@ -473,17 +477,16 @@ static int authorize_nested(const struct checker *outer, const struct tt_stack_r
                             const struct tt_graph *outer_after,
                             const struct tt_stack_resource *kept, struct tt_err *err)
 {
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker before = {.admission = outer->admission,
-                             .scratch = outer->scratch,
+                             .scratch = scratch,
                              .work = outer->work,
                              .ignores_protection = outer->ignores_protection,
                              .ignores_permissions = outer->ignores_permissions};
     struct checker now = before;
     yyjson_val *spec = yyjson_obj_get(part->object, "spec");
-    bool is_retained =
-        kept == NULL &&
-        (part->is_retained || tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"));
-    if (is_retained) {
+    if (kept == NULL &&
+        (part->is_retained || tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"))) {
         return TT_OK;
     }
     int r = kept != NULL ? read_nested(&now, outer_after, kept, err) : TT_OK;
@@ -635,14 +638,13 @@ struct deletion {
 static int authorize_deletion(void *ctx, struct tt_err *err)
 {
     const struct deletion *deletion = ctx;
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker checker = {.admission = deletion->admission,
                               .scratch = scratch,
                               .ignores_protection = deletion->ignores_protection};
     const struct tt_stack_id id = {tt_object_namespace(deletion->stack),
                                    tt_object_name(deletion->stack)};
     yyjson_val *stored = NULL;
-    tt_arena_hold_secret(scratch);
     int r = spec_of(deletion->stack, scratch, &stored, err);
     if (r) {
         return r;
@@ -722,11 +724,10 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
         !admission_is_reauthorized(admission, object, old)) {
         return tt_retention_keep(old, object, err);
     }
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker reader = {.admission = admission, .scratch = scratch};
     struct tt_stack_edit edit = {.graph = &reader.graph};
     yyjson_val *spec = NULL;
-    tt_arena_hold_secret(scratch);
     r = spec_of(object, scratch, &spec, err);
     r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
     edit.outputs = yyjson_obj_get(spec, "outputs");
@@ -740,13 +741,12 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
                          const struct tt_object *old, const struct tt_stack_edit *edit,
                          struct tt_err *err)
 {
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    TT_AUTO(tt_arena) scratch = new_scratch();
     struct checker now = {
         .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
     struct checker before = {.admission = admission, .scratch = scratch};
     /* The spec may be partial. */
     struct tt_graph_source stored = {.ns = now.graph.ns, .is_refs_only = true};
-    tt_arena_hold_secret(scratch);
     int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
     /* Its kinds may no longer exist. */
     bool is_known = !r && old && !read_from(&before, stored, NULL);

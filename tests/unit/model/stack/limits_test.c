@@ -161,7 +161,7 @@ static void expressions_of_each_instance_count_toward_the_cost(void **state)
     assert_true(work >= INSTANCES * TEXT_SIZE * TT_EXPRESSION_STEP_SIZE);
 }
 
-/* Validates `depth` nested Stacks whose locals take 40 MB each. */
+/* Validates `depth` nested Stacks whose locals take 6 MB each. */
 static int check_nested(struct fixture *fixture, unsigned depth)
 {
     struct tt_graph graph;
@@ -173,7 +173,7 @@ static int check_nested(struct fixture *fixture, unsigned depth)
                       "\"apiVersion\":\"" TT_STACK_VERSION "\",\"spec\":{"
                       "\"locals\":{\"a\":\"%0*d\"",
                       level, 100000, 0);
-        for (unsigned i = 0; i < 400; i++) {
+        for (unsigned i = 0; i < 60; i++) {
             tt_buf_printf(&fixture->text, ",\"b%u\":\"${locals.a}\"", i);
         }
         tt_buf_c(&fixture->text, level + 1 < depth ? "}," : "}");
@@ -189,6 +189,22 @@ static void nested_stacks_share_a_memory_limit(void **state)
 {
     assert_int_equal(check_nested(*state, 2), TT_OK);
     assert_int_not_equal(check_nested(*state, 4), TT_OK);
+}
+
+/* The digits of a number count too. */
+static void interpolation_stops_at_the_size_limit(void **state)
+{
+    struct fixture *fixture = *state;
+    struct tt_graph graph;
+    yyjson_mut_val *value = NULL;
+    tt_buf_printf(&fixture->text, "{\"parameters\":{\"p\":1%0*d}}", 100000, 0);
+    assert_int_equal(read_graph(fixture, NULL, &graph), TT_OK);
+    tt_buf_c(&fixture->text, "[");
+    repeat(fixture, "\"${parameters.p}\",", 200);
+    tt_buf_c(&fixture->text, "0]");
+    struct tt_interpolate interp = {.graph = &graph, .doc = tt_json_new(fixture->arena)};
+    assert_int_equal(tt_interpolate(&interp, NULL, take_parsed(fixture), NULL, &value, NULL),
+                     TT_ETOOLARGE);
 }
 
 /* ---- diffs ---- */
@@ -249,6 +265,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(depends_on_stops_at_the_cost_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(expressions_of_each_instance_count_toward_the_cost, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(interpolation_stops_at_the_size_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(nested_stacks_share_a_memory_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(items_of_a_long_list_are_matched_in_any_order, setup,
                                         teardown),
