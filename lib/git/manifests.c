@@ -29,6 +29,7 @@ struct tt_git_manifests *tt_git_manifests_new(void)
 {
     struct tt_git_manifests *manifests = TT_NEW(struct tt_git_manifests);
     manifests->arena = tt_arena_new(CHUNK_SIZE, SIZE_MAX / 2); /* the other limits bound it */
+    manifests->json_arena = tt_arena_new(CHUNK_SIZE, SIZE_MAX / 2);
     manifests->objects = tt_xcalloc(TT_GIT_OBJECTS_MAX, sizeof manifests->objects[0]);
     return manifests;
 }
@@ -37,14 +38,23 @@ void tt_git_manifests_free(struct tt_git_manifests *manifests)
 {
     if (manifests != NULL) {
         tt_arena_free(manifests->arena);
+        tt_arena_free(manifests->json_arena);
         tt_free(manifests->objects);
         tt_free(manifests);
     }
 }
 
-static const char *store(struct tt_git_manifests *manifests, struct tt_str text)
+void tt_git_manifests_drop_json(struct tt_git_manifests *manifests)
 {
-    const char *copy = tt_arena_strndup(manifests->arena, text.len > 0 ? text.ptr : "", text.len);
+    for (size_t i = 0; i < manifests->object_count; i++) {
+        manifests->objects[i].json = TT_STR("");
+    }
+    tt_arena_reset(manifests->json_arena);
+}
+
+static const char *store(struct tt_arena *arena, struct tt_str text)
+{
+    const char *copy = tt_arena_strndup(arena, text.len > 0 ? text.ptr : "", text.len);
     TT_ASSERT(copy != NULL);
     return copy;
 }
@@ -54,7 +64,7 @@ static const char *store_printable(struct tt_git_manifests *manifests, struct tt
     TT_AUTO_BUF struct tt_buf printable = {.ptr = NULL};
     tt_buf_init(&printable, TEXT_SIZE_MAX);
     (void)tt_buf_printable(&printable, text);
-    return store(manifests, tt_buf_view(&printable));
+    return store(manifests->arena, tt_buf_view(&printable));
 }
 
 void tt_git_manifests_add_problem(struct tt_git_manifests *manifests, struct tt_str file,
@@ -117,7 +127,7 @@ static bool add_object(struct file *file, yyjson_mut_val *root, unsigned line)
     manifests->objects[manifests->object_count++] = (struct tt_git_object){
         .file = file->stored_name,
         .line = line,
-        .json = tt_str(store(manifests, tt_buf_view(&file->json)), file->json.len)};
+        .json = tt_str(store(manifests->json_arena, tt_buf_view(&file->json)), file->json.len)};
     return true;
 }
 

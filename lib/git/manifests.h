@@ -43,9 +43,10 @@ struct tt_git_manifests {
     size_t problem_count;
     uint64_t deadline_ms; /* monotonic; no document is parsed after it; 0: none */
     bool is_timed_out;
+    size_t json_size; /* of all objects */
     /* Private. */
-    struct tt_arena *arena;
-    size_t json_size, cost, value_count;
+    struct tt_arena *arena, *json_arena;
+    size_t cost, value_count;
     bool is_full; /* a limit was exceeded */
 };
 
@@ -60,5 +61,7 @@ void tt_git_manifests_add_file(struct tt_git_manifests *manifests, struct tt_str
  * and the message are replaced. */
 void tt_git_manifests_add_problem(struct tt_git_manifests *manifests, struct tt_str file,
                                   unsigned line, const char *fmt, ...) TT_PRINTF(4, 5);
+/* Frees the JSON of all objects, and keeps their files and lines. */
+void tt_git_manifests_drop_json(struct tt_git_manifests *manifests);
 
 #endif

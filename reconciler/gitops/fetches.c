@@ -10,6 +10,8 @@
 enum { RETRY_MS = 500 };
 /* Server memory for each slot of a namespace. Parsing can take a fifth of it. */
 enum { MEMORY_PER_SLOT = 384 << 20 };
+/* One namespace can hold at most half of the permits. */
+enum { MEMORY_PER_PERMIT = MEMORY_PER_SLOT / 2, PERMITS_MIN = 2, SMALL_COMMIT_SIZE = 256 << 10 };
 
 static void on_retry(struct tt_timer *timer);
 
@@ -21,6 +23,9 @@ void gitops_fetches_init(struct gitops_fetches *fetches, const struct tt_domain_
                                              .fetches_max = GITOPS_FETCHES_MAX};
     uint64_t slots = env->memory > 0 ? tt_u64_max(env->memory / MEMORY_PER_SLOT, 1) : UINT64_MAX;
     fetches->namespace_slots_max = tt_u64_min(slots, GITOPS_NAMESPACE_FETCHES_MAX);
+    fetches->free_permit_count = env->memory > 0
+                                     ? tt_u64_max(env->memory / MEMORY_PER_PERMIT, PERMITS_MIN)
+                                     : GITOPS_FETCHES_MAX;
     tt_list_init(&fetches->queue);
     fetches->clock = tt_clock_real();
     /* Git competes with the whole server for CPU time, not only with other fetches. */
@@ -147,12 +152,39 @@ static void on_retry(struct tt_timer *timer)
     serve_queue(TT_CONTAINER_OF(timer, struct gitops_fetches, retry), GITOPS_FETCHES_MAX);
 }
 
+static bool acquire_permit(void *ctx)
+{
+    struct gitops_fetch *fetch = ctx;
+    fetch->has_permit = fetch->fetches->free_permit_count > 0;
+    fetch->needs_permit = !fetch->has_permit;
+    fetch->fetches->free_permit_count -= fetch->has_permit;
+    return fetch->has_permit;
+}
+
+/* Passes the fetch's permit, if it has one, to the waiting fetch that started first. */
+static void release_permit(struct gitops_fetch *fetch)
+{
+    struct gitops_fetch *next = NULL;
+    fetch->fetches->free_permit_count += fetch->has_permit;
+    fetch->has_permit = fetch->needs_permit = false;
+    for (size_t i = 0; i < GITOPS_FETCHES_MAX; i++) {
+        struct gitops_fetch *slot = &fetch->fetches->slots[i];
+        if (slot->needs_permit && (next == NULL || slot->started_ns < next->started_ns)) {
+            next = slot;
+        }
+    }
+    if (next != NULL && acquire_permit(next)) {
+        tt_git_fetch_resume(next->call);
+    }
+}
+
 /* Frees the slot and passes it to a waiting owner. */
 static void free_slot(struct gitops_fetch *fetch)
 {
     struct gitops_fetches *fetches = fetch->fetches;
     tt_git_manifests_free(fetch->manifests);
     tt_free(fetch->error);
+    release_permit(fetch);
     *fetch = (struct gitops_fetch){.state = FETCH_FREE};
     serve_queue(fetches, 1);
 }
@@ -192,6 +224,9 @@ static void on_fetched(void *ctx, const struct tt_git_outcome *outcome)
     fetch->manifests = outcome->manifests;
     fetch->commit = outcome->commit;
     fetch->is_rewritten = outcome->is_rewritten;
+    if (fetch->manifests == NULL || fetch->manifests->json_size <= SMALL_COMMIT_SIZE) {
+        release_permit(fetch);
+    }
     if (fetch->owner == NULL) {
         free_slot(fetch);
     } else if (outcome->code != TT_OK) {
@@ -216,6 +251,7 @@ void gitops_fetch_start(struct gitops_fetch *fetch, struct tt_git_request *reque
     if (fetches->fetcher == NULL) {
         fetches->fetcher = tt_git_fetcher_new(fetches->loop, &fetches->config);
     }
+    request->may_load = acquire_permit;
     request->done = on_fetched;
     request->ctx = fetch;
     if (tt_git_fetch_start(fetches->fetcher, request, &fetch->call, &err) != TT_OK) {

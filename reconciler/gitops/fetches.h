@@ -1,6 +1,9 @@
-/* Schedules the fetches of all GitRepositories. A fetch occupies a slot until it is released, so
- * the slots also bound the manifests in memory. A namespace has a few slots at most, and gets none
- * while its fetches exceed their share of CPU time. Owners that find no slot wait in order.
+/* Schedules the fetches of all GitRepositories. A fetch occupies a slot until it is released. A
+ * namespace has a few slots at most, and gets none while its fetches exceed their share of CPU
+ * time. Owners that find no slot wait in order.
+ *
+ * After its download, a fetch also waits for a permit to load the commit into memory. It keeps the
+ * permit until it is released, or until the commit has proved to be small (ADR 0668).
  *
  * Ownership: an owner holds at most one fetch, until gitops_fetch_release.
  * Thread: the engine's loop; any thread may write the metrics.
@@ -34,6 +37,7 @@ struct gitops_fetch {
     bool needs_pass; /* its state has changed outside a pass */
     struct tt_git_fetch *call;
     uint64_t started_ns;
+    bool needs_permit, has_permit;
     /* Set when done. */
     enum gitops_fetch_result result;
     char *error; /* owned */
@@ -50,6 +54,7 @@ struct gitops_fetches {
     struct tt_timer closer;
     struct gitops_fetch slots[GITOPS_FETCHES_MAX];
     uint64_t namespace_slots_max; /* depends on the server's memory */
+    uint64_t free_permit_count;
     struct tt_list queue;
     _Atomic uint64_t running_count, waiting_count, result_counts[FETCH_RESULT_COUNT];
     _Atomic uint64_t waiting_since_ms; /* queued_ms of the first owner in the queue; 0: none */
@@ -72,7 +77,7 @@ void gitops_fetches_write_metrics(const struct gitops_fetches *fetches, struct t
 /* Reserves a slot for the owner, or queues the owner if none is available to its namespace. Returns
  * whether it holds a slot whose fetch has not started yet. */
 bool gitops_fetch_reserve(struct gitops_fetches *fetches, struct gitops_fetch_owner *owner);
-/* Starts a reserved fetch, and overwrites request->done and request->ctx. If it cannot start, the
+/* Starts a reserved fetch, and overwrites the request's callbacks and ctx. If it cannot start, the
  * fetch is FETCH_DONE with the result FETCH_FAILED on return. */
 void gitops_fetch_start(struct gitops_fetch *fetch, struct tt_git_request *request);
 /* Completes a reserved fetch with an error instead of starting it. */

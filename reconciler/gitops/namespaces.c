@@ -93,7 +93,8 @@ static void find_problem(struct sync *sync, const struct gitops_resource *manife
     if (!may_check(sync, &ref, problem)) {
         return;
     }
-    if (tt_json_read(rollout->arena, manifest->origin->json, &doc, &cause) != TT_OK ||
+    TT_AUTO(tt_arena) scratch = tt_arena_new(4 << 10, TT_PASS_ARENA_MAX);
+    if (tt_json_read(scratch, manifest->origin->json, &doc, &cause) != TT_OK ||
         tt_pass_get(sync->pass, &ref, &view, &cause) != TT_OK) {
         tt_buf_printf(problem, "cannot be checked: %s", tt_err_cause(&cause));
         return;

@@ -255,12 +255,18 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
     tt_arena_hold_secret(arena);
     planner->stack = gitops_stack_ref(planner->sync, part, name);
     yyjson_mut_doc *doc = tt_json_new(arena);
-    const char *text = tt_arena_printf(arena,
-                                       "[{\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":"
-                                       "\"Stack\",\"metadata\":{\"name\":\"%s\"},\"spec\":%.*s}]",
-                                       name, TT_STR_ARG(rendering->specs[part]));
-    int r = doc != NULL && text != NULL ? tt_json_read(arena, tt_str_c(text), &objects, &cause)
-                                        : TT_TOO_LARGE(&cause, "the plan");
+    struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    tt_buf_printf(&text,
+                  "[{\"apiVersion\":\"" TT_STACK_VERSION "\",\"kind\":\"Stack\","
+                  "\"metadata\":{\"name\":\"%s\"},\"spec\":",
+                  name);
+    gitops_write_spec(rendering, part, &text);
+    tt_buf_c(&text, "}]");
+    int r = doc != NULL && tt_buf_ok(&text)
+                ? tt_json_read(arena, tt_buf_view(&text), &objects, &cause)
+                : TT_TOO_LARGE(&cause, "the plan");
+    tt_buf_fini(&text);
     const struct tt_plan_source source = {.version = pass->version,
                                           .kinds = pass->kinds,
                                           .ns = planner->stack.ns,

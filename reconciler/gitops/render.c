@@ -287,10 +287,8 @@ static int keep_unpruned(struct renderer *renderer, const struct gitops_previous
                          struct tt_err *err)
 {
     yyjson_mut_doc *doc = NULL;
-    yyjson_val *object = yyjson_obj_get(previous->entry, "object");
-    if (object == NULL || tt_map_get(renderer->names, previous->name) != NULL ||
-        tt_map_get(renderer->previous, previous->name) != previous ||
-        tt_str_eq_c(tt_json_get_str(previous->entry, "deletionPolicy"), "Retain")) {
+    if (previous->unpruned.len == 0 || tt_map_get(renderer->names, previous->name) != NULL ||
+        tt_map_get(renderer->previous, previous->name) != previous) {
         return TT_OK;
     }
     if (previous->is_foreign) {
@@ -299,7 +297,8 @@ static int keep_unpruned(struct renderer *renderer, const struct gitops_previous
                        "remove it from the Stack, or set its deletionPolicy to Retain",
                        TT_STR_ARG(previous->name));
     }
-    int r = tt_json_mutable(renderer->scratch, object, &doc, err);
+    int r = tt_json_parse(renderer->scratch, previous->unpruned, TT_JSON_DUPLICATES_REJECT, NULL,
+                          &doc, err);
     if (r != TT_OK) {
         return r;
     }
@@ -322,7 +321,6 @@ static void clear_scratch(const struct renderer *renderer)
 static int add_resources(struct renderer *renderer, struct tt_err *err)
 {
     const struct gitops_render_input *input = renderer->input;
-    bool prunes = yyjson_is_true(tt_json_get(input->spec, "prune"));
     int r = TT_OK;
     for (size_t i = input->previous_count; r == TT_OK && i > 0; i--) {
         const struct gitops_previous *previous = &input->previous[i - 1];
@@ -332,7 +330,7 @@ static int add_resources(struct renderer *renderer, struct tt_err *err)
         clear_scratch(renderer);
         r = add_manifest(renderer, &input->manifests->objects[i], err);
     }
-    for (size_t i = 0; r == TT_OK && !prunes && i < input->previous_count; i++) {
+    for (size_t i = 0; r == TT_OK && i < input->previous_count; i++) {
         clear_scratch(renderer);
         r = keep_unpruned(renderer, &input->previous[i], err);
     }
@@ -379,32 +377,27 @@ static int assign_parts(struct renderer *renderer, struct tt_err *err)
     return TT_OK;
 }
 
-static int write_specs(struct renderer *renderer, struct tt_err *err)
+void gitops_write_spec(const struct gitops_rendering *rendering, size_t part, struct tt_buf *out)
 {
-    struct gitops_rendering *out = renderer->out;
-    struct tt_buf *text = &renderer->text;
-    yyjson_val *spec = renderer->input->spec;
-    size_t next = 0;
-    for (size_t p = 0; p < out->part_count; p++) {
-        tt_buf_reset(text);
-        tt_buf_printf(text,
-                      "{\"failurePolicy\":\"%.*s\",\"progressDeadlineSeconds\":%lld,"
-                      "\"driftPolicy\":\"%.*s\"",
-                      TT_STR_ARG(tt_json_get_str(spec, "failurePolicy")),
-                      (long long)tt_json_get_i64(spec, "progressDeadlineSeconds", 0),
-                      TT_STR_ARG(tt_json_get_str(spec, "driftPolicy")));
-        size_t first = next;
-        for (; next < out->resource_count && out->resources[next].part == p; next++) {
-            tt_buf_c(text, next == first ? ",\"resources\":[" : ",");
-            tt_buf_str(text, out->resources[next].json);
-        }
-        tt_buf_c(text, next > first ? "]}" : "}");
-        out->specs[p] = keep_text(renderer);
-        if (out->specs[p].len == 0) {
-            return TT_TOO_LARGE(err, "the commit");
+    size_t count = 0;
+    tt_buf_printf(out, "{%s", rendering->settings);
+    for (size_t i = 0; i < rendering->resource_count; i++) {
+        if (rendering->resources[i].part == part) {
+            tt_buf_c(out, count++ == 0 ? ",\"resources\":[" : ",");
+            tt_buf_str(out, rendering->resources[i].json);
         }
     }
-    return TT_OK;
+    tt_buf_c(out, count > 0 ? "]}" : "}");
+}
+
+static const char *format_settings(struct tt_arena *arena, yyjson_val *spec)
+{
+    return tt_arena_printf(
+        arena,
+        "\"failurePolicy\":\"%.*s\",\"progressDeadlineSeconds\":%lld,\"driftPolicy\":\"%.*s\"",
+        TT_STR_ARG(tt_json_get_str(spec, "failurePolicy")),
+        (long long)tt_json_get_i64(spec, "progressDeadlineSeconds", 0),
+        TT_STR_ARG(tt_json_get_str(spec, "driftPolicy")));
 }
 
 static int render(struct renderer *renderer, struct tt_err *err)
@@ -416,8 +409,7 @@ static int render(struct renderer *renderer, struct tt_err *err)
     if (renderer->out->namespace_count == renderer->input->manifests->object_count) {
         return TT_FAIL(err, TT_EINVALID, "the directory has no manifests other than Namespaces");
     }
-    r = assign_parts(renderer, err);
-    return r == TT_OK ? write_specs(renderer, err) : r;
+    return assign_parts(renderer, err);
 }
 
 /* Returns the first problem of the manifests as an error. */
@@ -454,8 +446,10 @@ int gitops_render(const struct gitops_render_input *input, struct gitops_renderi
         .service_account =
             tt_arena_printf(input->arena, "%.*s/%.*s", TT_STR_ARG(input->ns),
                             TT_STR_ARG(tt_json_get_str(input->spec, "serviceAccountName"))),
+        .settings = format_settings(input->arena, input->spec),
         .part_count = input->part_count};
-    if (ret->resources == NULL || ret->namespaces == NULL || ret->service_account == NULL) {
+    if (ret->resources == NULL || ret->namespaces == NULL || ret->service_account == NULL ||
+        ret->settings == NULL) {
         return TT_TOO_LARGE(err, "the commit");
     }
     struct renderer renderer = {.input = input,
@@ -521,6 +515,16 @@ static bool may_hold_secret(struct tt_str json)
            tt_str_find_str(json, TT_STR("\"sensitive\":true")) >= 0;
 }
 
+static bool part_may_hold_secret(const struct gitops_rendering *rendering, size_t part)
+{
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < rendering->resource_count; i++) {
+        const struct gitops_resource *resource = &rendering->resources[i];
+        is_found = resource->part == part && may_hold_secret(resource->json);
+    }
+    return is_found;
+}
+
 void gitops_explain(const struct gitops_rendering *rendering, size_t part, struct tt_str resource,
                     struct tt_str why, struct tt_buf *out)
 {
@@ -540,7 +544,8 @@ void gitops_explain(const struct gitops_rendering *rendering, size_t part, struc
         shown = tt_str_skip(shown, (size_t)predicate + 1);
     }
     size_t size = shown.len;
-    if (!is_denial && may_hold_secret(culprit != NULL ? culprit->json : rendering->specs[part])) {
+    if (!is_denial && (culprit != NULL ? may_hold_secret(culprit->json)
+                                       : part_may_hold_secret(rendering, part))) {
         for (size_t i = 0; i < sizeof value_starts / sizeof value_starts[0]; i++) {
             shown = before(shown, tt_str_c(value_starts[i]));
         }

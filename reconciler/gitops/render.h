@@ -26,7 +26,8 @@ enum {
 struct gitops_previous {
     struct tt_str name; /* of its resource */
     size_t part;
-    yyjson_val *entry; /* in the Stack's spec.resources; NULL if only the inventory has it */
+    /* Its JSON in the Stack's spec, if the Stack would prune it although spec.prune is false. */
+    struct tt_str unpruned;
     bool is_adopted;
     bool is_released; /* listed, but retained by a rollback and so no longer managed */
     bool is_foreign;  /* an identity other than the ServiceAccount last wrote the Stack's spec */
@@ -67,13 +68,15 @@ struct gitops_rendering {
      * the namespace, are set. */
     struct gitops_resource *namespaces;
     size_t namespace_count;
-    struct tt_str specs[GITOPS_PARTS_MAX]; /* the JSON of each Stack's spec */
+    const char *settings; /* the JSON members of each spec, other than its resources */
     size_t part_count;
     const char *service_account; /* NAMESPACE/NAME */
 };
 
 int gitops_render(const struct gitops_render_input *input, struct gitops_rendering *ret,
                   struct tt_err *err) TT_MUST_USE;
+/* Appends the spec of the Stack of `part` as JSON, which is smaller than TT_OBJECT_SIZE_MAX. */
+void gitops_write_spec(const struct gitops_rendering *rendering, size_t part, struct tt_buf *out);
 /* Appends `why`, the reason for which a Stack's plan or admission rejects the part `part`, preceded
  * by the file and line of the object at fault. `resource` names that object and may be empty.
  * Omits quoted values if they could belong to a Secret. */

@@ -34,9 +34,10 @@ struct gitops_stack {
 /* The application of one fetched commit. Each Stack that changes is planned in a pass of its own,
  * and then written in one. */
 struct gitops_rollout {
-    struct tt_arena *arena; /* owned; holds this struct */
-    uint64_t token;         /* random; marks the Stacks that have been written */
-    uint64_t started_ms;    /* monotonic */
+    struct tt_arena *arena;           /* owned; holds this struct */
+    uint64_t token;                   /* random; marks the Stacks that have been written */
+    uint64_t started_ms;              /* monotonic */
+    struct tt_arena *rendering_arena; /* owned */
     struct gitops_rendering rendering;
     bool needs_write[GITOPS_PARTS_MAX];
     int64_t planned_generations[GITOPS_PARTS_MAX]; /* of the Stacks; 0: it did not exist */

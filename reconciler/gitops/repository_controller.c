@@ -60,6 +60,7 @@ static void set_text(char **slot, const char *text)
 static void release(struct repository *repository)
 {
     if (repository->rollout != NULL) {
+        tt_arena_free(repository->rollout->rendering_arena);
         tt_arena_free(TT_TAKE(repository->rollout)->arena);
     }
     gitops_fetch_release(repository->fetches, &repository->owner);
@@ -183,9 +184,11 @@ static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *e
     tt_err_init(&cause);
     TT_ASSERT(rollout != NULL); /* fits in a fresh arena */
     tt_arena_hold_secret(arena);
-    *rollout = (struct gitops_rollout){.arena = arena,
-                                       .token = tt_rng_u64(&sync->pass->rng) | 1,
-                                       .started_ms = tt_clock_ms(tt_clock_real())};
+    *rollout =
+        (struct gitops_rollout){.arena = arena,
+                                .rendering_arena = tt_arena_new(ROLLOUT_CHUNK, ROLLOUT_SIZE_MAX),
+                                .token = tt_rng_u64(&sync->pass->rng) | 1,
+                                .started_ms = tt_clock_ms(tt_clock_real())};
     repository->rollout = rollout;
     int r = gitops_compare(sync, &cause);
     if (r != TT_OK) {
@@ -195,6 +198,7 @@ static int begin_rollout(struct sync *sync, struct tt_buf *why, struct tt_err *e
     if (!gitops_check_namespaces(sync, why)) { /* even if no Stack changes */
         return reject(sync, "PlanFailed", tt_buf_view(why), err);
     }
+    tt_git_manifests_drop_json(repository->owner.fetch->manifests); /* the rendering has a copy */
     return TT_OK;
 }
 

@@ -22,7 +22,7 @@
 enum {
     OBJECT_CHUNK = 16 << 10,
     SCRATCH_CHUNK = 256 << 10,
-    SCRATCH_MAX = 256 << 20,
+    SCRATCH_MAX = 64 << 20,
     MS_PER_S = 1000
 };
 
@@ -158,10 +158,11 @@ int gitops_identity(struct sync *sync, struct tt_identity *ret, struct tt_err *e
 
 /* ---- comparing ---- */
 
+/* What rendering needs from the stored Stacks. Only one Stack is parsed at a time, because a parsed
+ * document can be 20 times as large as its text. */
 struct stored {
-    struct tt_arena *arena;
-    yyjson_val *specs[GITOPS_PARTS_MAX]; /* NULL: the Stack does not exist */
-    struct gitops_previous *previous;    /* owned */
+    struct tt_arena *arena;           /* holds the strings of `previous` */
+    struct gitops_previous *previous; /* owned */
     size_t previous_count, part_count;
     bool has_released;
 };
@@ -179,48 +180,98 @@ static bool is_released(const struct sync *sync, size_t part, const struct tt_st
            row.item == NULL;
 }
 
+/* Parses the spec of the existing Stack of `part` into `arena`. */
+static int read_stored_spec(const struct sync *sync, size_t part, struct tt_arena *arena,
+                            yyjson_val **ret_spec, struct tt_err *err)
+{
+    char name[GITOPS_NAME_SIZE];
+    const struct tt_object_ref ref = gitops_stack_ref(sync, part, name);
+    struct tt_str text;
+    yyjson_doc *doc = NULL;
+    tt_arena_hold_secret(arena);
+    if (!tt_item_json(sync->pass->seal, item_of(sync->pass, &ref), arena, &text) ||
+        tt_renames_read(arena, text, &doc, NULL) != TT_OK) {
+        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot read the Stack %s", name);
+    }
+    *ret_spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
+    return TT_OK;
+}
+
+/* Parses the rendered spec of `part` into `arena`. */
+static int read_desired_spec(const struct gitops_rollout *rollout, size_t part,
+                             struct tt_arena *arena, yyjson_doc **ret_doc, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    gitops_write_spec(&rollout->rendering, part, &text);
+    tt_arena_hold_secret(arena);
+    return tt_buf_ok(&text) ? tt_json_read(arena, tt_buf_view(&text), ret_doc, err)
+                            : TT_TOO_LARGE(err, "the Stack");
+}
+
+/* Appends `previous` with copies of its name and of `unpruned`, which may be NULL. Returns false if
+ * the arena is full. */
+static bool add_previous(struct stored *stored, struct gitops_previous previous,
+                         yyjson_val *unpruned)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_buf_str(&text, previous.name);
+    if (unpruned != NULL) {
+        tt_json_write(&text, unpruned);
+    }
+    const char *copy = tt_arena_strndup(stored->arena, text.ptr, text.len);
+    if (copy == NULL || !tt_buf_ok(&text)) {
+        return false;
+    }
+    previous.name.ptr = copy;
+    previous.unpruned = tt_str_skip(tt_str(copy, text.len), previous.name.len);
+    stored->previous[stored->previous_count++] = previous;
+    stored->has_released |= previous.is_released;
+    return true;
+}
+
 /* Adds the objects that the Stack of `part` lists or still has to prune. */
 static int read_part(struct sync *sync, size_t part, struct stored *stored, struct tt_err *err)
 {
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     char name[GITOPS_NAME_SIZE];
     const struct tt_object_ref ref = gitops_stack_ref(sync, part, name);
     const struct tt_stack_id id = {ref.ns, ref.name};
     struct tt_inventory inventory = {0};
-    struct tt_str text;
-    yyjson_doc *doc = NULL;
-    if (!tt_item_json(sync->pass->seal, item_of(sync->pass, &ref), stored->arena, &text) ||
-        tt_renames_read(stored->arena, text, &doc, NULL) != TT_OK) {
-        return TT_FAIL(err, TT_EUNAVAILABLE, "cannot read the Stack %s", name);
-    }
-    int r = tt_inventory_read(sync->pass->version, stored->arena, &id, &inventory, err);
-    if (r != TT_OK) {
+    yyjson_val *spec = NULL;
+    int r = read_stored_spec(sync, part, scratch, &spec, err);
+    if (r != TT_OK ||
+        (r = tt_inventory_read(sync->pass->version, scratch, &id, &inventory, err)) != TT_OK) {
         return r;
     }
-    stored->specs[part] = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
     stored->part_count = part + 1;
     bool is_foreign = !gitops_has_author(sync, &sync->repository->stacks[part]);
-    yyjson_val *entries = yyjson_obj_get(stored->specs[part], "resources"), *entry;
+    bool prunes = yyjson_is_true(tt_json_get(sync->view->root, "spec.prune")), ok = true;
+    yyjson_val *entries = yyjson_obj_get(spec, "resources"), *entry;
     size_t i, n, count = stored->previous_count + yyjson_arr_size(entries) + inventory.count + 1;
     stored->previous = tt_xrealloc(stored->previous, count * sizeof *stored->previous);
     yyjson_arr_foreach(entries, i, n, entry)
     {
-        bool released = is_released(sync, part, &id, entry, stored->arena);
-        stored->has_released |= released;
-        stored->previous[stored->previous_count++] =
-            (struct gitops_previous){.name = tt_json_get_str(entry, "name"),
-                                     .part = part,
-                                     .entry = entry,
-                                     .is_adopted = yyjson_is_true(yyjson_obj_get(entry, "adopt")),
-                                     .is_released = released,
-                                     .is_foreign = is_foreign};
+        const struct gitops_previous previous = {
+            .name = tt_json_get_str(entry, "name"),
+            .part = part,
+            .is_adopted = yyjson_is_true(yyjson_obj_get(entry, "adopt")),
+            .is_released = is_released(sync, part, &id, entry, scratch),
+            .is_foreign = is_foreign};
+        bool is_unpruned =
+            !prunes && !tt_str_eq_c(tt_json_get_str(entry, "deletionPolicy"), "Retain");
+        ok = ok &&
+             add_previous(stored, previous, is_unpruned ? yyjson_obj_get(entry, "object") : NULL);
     }
-    for (i = 0; i < inventory.count; i++) {
-        stored->previous[stored->previous_count++] = (struct gitops_previous){
+    for (i = 0; ok && i < inventory.count; i++) {
+        const struct gitops_previous previous = {
             .name = inventory.items[i].name,
             .part = part,
             .is_adopted = (inventory.items[i].flags & TT_INVENTORY_ADOPTED) != 0};
+        ok = add_previous(stored, previous, NULL);
     }
-    return TT_OK;
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the Stack");
 }
 
 /* The fields of a Stack's spec that users and other controllers may set. */
@@ -242,8 +293,7 @@ static bool is_same_spec(yyjson_val *desired, yyjson_val *stored)
     return is_same;
 }
 
-static int compare_part(struct sync *sync, size_t part, const struct stored *stored,
-                        struct tt_err *err)
+static int compare_part(struct sync *sync, size_t part, struct tt_err *err)
 {
     struct gitops_rollout *rollout = sync->repository->rollout;
     const struct gitops_stack stack = gitops_stack_at(sync->repository, part);
@@ -257,11 +307,16 @@ static int compare_part(struct sync *sync, size_t part, const struct stored *sto
                            : "belongs to another Stack or lacks the label " TT_GITOPS_LABEL
                              ": use another name for the GitRepository");
     }
-    int r = tt_json_read(stored->arena, rollout->rendering.specs[part], &doc, err);
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_val *stored = NULL;
+    int r = read_desired_spec(rollout, part, scratch, &doc, err);
+    if (r == TT_OK && stack.is_owned) {
+        r = read_stored_spec(sync, part, scratch, &stored, err);
+    }
     if (r != TT_OK) {
         return r;
     }
-    bool is_same = is_same_spec(yyjson_doc_get_root(doc), stored->specs[part]);
+    bool is_same = is_same_spec(yyjson_doc_get_root(doc), stored);
     rollout->has_changes |= !is_same;
     rollout->needs_write[part] = !is_same || !gitops_has_author(sync, &stack);
     rollout->planned_generations[part] = stack.generation;
@@ -293,12 +348,14 @@ static bool is_unmanaged(void *ctx, const struct tt_object_ref *ref, size_t part
 }
 
 static int render_and_compare(struct sync *sync, const struct gitops_render_input *input,
-                              const struct stored *stored, struct tt_err *err)
+                              struct tt_err *err)
 {
     struct gitops_rendering *rendering = &sync->repository->rollout->rendering;
+    tt_arena_reset(input->arena);
+    tt_arena_hold_secret(input->arena);
     int r = gitops_render(input, rendering, err);
     for (size_t part = 0; r == TT_OK && part < rendering->part_count; part++) {
-        r = compare_part(sync, part, stored, err);
+        r = compare_part(sync, part, err);
     }
     return r;
 }
@@ -314,7 +371,7 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
     for (size_t part = 0; r == TT_OK && part < repository->stack_count; part++) {
         r = repository->stacks[part].is_owned ? read_part(sync, part, &stored, err) : TT_OK;
     }
-    struct gitops_render_input input = {.arena = rollout->arena,
+    struct gitops_render_input input = {.arena = rollout->rendering_arena,
                                         .manifests = repository->owner.fetch->manifests,
                                         .kinds = sync->pass->kinds,
                                         .ns = sync->view->ref.ns,
@@ -326,12 +383,12 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
                                         .is_unmanaged = is_unmanaged,
                                         .ctx = sync};
     if (r == TT_OK) {
-        r = render_and_compare(sync, &input, &stored, err);
+        r = render_and_compare(sync, &input, err);
     }
     /* Adopting changes the spec, so it must not retry the commit that was rolled back. */
     if (r == TT_OK && rollout->has_changes && stored.has_released) {
         input.adopts_released = true;
-        r = render_and_compare(sync, &input, &stored, err);
+        r = render_and_compare(sync, &input, err);
     }
     tt_free(stored.previous);
     return r;
@@ -358,7 +415,8 @@ static bool fill_stack(const struct sync *sync, size_t part, const struct tt_obj
     const struct tt_git_commit *commit = &sync->repository->owner.fetch->commit;
     char time[TT_TIME_TEXT_SIZE], token[TT_U64_DIGITS_MAX];
     yyjson_doc *doc = NULL;
-    if (tt_json_read(sync->pass->arena, rollout->rendering.specs[part], &doc, NULL) != TT_OK) {
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    if (read_desired_spec(rollout, part, scratch, &doc, NULL) != TT_OK) {
         return false;
     }
     yyjson_mut_val *spec = yyjson_val_mut_copy(stack->doc, yyjson_doc_get_root(doc));

@@ -2,8 +2,11 @@
 """GitRepositories under faults: leader changes, large directories, rollbacks, and the situations of
 public bug reports of Flux and Argo CD."""
 import json
+import os
 import re
+import string
 import threading
+import unittest
 
 import restore_test
 from cluster import HANG_S, run_tests, wait_for
@@ -53,6 +56,23 @@ class LeaderTest(Base):
         self.assertEqual((len(uids - after), len(after - uids)), (2, 1))
         self.change_leader()  # the next leader must notice a force-push without a cache
         self.push({"new.json": config("a")}, "AwaitingApproval", parent="")
+
+
+@unittest.skipIf(os.environ.get("TT_SANITIZED"), "the sanitizer retains freed memory")
+class MemoryTest(Base):
+    def test_a_commit_is_parsed_one_stack_at_a_time(self):
+        anchor = json.dumps(dict.fromkeys(string.ascii_letters, 0))
+        text = f"apiVersion: v1\nkind: ConfigMap\nx: &a {anchor}\nz: [{'*a,' * 1800}0]\n"
+        self.start({f"{i}.yml": f"{text}metadata: {{name: c{i}}}" for i in range(20)}, "PlanFailed")
+        with open(f"/proc/{self.cluster.leader().pid}/status", encoding="ascii") as status:
+            peak_kib = next(int(line.split()[1]) for line in status if line.startswith("VmHWM"))
+        self.assertLess(peak_kib >> 10, 140)
+
+    def test_a_huge_value_is_rejected_early(self):
+        status = self.start({"a.yaml": "a: " + "x" * (5 << 20)}, "InvalidManifest")
+        self.assertIn("a.yaml:1: a value or comment is larger than 4 MiB", status["message"])
+        status = self.push({"a.yaml": '["' + "\x7f" * 500_000 + '"]'}, "InvalidManifest")
+        self.assertIn("too many control characters", status["message"])
 
 
 class RestoreTest(Base):

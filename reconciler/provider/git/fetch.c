@@ -1,8 +1,8 @@
-/* A fetch runs these steps in order. Each is a Git command or a job on one of two thread pools.
+/* A fetch runs these steps in order. Each is a Git command or a job on a thread pool.
  *
  *   RESOLVING ─▶ CHECKING_GIT ─▶ COMPARING ─▶ ACQUIRING ─▶ DOWNLOADING ─▶ DESCRIBING
  *                                                                             │
- *          DONE ◀─ PARSING ◀─ READING ◀─ LISTING ◀─ TRACING ◀─ DEEPENING ◀────┘
+ *   DONE ◀─ PARSING ◀─ READING ◀─ LISTING ◀─ WAITING ◀─ TRACING ◀─ DEEPENING ◀┘
  *
  * CHECKING_GIT is skipped once it has succeeded, and COMPARING if the ref is a hash. DEEPENING
  * and TRACING search the history, and are skipped if the ancestor is a parent. An error, a
@@ -51,6 +51,7 @@ enum state {
     DESCRIBING,
     DEEPENING,
     TRACING,
+    WAITING,
     LISTING,
     READING,
     PARSING,
@@ -62,8 +63,10 @@ struct tt_git_fetcher {
     struct tt_loop *loop;
     struct tt_git_config config; /* without cache_dir */
     struct tt_process_runner *runner;
-    struct tt_pool *workers; /* one thread per fetch, for name resolution and parsing */
-    struct tt_pool *disk;    /* one thread, which owns `cache` */
+    struct tt_pool *workers; /* one thread per fetch, for name resolution */
+    struct tt_pool
+        *parsers;         /* separate, so that fewer threads retain the freed memory of libyaml */
+    struct tt_pool *disk; /* one thread, which owns `cache` */
     struct git_cache *cache;
     size_t fetch_count;
     bool is_git_checked;
@@ -78,6 +81,8 @@ struct tt_git_fetch {
     char *ref;        /* a full ref name, "HEAD" or a hash */
     char *repository; /* the path of the reserved cache; NULL: none */
     uint64_t deadline_ms;
+    uint64_t waiting_since_ms;
+    bool is_waiting; /* for tt_git_fetch_resume */
     bool is_cancelled;
     bool is_deepened;    /* the cache has commits without their trees, so it cannot be reused */
     struct tt_work work; /* while it is queued, the loop only writes `is_cancelled` */
@@ -86,6 +91,7 @@ struct tt_git_fetch {
     struct tt_git_tree tree;
     struct tt_git_outcome outcome;
     struct tt_err err;
+    bool (*may_load)(void *ctx);
     void (*done)(void *ctx, const struct tt_git_outcome *outcome);
     void *ctx;
 };
@@ -111,9 +117,10 @@ static const struct tt_sm_state STATES[] = {
     [COMPARING] = {"comparing", NEXT(ACQUIRING), false},
     [ACQUIRING] = {"acquiring", NEXT(DOWNLOADING), false},
     [DOWNLOADING] = {"downloading", NEXT(DESCRIBING), false},
-    [DESCRIBING] = {"describing", NEXT(DEEPENING) | NEXT(LISTING), false},
+    [DESCRIBING] = {"describing", NEXT(DEEPENING) | NEXT(WAITING), false},
     [DEEPENING] = {"deepening", NEXT(TRACING), false},
-    [TRACING] = {"tracing", NEXT(LISTING), false},
+    [TRACING] = {"tracing", NEXT(WAITING), false},
+    [WAITING] = {"waiting", NEXT(LISTING), false},
     [LISTING] = {"listing", NEXT(READING), false},
     [READING] = {"reading", NEXT(PARSING), false},
     [PARSING] = {"parsing", NEXT(DONE), false},
@@ -138,6 +145,7 @@ struct tt_git_fetcher *tt_git_fetcher_new(struct tt_loop *loop, const struct tt_
     }
     fetcher->runner = tt_process_runner_new(loop, &processes);
     fetcher->workers = tt_pool_new(config->fetches_max, WORKER_NICE, config->fetches_max);
+    fetcher->parsers = tt_pool_new(config->fetches_max, WORKER_NICE, config->fetches_max);
     fetcher->disk = tt_pool_new(1, 0, SIZE_MAX); /* fetches wait for it, which bounds the queue */
     fetcher->cache = git_cache_new(
         config->cache_dir, config->cache_size_max > 0 ? config->cache_size_max : CACHE_SIZE_DEFAULT,
@@ -153,6 +161,7 @@ void tt_git_fetcher_close(struct tt_git_fetcher *fetcher)
     TT_ASSERT(fetcher->fetch_count == 0);
     tt_process_runner_close(fetcher->runner);
     tt_pool_free(fetcher->workers);
+    tt_pool_free(fetcher->parsers);
     tt_pool_free(fetcher->disk);
     git_cache_free(fetcher->cache);
     tt_free(fetcher);
@@ -236,7 +245,7 @@ static void run_job(struct tt_work *work)
     } else if (tt_sm_state(&fetch->sm) == ACQUIRING) {
         TT_IGNORE(git_cache_acquire(fetch->fetcher->cache, tt_str_c(fetch->cache_key),
                                     fetch->remote.text, &fetch->repository, &fetch->err));
-    } else {
+    } else if (tt_sm_state(&fetch->sm) == PARSING) {
         tt_git_tree_read(&fetch->tree, tt_buf_view(&fetch->output), fetch->outcome.manifests);
         if (fetch->outcome.manifests->is_timed_out) {
             TT_IGNORE(TT_FAIL(&fetch->err, TT_ETIMEOUT, "the fetch timed out while parsing"));
@@ -253,12 +262,25 @@ static void job_done(struct tt_work *work)
 static int start_job(struct tt_git_fetch *fetch)
 {
     const struct tt_git_fetcher *fetcher = fetch->fetcher;
-    bool needs_cache = tt_sm_state(&fetch->sm) == ACQUIRING;
+    uint32_t state = tt_sm_state(&fetch->sm);
+    struct tt_pool *pool = state == ACQUIRING ? fetcher->disk
+                           : state == PARSING ? fetcher->parsers
+                                              : fetcher->workers;
     fetch->work = (struct tt_work){
         .work = run_job, .done = job_done, .reply = tt_loop_mailbox(fetcher->loop)};
-    int r = tt_pool_submit(needs_cache ? fetcher->disk : fetcher->workers, &fetch->work);
+    int r = tt_pool_submit(pool, &fetch->work);
     TT_ASSERT(r == TT_OK); /* the queues have room for every fetch */
     return TT_OK;
+}
+
+/* Waits for permission to load the commit. An empty job ends the wait, so that `done` is never
+ * called from within tt_git_fetch_resume or tt_git_fetch_cancel. */
+static int start_wait(struct tt_git_fetch *fetch)
+{
+    tt_buf_fini(&fetch->output);
+    fetch->waiting_since_ms = tt_loop_now_ms(fetch->fetcher->loop);
+    fetch->is_waiting = fetch->may_load != NULL && !fetch->may_load(fetch->ctx);
+    return fetch->is_waiting ? TT_OK : start_job(fetch);
 }
 
 /* ---- the output of commands ---- */
@@ -378,6 +400,7 @@ static const struct step {
     [DESCRIBING] = {start_describe, parse_commit, OUTPUT_SIZE_MAX, false},
     [DEEPENING] = {start_deepen, NULL, OUTPUT_SIZE_MAX, true},
     [TRACING] = {start_trace, parse_history, TT_GIT_LISTING_SIZE_MAX, false},
+    [WAITING] = {start_wait, NULL, 0, false},
     [LISTING] = {start_ls_tree, parse_listing, TT_GIT_LISTING_SIZE_MAX, false},
     [READING] = {start_cat_file, NULL, TT_GIT_BATCH_SIZE_MAX, false},
     [PARSING] = {start_job, NULL, 0, false},
@@ -556,7 +579,7 @@ static enum state next_state(const struct tt_git_fetch *fetch)
     if (next == COMPARING && fetch->ref_type == TT_GIT_COMMIT) {
         next = ACQUIRING;
     }
-    return next == DEEPENING && !fetch->outcome.is_rewritten ? LISTING : next;
+    return next == DEEPENING && !fetch->outcome.is_rewritten ? WAITING : next;
 }
 
 /* Starts the next step or finishes the fetch, which frees it. */
@@ -606,6 +629,7 @@ static int copy_request(struct tt_git_fetch *fetch, const struct tt_git_request 
     fetch->ref_type = request->ref.type;
     fetch->ref = full_ref(request->ref);
     fetch->deadline_ms = tt_loop_now_ms(fetch->fetcher->loop) + request->timeout_ms;
+    fetch->may_load = request->may_load;
     fetch->done = request->done;
     fetch->ctx = request->ctx;
     tt_git_tree_init(&fetch->tree, tt_str_c(fetch->directory));
@@ -637,9 +661,19 @@ int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_reque
     return start_job(fetch);
 }
 
+void tt_git_fetch_resume(struct tt_git_fetch *fetch)
+{
+    if (fetch->is_waiting) {
+        fetch->is_waiting = false;
+        fetch->deadline_ms += tt_loop_now_ms(fetch->fetcher->loop) - fetch->waiting_since_ms;
+        (void)start_job(fetch); /* cannot fail */
+    }
+}
+
 void tt_git_fetch_cancel(struct tt_git_fetch *fetch)
 {
     fetch->is_cancelled = true;
+    tt_git_fetch_resume(fetch);
     if (fetch->call != NULL) {
         tt_process_cancel(fetch->call);
     }

@@ -74,6 +74,9 @@ struct tt_git_request {
     struct tt_str known_commit;
     struct tt_str ancestor; /* the hash to test for `is_rewritten`; may be empty */
     uint32_t timeout_ms;    /* for the whole fetch; not 0 */
+    /* Reports whether the downloaded commit may be loaded into memory. If not, the fetch waits for
+     * tt_git_fetch_resume, which does not count toward its timeout. May be NULL. */
+    bool (*may_load)(void *ctx);
     void (*done)(void *ctx, const struct tt_git_outcome *outcome);
     void *ctx; /* must stay valid until done */
 };
@@ -101,6 +104,8 @@ struct tt_git_fetch;
 /* Starts a fetch. If this fails, nothing was started and `done` is not called. */
 int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_request *request,
                        struct tt_git_fetch **ret_fetch, struct tt_err *err) TT_MUST_USE;
+/* Continues a fetch for which `may_load` has returned false. Does nothing if it is not waiting. */
+void tt_git_fetch_resume(struct tt_git_fetch *fetch);
 /* Requests that the fetch end soon. `done` is still called; do not call this afterwards. */
 void tt_git_fetch_cancel(struct tt_git_fetch *fetch);
 

@@ -32,6 +32,12 @@ int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_reque
     return TT_OK;
 }
 
+void tt_git_fetch_resume(struct tt_git_fetch *fetch)
+{
+    (void)fetch;
+    function_called();
+}
+
 void tt_git_fetch_cancel(struct tt_git_fetch *fetch)
 {
     (void)fetch;
@@ -133,9 +139,53 @@ static void namespace_slots_depend_on_memory(void **state)
     assert_namespace_slots(0, 4);
 }
 
+static void finish_fetch(const struct gitops_fetch_owner *owner, size_t json_size)
+{
+    const struct tt_git_outcome outcome = {.manifests = tt_git_manifests_new()};
+    outcome.manifests->json_size = json_size;
+    owner->fetch->fetches->fetcher->request.done(owner->fetch, &outcome);
+}
+
+static void large_commits_keep_their_permits(void **state)
+{
+    struct tt_loop *loop =
+        tt_loop_new(&(struct tt_loop_config){.name = "test", .mailbox_max = 4}, NULL);
+    TT_AUTO_FREE struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
+    struct gitops_fetch_owner owners[] = {{.key = TT_STR("a/a")},
+                                          {.key = TT_STR("b/a")},
+                                          {.key = TT_STR("c/a")},
+                                          {.key = TT_STR("d/a")}};
+    (void)state;
+    gitops_fetches_init(fetches, &(struct tt_domain_env){.data_dir = ".", .memory = 512 << 20});
+    gitops_fetches_attach(fetches, loop, NULL);
+    for (size_t i = 0; i < 4; i++) {
+        struct tt_git_request request = {.timeout_ms = 1};
+        tt_list_init(&owners[i].link);
+        assert_true(gitops_fetch_reserve(fetches, &owners[i]));
+        gitops_fetch_start(owners[i].fetch, &request);
+        assert_int_equal(request.may_load(request.ctx), i < 2);
+    }
+    finish_fetch(&owners[0], 1 << 20);
+    expect_function_call(tt_git_fetch_resume);
+    finish_fetch(&owners[1], 100);
+    assert_true(owners[2].fetch->has_permit);
+    expect_function_call(tt_git_fetch_resume);
+    gitops_fetch_release(fetches, &owners[0]);
+    finish_fetch(&owners[2], 1 << 20);
+    finish_fetch(&owners[3], 100);
+    for (size_t i = 1; i < 4; i++) {
+        gitops_fetch_release(fetches, &owners[i]);
+    }
+    assert_int_equal(fetches->free_permit_count, 2);
+    gitops_fetches_attach(fetches, NULL, NULL);
+    tt_loop_free(loop);
+    gitops_fetches_fini(fetches);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_beyond_its_share_waits),
+                                       cmocka_unit_test(large_commits_keep_their_permits),
                                        cmocka_unit_test(namespace_slots_depend_on_memory)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,13 +69,21 @@ static const char *join(const struct fixture *f, const char *a, const char *b)
     return tt_arena_printf(f->input.arena, "%s%s", a, b);
 }
 
+static struct tt_str first_spec(const struct fixture *f)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+    gitops_write_spec(&f->rendering, 0, &text);
+    return tt_str_c(tt_arena_strndup(f->input.arena, text.ptr, text.len));
+}
+
 static void the_order_of_manifests_does_not_matter(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(render(f, join(f, config(f, "a", 0), config(f, "b", 0))), TT_OK);
-    struct tt_str first = f->rendering.specs[0];
+    struct tt_str first = first_spec(f);
     assert_int_equal(render(f, join(f, config(f, "b", 0), config(f, "a", 0))), TT_OK);
-    assert_true(tt_str_eq(first, f->rendering.specs[0]));
+    assert_true(tt_str_eq(first, first_spec(f)));
 }
 
 static void objects_stay_in_their_stack_until_it_overflows(void **state)
@@ -89,7 +97,7 @@ static void objects_stay_in_their_stack_until_it_overflows(void **state)
     f->input.previous_count = f->input.part_count = 2;
     assert_int_equal(render(f, config(f, "b", 1)), TT_OK);
     assert_int_equal(f->rendering.resources[0].part, 1);
-    assert_null(strstr(f->rendering.specs[0].ptr, "resources"));
+    assert_null(strstr(first_spec(f).ptr, "resources"));
 
     previous[1].part = 0;
     assert_int_equal(render(f, join(f, config(f, "a", 500), config(f, "b", 500))), TT_EINVALID);
