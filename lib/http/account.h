@@ -45,6 +45,24 @@ struct http_account {
     char key[272];                    /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
 };
 
+/* The budget of each tenant, which is a fraction of the memory headroom (ADR 0682). It applies
+ * separately to the tenant's retained memory, request bodies and connections, and to all
+ * unauthenticated connections. Servers, agents and sites are exempt. */
+struct http_overload {
+    size_t budget;          /* bytes */
+    size_t retained_max;    /* the smaller of the budget and the configured limit */
+    size_t connections_max; /* that the budget allows */
+    uint64_t measure_ms;    /* when to measure again */
+    uint64_t shed_ms;       /* when to check the tenants again */
+};
+
+/* Measures the headroom if that is due, and closes the connections that exceed the budget. Call it
+ * when the server is created and in every iteration of the loop. */
+void http_overload_update(struct tt_http_server *server);
+/* Lets the socket buffers of a newly authenticated connection grow if it is exempt or its tenant
+ * has few connections. */
+void http_overload_authenticated(struct http_conn *conn);
+
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
 struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
 void http_account_unref(struct tt_http_server *server, struct http_account *account);

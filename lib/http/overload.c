@@ -1,11 +1,11 @@
-/* New requests and connections are rejected at the budget. Existing connections are closed only at
+/* Sheds load when the process is short of memory.
+ * New requests and connections are rejected at the budget. Existing connections are closed only at
  * twice the budget, so that a tenant near the limit does not reconnect continually. */
-#include "lib/http/overload.h"
+#include "lib/http/server_internal.h"
 
 #include "base/headroom.h"
 #include "base/intmath.h"
 #include "base/log.h"
-#include "lib/http/server_internal.h"
 
 enum {
     MEASURE_MS = 10,

@@ -93,7 +93,7 @@ struct tt_http_limits {
     size_t response_bytes_max;
     size_t retained_max; /* bytes per tenant (retained.h); default 128 MiB */
     /* Borrowed; may be NULL. Lowers the limits of each tenant to this headroom divided by
-     * headroom_divisor, and limits its socket buffers (overload.h). */
+     * headroom_divisor, and limits its socket buffers (ADR 0682). */
     const struct tt_headroom *headroom;
     uint32_t headroom_divisor;      /* default 2 */
     uint32_t resets_per_second_max; /* HTTP/2 rapid reset budget per connection */

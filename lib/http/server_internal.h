@@ -13,7 +13,6 @@
 
 #include "base/map.h"
 #include "lib/http/account.h"
-#include "lib/http/overload.h"
 #include "lib/http/server.h"
 #include "lib/tls/stream.h"
 

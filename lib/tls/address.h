@@ -30,8 +30,8 @@ bool tt_address_is_metadata(const struct sockaddr *address);
  * `user_timeout_ms` for unacknowledged data (0: the kernel default). The options are best
  * effort. */
 void tt_socket_tune(int fd, uint32_t user_timeout_ms);
-/* Fixes the kernel's send and receive buffers at 128 KiB each, or lets them grow again, which is the
- * default and takes up to tens of MiB. Does nothing before Linux 5.14, which cannot undo the limit. */
+/* Fixes the kernel's send and receive buffers at 128 KiB each, or lets them grow again, as by
+ * default, to tens of MiB. Does nothing before Linux 5.14, which cannot undo the limit. */
 void tt_socket_limit_buffers(int fd, bool is_limited);
 
 #endif

@@ -755,8 +755,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     tt_buf_init(&effects->scanned, TT_KEY_SIZE_MAX + 1);
     tt_list_init(&effects->runs);
     for (size_t i = 0; i < config->effector_count; i++) {
-        effects->lanes[i].effector = config->effectors[i];
-        const struct tt_effector *effector = config->effectors[i];
+        const struct tt_effector *effector = effects->lanes[i].effector = config->effectors[i];
         effects->lanes[i].metrics.class = effector->class;
         lane_init(&effects->lanes[i].queue, LANE_MAX, effector->running_max,
                   effector->namespace_max);
