@@ -274,13 +274,13 @@ bool hold_add_object(struct hold *hold, const struct placement_binding *binding,
     if (!tt_buf_ok(&text)) {
         return false;
     }
-    sites_digest_add(&hold->checksum, tt_buf_view(&text));
+    tt_digest_add(&hold->checksum, tt_buf_view(&text));
     return true;
 }
 
 void hold_evaluate(struct hold *hold, struct tt_str confirmed)
 {
-    sites_digest_format(&hold->checksum, hold->code);
+    tt_digest_format(&hold->checksum, hold->code);
     hold->is_withdrawal_held = !tt_str_eq_c(confirmed, hold->code);
     hold->is_held = hold->is_withdrawal_held && hold_is_mass(hold);
 }

@@ -23,16 +23,16 @@
 struct tt_item;
 
 struct hold {
-    struct tt_str site;                /* the site's name; borrowed */
-    uint32_t total;                    /* the namespace's workloads at the site */
-    uint32_t disrupted;                /* those to be deleted, stopped or replaced */
-    struct sites_digest checksum;      /* of the desired state; computed only if needed */
-    char code[SITES_DIGEST_TEXT_SIZE]; /* the checksum as text */
-    bool is_held;                      /* nothing is changed in this pass */
-    bool is_withdrawal_held;           /* indirect deletions wait */
-    const char *indirect;              /* a Delivery whose change needs confirmation, or NULL */
-    const struct tt_item *source;      /* the hub object of a withdrawn `indirect`, or NULL */
-    bool keeps_dependencies;           /* the update of a workload may wait for its wave */
+    struct tt_str site;             /* the site's name; borrowed */
+    uint32_t total;                 /* the namespace's workloads at the site */
+    uint32_t disrupted;             /* those to be deleted, stopped or replaced */
+    struct tt_digest checksum;      /* of the desired state; computed only if needed */
+    char code[TT_DIGEST_TEXT_SIZE]; /* the checksum as text */
+    bool is_held;                   /* nothing is changed in this pass */
+    bool is_withdrawal_held;        /* indirect deletions wait */
+    const char *indirect;           /* a Delivery whose change needs confirmation, or NULL */
+    const struct tt_item *source;   /* the hub object of a withdrawn `indirect`, or NULL */
+    bool keeps_dependencies;        /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
  * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove

@@ -1,5 +1,5 @@
-/* The origin of a Delivery is "STACK/OVERRIDES": the name of the expanded Stack that contains its
- * object, if any, and placement_binding.overrides. It is omitted if there is neither. */
+/* The origin of a Delivery is "STACK/SELECTION": the name of the expanded Stack that contains its
+ * object, if any, and placement_binding.selection. It is omitted if there is neither. */
 #include "reconciler/sites/indirect.h"
 
 #include <stdio.h>
@@ -8,18 +8,18 @@
 
 #define ORIGIN      "site.tutti.dev/origin"
 #define ANNOTATIONS "metadata.annotations"
-enum { ORIGIN_SIZE = TT_PLACED_NAME_SIZE + SITES_DIGEST_TEXT_SIZE + 1 };
+enum { ORIGIN_SIZE = TT_PLACED_NAME_SIZE + TT_DIGEST_TEXT_SIZE + 1 };
 
 static struct tt_str format_origin(const struct placement_binding *binding, char text[ORIGIN_SIZE])
 {
-    char overrides[SITES_DIGEST_TEXT_SIZE] = "00000000"; /* none */
-    if (!sites_digest_is_empty(&binding->overrides)) {
-        sites_digest_format(&binding->overrides, overrides);
+    char selection[TT_DIGEST_TEXT_SIZE] = "00000000"; /* none */
+    if (!tt_digest_is_empty(&binding->selection)) {
+        tt_digest_format(&binding->selection, selection);
     } else if (binding->stored_stack == NULL) {
         return TT_STR("");
     }
     (void)snprintf(text, ORIGIN_SIZE, "%.*s/%s", /* fits */
-                   TT_STR_ARG(tt_json_get_str(binding->stored_stack, "metadata.name")), overrides);
+                   TT_STR_ARG(tt_json_get_str(binding->stored_stack, "metadata.name")), selection);
     return tt_str_c(text);
 }
 

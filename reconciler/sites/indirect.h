@@ -13,7 +13,7 @@
 bool indirect_set_origin(const struct placement_binding *binding, yyjson_mut_doc *doc,
                          yyjson_mut_val *delivery) TT_MUST_USE;
 /* Reports whether the Delivery came from the same expanded Stack as the binding, if any, and
- * through the same selection of overrides. */
+ * through the same selection of overrides and division of replicas. */
 bool indirect_has_origin(const struct placement_binding *binding, yyjson_val *delivery);
 
 /* The caches of one pass. Initialize only `run`. */

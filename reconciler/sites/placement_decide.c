@@ -168,7 +168,7 @@ static int apply_override(struct decider *decider, yyjson_val *change, yyjson_va
                : TT_TOO_LARGE(decider->err, "the namespace's placement data");
 }
 
-/* Adds an override to binding->overrides. */
+/* Adds an override to binding->selection. */
 static void record_override(struct placement_binding *binding, yyjson_val *change)
 {
     yyjson_val *sites = yyjson_obj_get(change, "sites");
@@ -180,7 +180,7 @@ static void record_override(struct placement_binding *binding, yyjson_val *chang
     if (sites != NULL) {
         tt_json_write(&text, sites);
     }
-    sites_digest_add(&binding->overrides, tt_buf_view(&text));
+    tt_digest_add(&binding->selection, tt_buf_view(&text));
 }
 
 static int override(struct decider *decider, yyjson_val *site, yyjson_val *workload,
@@ -408,6 +408,21 @@ static int bind_expanded(struct decider *decider, const struct placement_binding
     return r;
 }
 
+/* Adds the inputs of a site's share, other than the total, to binding->selection. Replicas that the
+ * site keeps only temporarily count too, so that their later removal is also an indirect change. */
+static void record_division(const struct decider *decider, const struct candidate *site,
+                            struct placement_binding *binding)
+{
+    if (!is_divided(decider) || strcmp(decider->type, "statefulsets") != 0) {
+        return;
+    }
+    int64_t share = share_of(decider, desired_replicas(decider, binding->source), site);
+    int64_t kept = site->is_running && site->replicas == share ? 0 : site->replicas;
+    TT_AUTO_FREE char *text = tt_xasprintf("%zu/%zu/%lld", decider->running_count,
+                                           decider->selected_count, (long long)kept);
+    tt_digest_add(&binding->selection, tt_str_c(text));
+}
+
 static int bind_workload(struct decider *decider, yyjson_val *workload, size_t at)
 {
     yyjson_mut_doc *doc = decider->in->doc;
@@ -433,6 +448,7 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
                                   yyjson_mut_sint(doc, site->replicas)))) {
         return TT_TOO_LARGE(decider->err, "the namespace's placement data");
     }
+    record_division(decider, site, &binding);
     int r = override(decider, decider->selected[at], workload, &binding);
     if (r != TT_OK) {
         return r;

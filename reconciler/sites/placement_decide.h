@@ -11,7 +11,7 @@
 #include "lib/json/json.h"
 #include "model/kinds/site/placed.h"
 #include "model/schema/registry.h"
-#include "reconciler/sites/digest.h"
+#include "reconciler/engine/digest/digest.h"
 
 enum { PLACEMENT_BINDINGS_MAX = 16384 };
 
@@ -76,9 +76,9 @@ struct placement_binding {
     yyjson_val *stored_stack;           /* `stack` as it is stored, or NULL */
     const struct placement_need *needs; /* what must be ready at the site first; may be NULL */
     size_t base;                        /* index of the first binding of `stack` at the site */
-    /* Covers the site selectors of the overrides that apply to the workload or its expanded Stack.
-     * Empty for a disposable workload, such as a Deployment. */
-    struct sites_digest overrides;
+    /* Covers the site selectors of the overrides that apply to the workload or its expanded Stack,
+     * and the division of its replicas. Empty for a disposable workload, such as a Deployment. */
+    struct tt_digest selection;
     /* PLACEMENT_SECRET flags if only Ingresses and ServiceAccounts reference the Secret, else 0.
      * Their authors may be unable to read it, so it is delivered only if it serves that purpose. */
     unsigned secret_uses;

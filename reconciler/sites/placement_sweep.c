@@ -270,7 +270,7 @@ static int compute_selection_checksum(const struct placement_pass *run, const st
     if (!tt_buf_ok(&text)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
-    sites_digest_add(&hold->checksum, tt_buf_view(&text));
+    tt_digest_add(&hold->checksum, tt_buf_view(&text));
     return TT_OK;
 }
 
@@ -282,8 +282,8 @@ static const char *describe_hold(struct tt_arena *arena, const struct hold *hold
                      arena, "%u of %u workloads at %.*s would be deleted, stopped or restarted",
                      hold->disrupted, hold->total, TT_STR_ARG(hold->site))
                : tt_arena_printf(arena,
-                                 "a change of labels or Placements may delete objects and their "
-                                 "data at %.*s, such as %s",
+                                 "a change of sites, labels or Placements may delete objects and "
+                                 "their data at %.*s, such as %s",
                                  TT_STR_ARG(hold->site), hold->indirect);
 }
 

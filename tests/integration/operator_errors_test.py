@@ -406,6 +406,33 @@ class OperatorErrors(DeputyTest):
         self.create_database()
         self.check_override("StatefulSet", {"replicas": 2}, "'replicas': 2")
 
+    def test_new_site_keeps_divided_replicas(self):
+        def replicas(site):
+            return [item["spec"]["object"]["spec"]["replicas"]
+                    for item in self.items(f"/apis/{SITE}/v1/namespaces/site-{site}/deliveries")]
+
+        def report_ready(site, count):
+            wait_for("the share", lambda: replicas(site) == [count])
+            path = f"/apis/{SITE}/v1/namespaces/site-{site}/deliveries/{self.ns}.statefulsets.db"
+            generation = self.call("GET", path)["metadata"]["generation"]
+            self.call("PATCH", f"{path}/status", {"status": {
+                "state": "Applied", "observedGeneration": generation, "readyReplicas": count}})
+
+        self.create_database()
+        site, new = self.place(0, kinds=["StatefulSet"], spread="Divided"), f"{self.ns}-new"
+        self.call("PATCH", f"{site}/status", {"status": {"heartbeat": 1}})
+        report_ready(self.ns, 3)
+        self.call("POST", f"/apis/{SITE}/v1/sites", {"metadata": {
+            "name": new, "labels": self.call("GET", site)["metadata"]["labels"]}})  # fmt: skip
+        self.call("PATCH", f"{site}-new/status", {"status": {"heartbeat": 1}})
+        report_ready(new, 1)
+        self.cluster.ctl(*self.wait_held(lambda: replicas(self.ns) == [3]))
+        report_ready(self.ns, 2)
+        wait_for("the end of the hold", lambda: "confirm." not in str(
+            self.call("GET", site)["metadata"].get("annotations")))  # fmt: skip
+        self.call("PATCH", f"{self.path('apps', 'statefulsets')}/db", {"spec": {"replicas": 2}})
+        wait_for("the direct change", lambda: replicas(self.ns) == [1])
+
     def test_override_scales_up(self):
         self.create_database()
         site = self.place(1, kinds=["StatefulSet"], overrides=[
