@@ -54,7 +54,13 @@ static yyjson_mut_val *approval_spec(const struct sync *sync, yyjson_mut_doc *do
         arena, "%s%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
         rollout->loses_data ? "a replacement deletes a volume or a retained object: " : "",
         TT_STR_ARG(rollout->summary));
-    const char *digest = tt_arena_printf(arena, "%016llx", (unsigned long long)rollout->digest);
+    char text[TT_DIGEST_TEXT_SIZE];
+    tt_digest_format(&rollout->digest, text);
+    /* A complete list identifies the plan. Its checksum keeps existing Approvals valid. */
+    const char *digest =
+        rollout->is_truncated
+            ? text
+            : tt_arena_printf(arena, "%016llx", (unsigned long long)rollout->checksum);
     if (title == NULL || reason == NULL || digest == NULL || doc == NULL) {
         return NULL;
     }

@@ -191,7 +191,8 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
         tt_str_c(actions[action].name), tt_json_mut_get_text(line, "kind"),
         tt_json_mut_get_text(line, "namespace"), tt_json_mut_get_text(line, "name")};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        rollout->digest = tt_fnv1a_str(tt_fnv1a_str(rollout->digest, texts[i]), TT_STR("/"));
+        rollout->checksum = tt_fnv1a_str(tt_fnv1a_str(rollout->checksum, texts[i]), TT_STR("/"));
+        tt_digest_add(&rollout->digest, texts[i]);
     }
     rollout->action_counts[action]++;
     rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
@@ -199,6 +200,7 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
         rollout->loses_data = loses_data(&rollout->rendering, line);
     }
     if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
+        rollout->is_truncated = true;
         if (!actions[action].deletes) {
             return true;
         }
@@ -324,7 +326,7 @@ bool gitops_plan_next(struct sync *sync, struct tt_buf *why)
     tt_err_init(&cause);
     if (rollout->changes == NULL) {
         rollout->changes = yyjson_mut_arr(planner.doc);
-        rollout->digest = TT_FNV_OFFSET_BASIS;
+        rollout->checksum = TT_FNV_OFFSET_BASIS;
     }
     tt_pass_audit_restore(sync->pass, rollout->reads);
     if (gitops_identity(sync, &planner.identity, &cause) != TT_OK) {

@@ -11,6 +11,7 @@
 
 #include "model/kinds/gitops/repository.h"
 #include "reconciler/engine/deputy.h"
+#include "reconciler/engine/digest/digest.h"
 #include "reconciler/gitops/fetches.h"
 #include "reconciler/gitops/render.h"
 
@@ -46,7 +47,9 @@ struct gitops_rollout {
     bool loses_data;                               /* it replaces a volume or a preserved object */
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */
-    uint64_t digest;                               /* of all changes, including unlisted ones */
+    bool is_truncated;                             /* `changes` omits some */
+    uint64_t checksum;                             /* replaces `digest` unless is_truncated */
+    struct tt_digest digest;                       /* of all changes, including unlisted ones */
     size_t planned_count;                          /* parts that are planned or need no plan */
     size_t action_counts[GITOPS_ACTION_COUNT];     /* of those parts */
     struct tt_pass_read *reads;                    /* of Secrets by their plans */

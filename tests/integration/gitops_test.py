@@ -329,6 +329,12 @@ class GitOpsTest(Base):
         self.decide(status)
         self.wait_configs({"a": "2"})
 
+    def test_a_large_plan_has_a_cryptographic_digest(self):
+        files = {f"a{i}.json": config(f"a{i}") for i in range(101)}
+        status = self.start(files, "AwaitingApproval", requireApproval=True)
+        approval = self.get(f"{self.approvals}/{status['approval']}")
+        self.assertRegex(approval["spec"]["input"]["digest"], "^(?!0+$)[0-9a-f]{32}$")
+
     def test_an_approval_is_bound_to_its_commit_and_spec(self):
         self.grant("eve", "tutti:approver")
         first = self.start({"a.json": config("a")}, "AwaitingApproval", requireApproval=True,

@@ -326,6 +326,24 @@ class Plans(Base):
         self.await_stack("s")
         self.assertEqual((stored(), self.names(self.approvals)), ("3", set()))
 
+    def test_approval_covers_unlisted_changes(self):
+        self.policy("all", "false", action="RequireApproval", approvers=["ann"])
+        listed = [config_map(f"a{i}", {}) for i in range(100)]
+        last = config_map("z", {})
+        self.call("POST", self.stacks, stack("s", *listed), code=201)
+
+        def digest():
+            name = self.await_stack("s", "AwaitingApproval")["message"].split()[-3]
+            return self.call("GET", f"{self.approvals}/{name}")["spec"]["input"].get("digest")
+
+        self.assertIsNone(digest())
+        digests = set()
+        for name in "xy":
+            last["object"]["metadata"] = {"name": name}
+            self.edit(stack("s", *listed, last))
+            digests.add(digest())
+        self.assertEqual(len(digests), 2)
+
     def test_forged_approval_is_discarded(self):
         self.policy("all", "false", action="RequireApproval", approvers=["ann"])
         self.call("POST", self.stacks, stack("s", config_map("a", {})), code=201)

@@ -24,6 +24,7 @@
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/prices.h"
+#include "reconciler/engine/digest/digest.h"
 #include "reconciler/infrastructure/stack/stack_blocked.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
@@ -490,6 +491,27 @@ static struct tt_str approval_name(const struct gate *gate, const struct tt_plan
     return stack_printf(gate->stack, "plan-%016llx", (unsigned long long)hash);
 }
 
+/* Returns the digest of the plan's actions and objects, or "" if an Approval lists them all. */
+static struct tt_str plan_digest(const struct gate *gate, char text[TT_DIGEST_TEXT_SIZE])
+{
+    static const char *const members[] = {"action", "stack",     "resource",
+                                          "kind",   "namespace", "name"};
+    struct tt_digest digest = {0};
+    yyjson_mut_val *line;
+    size_t i, n;
+    if (yyjson_mut_arr_size(gate->subject.changes) <= LISTED_MAX) {
+        return TT_STR("");
+    }
+    yyjson_mut_arr_foreach(gate->subject.changes, i, n, line)
+    {
+        for (size_t m = 0; m < sizeof members / sizeof members[0]; m++) {
+            tt_digest_add(&digest, tt_json_mut_get_text(line, members[m]));
+        }
+    }
+    tt_digest_format(&digest, text);
+    return tt_str_c(text);
+}
+
 /* Builds the spec of an Approval. It omits field values, because an approver may not be allowed to
  * read the objects. */
 static yyjson_mut_val *approval_spec(const struct gate *gate, const struct tt_plan_policy *policy,
@@ -509,17 +531,19 @@ static yyjson_mut_val *approval_spec(const struct gate *gate, const struct tt_pl
                                                TT_IN(tt_json_mut_get_text(line, "kind")),
                                                TT_IN(tt_json_mut_get_text(line, "name")))));
     }
+    char text[TT_DIGEST_TEXT_SIZE];
+    struct tt_str digest = plan_digest(gate, text);
     struct tt_str title =
         stack_printf(stack, "%s Stack %.*s", gate->subject.is_destroy ? "Delete" : "Apply",
                      TT_STR_ARG(stack->id.name));
     return ok ? TT_JSON_BUILD(doc,
                               "{title: %, reason: %, assignees: %?, input: {stack: %, policy: %, "
-                              "changeCount: %, changes: %}}",
+                              "changeCount: %, changes: %, digest: %?}}",
                               TT_IN(title), TT_IN(policy->violation),
                               TT_IN(yyjson_arr_size(approvers) > 0 ? approvers : NULL),
                               TT_IN(version_of(stack, stack->view.root)),
                               TT_IN(tt_json_get(policy->root, "metadata.name")), TT_IN((int64_t)n),
-                              TT_IN(changes))
+                              TT_IN(changes), TT_IN(digest))
               : NULL;
 }
 
