@@ -11,6 +11,9 @@
 #include "base/file.h"
 
 enum { PODS_MAX = 1 << 16, DEVICES_MAX = 1 << 20, RESOURCES_MAX = 16, ARENA_MAX = 64 << 20 };
+/* Limits a decoded response, which can be 40 times as large as its encoding. allocation_apply then
+ * needs at most 128 MiB for RESOURCES_MAX responses. */
+enum { RESPONSE_MEMORY_MAX = 2 << 20 };
 
 struct part {
     struct plugin *plugin;
@@ -217,6 +220,7 @@ static int call_allocate(struct allocation *allocation, struct tt_err *err)
     request.n_containers = 1;
     part->call = (struct tt_unary){.reply_type = &tutti__device__allocate_response__descriptor,
                                    .reply_size_max = 1 << 20,
+                                   .memory_size_max = RESPONSE_MEMORY_MAX,
                                    .done = allocated};
     return call_plugin(allocation, &part->call, DEVICES_PLUGIN "Allocate", &request.base, err);
 }
@@ -312,7 +316,7 @@ static void *extend(struct tt_arena *arena, const void *list, size_t count, size
                     size_t size, bool at_front)
 {
     void **all = tt_arena_alloc(arena, (count + more + 1) * sizeof *all + more * size);
-    TT_ASSERT(all != NULL); /* the size of a response is limited */
+    TT_ASSERT(all != NULL); /* see RESPONSE_MEMORY_MAX */
     if (count > 0) {
         memcpy(all + (at_front ? more : 0), list, count * sizeof *all);
     }

@@ -42,7 +42,9 @@ def headers(stream, flags, pairs):
 
 
 def message(stream, payload, flags=0):
-    return frame(DATA, flags, stream, struct.pack("!BI", 0, len(payload)) + payload)
+    data, size = struct.pack("!BI", 0, len(payload)) + payload, 16384
+    return b"".join(frame(DATA, flags if at + size >= len(data) else 0, stream, data[at:at + size])
+                    for at in range(0, len(data), size))  # fmt: skip
 
 
 def frames(reader):
@@ -72,6 +74,7 @@ class Plugin(socketserver.StreamRequestHandler):
                 node = field(1, b"/dev/gpu") + field(2, b"/dev/zero") + field(3, b"r")
                 variable = field(1, b"GPU") + field(2, request[4:])
                 response = field(1, field(1, variable) + field(3, node))
+                response = getattr(self.server, "allocate_response", response)
             else:
                 self.server.pre_started.append(request[2:].decode())
                 response = b""
@@ -225,12 +228,18 @@ class PodLifecycleTest(unittest.TestCase):
         self.node.agent.start()
         self.wait_allocatable(GPU, "0")
         create("second")  # must not start without its device
-        self.start_plugin()
+        plugin = self.start_plugin()
         self.assertEqual(self.wait_log("second"), "c")
         create("third")
         self.assertEqual(self.status("first")["containerStatuses"][0]["restartCount"], 0)
         self.call("DELETE", f"{PODS}/first")
         self.assertEqual(self.wait_log("third"), "a")
+        # 30,000 empty mounts take 60,000 bytes, but exceed the memory limit when they are decoded.
+        plugin.allocate_response = b"\x0a\xe0\xd4\x03" + field(2, b"") * 30000
+        self.call("DELETE", f"{PODS}/third")
+        create("fourth")
+        wait_for("the rejection", lambda: "AllocateResponse" in str(self.status("fourth")))
+        self.call("DELETE", f"{PODS}/fourth")
 
     def test_5_shutdown_terminates_regular_pods_before_critical_ones(self):
         scope = {"scopeName": "PriorityClass", "operator": "In", "values": ["system-node-critical"]}
