@@ -128,6 +128,9 @@ int tt_admit_create(struct tt_admission *admission, struct tt_object *object,
         r = admission_chain_create(admission, object, err);
     }
     if (r == TT_OK) {
+        r = admission_check_restore(admission, object, NULL, err);
+    }
+    if (r == TT_OK) {
         r = tt_object_validate(object, admission->causes, err);
     }
     if (r == TT_OK) {
@@ -360,6 +363,9 @@ int tt_admit_update(struct tt_admission *admission, struct tt_object *object,
     int r = admission_chain_update(admission, object, old, err);
     if (r == TT_OK) {
         r = admission_check_takeover(admission, object, old, err);
+    }
+    if (r == TT_OK) {
+        r = admission_check_restore(admission, object, old, err);
     }
     if (r == TT_OK) {
         r = authorize_owners(admission, object, old, err);

@@ -64,3 +64,10 @@ export function openPlan(objects: ApiObject[], options: PlanOptions = {}) {
 export function openEdit(base: ApiObject, next: ApiObject, options: PlanOptions = {}) {
   propose([{base, next}], options);
 }
+
+/** Returns the Stack with a revision's spec. The annotation makes the API check its identity. */
+export function restoreStack(stack: ApiObject, revision: ApiObject): ApiObject {
+  const id = `${revision.metadata.uid}/${revision.generation}`;
+  const annotations = {...stack.metadata.annotations, 'tutti.dev/restore-revision': id};
+  return {...stack, metadata: {...stack.metadata, annotations}, spec: revision.spec};
+}

@@ -6,12 +6,14 @@
  * because "the previous revision" is then another one. */
 #include "ctl/common/output.h"
 #include "ctl/stack/stored.h"
+#include "model/kinds/infra/takeover.h"
 #include "model/object/placeholder.h"
 
 enum { TRIES_MAX = 10, BODY_SIZE_MAX = 8 << 20, ARENA_CHUNK = 64 << 10, ARENA_MAX = 64 << 20 };
 
 struct rollback {
     uint64_t to_generation;        /* --to-revision; 0: the previous generation */
+    const char *reviewed_uid;      /* --take-over; may be NULL */
     struct tt_str name;            /* Stack name */
     struct ctl_session *session;   /* borrowed */
     struct ctl_response stack;     /* owned; the current Stack */
@@ -78,6 +80,26 @@ static int check_skipped(const struct rollback *rollback, yyjson_val *chosen, st
     return TT_OK;
 }
 
+/* Requests a takeover, or else names the revision so that the server compares its identity. Returns
+ * false if the arena is full. */
+static bool annotate(const struct rollback *rollback, struct tt_arena *arena, yyjson_mut_doc *doc,
+                     yyjson_val *revision)
+{
+    const char *path = "metadata.annotations";
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    bool takes_over = rollback->reviewed_uid != NULL;
+    const char *key = takes_over ? TT_REAUTHORIZE_ANNOTATION : TT_RESTORE_ANNOTATION;
+    const char *value =
+        takes_over ? tt_takeover_token(arena, root)
+                   : tt_arena_printf(arena, "%.*s/%lld",
+                                     TT_STR_ARG(tt_json_get_str(revision, "metadata.uid")),
+                                     (long long)tt_json_get_i64(revision, "generation", 0));
+    return value != NULL &&
+           (tt_json_mut_get(root, path) != NULL ||
+            tt_json_set(doc, root, path, yyjson_mut_obj(doc))) &&
+           tt_json_put_str(doc, tt_json_mut_get(root, path), tt_str_c(key), tt_str_c(value));
+}
+
 static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -93,7 +115,8 @@ static int restore_spec(struct rollback *rollback, yyjson_val *revision, struct 
     yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(revision, "spec"));
     ctl_infra_path(&path, ctl_session_namespace(rollback->session), "stacks", rollback->name);
     tt_buf_init(&body, BODY_SIZE_MAX);
-    if (!tt_json_put(doc, root, TT_STR("spec"), spec)) {
+    if (!tt_json_put(doc, root, TT_STR("spec"), spec) ||
+        !annotate(rollback, arena, doc, revision)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Stack is too large");
     }
     tt_json_mut_write(&body, root);
@@ -146,6 +169,11 @@ static int roll_back(struct rollback *rollback, struct tt_err *err)
                        "%.*s has no matching ready revision; run \"tuttictl get stackrevisions\"",
                        TT_STR_ARG(rollback->name));
     }
+    if (rollback->reviewed_uid != NULL &&
+        !tt_str_eq_c(tt_json_get_str(revision, "metadata.uid"), rollback->reviewed_uid)) {
+        return TT_FAIL(err, TT_ECONFLICT, "--take-over: revision %lld has another UID",
+                       (long long)tt_json_get_i64(revision, "generation", 0));
+    }
     r = restore_with_retries(rollback, revision, err);
     if (r == TT_OK) {
         ctl_print("stack/%.*s rolled back to generation %lld\n", TT_STR_ARG(rollback->name),
@@ -169,6 +197,8 @@ static const struct ctl_option rollback_options[] = {
     CTL_OPTION(struct rollback, to_generation, "to-revision", 0, "GENERATION",
                "Generation of the revision to restore (default: the previous one)"),
     CTL_OPTION_ALIAS("to", 0, "to-revision"),
+    CTL_OPTION(struct rollback, reviewed_uid, "take-over", 0, "UID",
+               "Run the revision, which must have this UID, with your permissions"),
     {.name = NULL},
 };
 

@@ -246,6 +246,17 @@ static bool is_specified_by(yyjson_val *stack, yyjson_val *object, size_t *budge
                      has_resource(stack, "Placement", of_placements, object, budget);
 }
 
+/* Reports whether the Stack has rolled back to the spec of an earlier author who wrote the object.
+ * The object then has that author's values, even if it matches the failed spec. */
+static bool is_restored_by(yyjson_val *stack, yyjson_val *object)
+{
+    struct tt_str user = tt_json_get_str(author_of(object), "username");
+    return tt_json_get(stack, "status.failedGeneration") != NULL &&
+           tt_str_eq(user, tt_json_get_str(stack, "status.lastReadyIdentity.username")) &&
+           (tt_json_get(stack, "status.author.stack") != NULL || /* it may inherit another one */
+            !tt_str_eq(user, tt_json_get_str(stack, "status.author.username")));
+}
+
 /* Finds the Stack whose identity the object inherits. ret_stack->root is NULL if there is none. */
 static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
                        struct tt_view *ret_stack, struct tt_err *err)
@@ -261,6 +272,7 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
     }
     int r = tt_pass_get(pass, &ref, ret_stack, err);
     if (r == TT_OK && (!tt_str_eq(tt_view_uid(ret_stack), tt_json_get_str(stack, "uid")) ||
+                       is_restored_by(ret_stack->root, object) ||
                        !is_specified_by(ret_stack->root, object, budget))) {
         ret_stack->root = NULL;
     }

@@ -9,6 +9,7 @@ from deputy import (INFRA, RBAC, SITE, DeputyTest, a_map, config_map, machine, n
 from link import Link
 
 ADVICE = "tutti.dev/reauthorize"
+RESTORE = "tutti.dev/restore-revision"
 BOB = {"kind": "User", "name": "bob"}
 COST, EVENTS = "cost.tutti.dev/v1", "events.tutti.dev/v1"
 WEB = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
@@ -100,36 +101,62 @@ class Takeover(DeputyTest):
         self.assertIn(f"kubectl annotate stacks.{INFRA} web -n {self.ns} --overwrite", command)
         self.assertEqual(self.author_after(reauthorize(token)), "admin")
 
-    def test_revisions_count(self):
+    def update(self, patch, user="admin", path=None):
+        path = path or self.web
+        generation = self.call("PATCH", path, patch, user)["metadata"]["generation"]
+        wait_for("the revision", lambda: self.status(path)["lastReadyGeneration"] == generation)
+
+    def restoring(self, generation):
+        revision = self.call("GET", f"{self.path(INFRA, 'stackrevisions')}/web-{generation}")
+        value = f"{revision['metadata']['uid']}/{generation}"
+        return {"metadata": {"annotations": {RESTORE: value}}, "spec": revision["spec"]}
+
+    def rejected_rollback(self, *arguments):
+        with self.assertRaises(RuntimeError) as caught:
+            self.cluster.ctl("rollback", "-n", self.ns, *arguments)
+        return str(caught.exception)
+
+    def test_rollback_after_takeover_needs_consent(self):
+        self.create()
+        self.update(setting(tag="2") | self.takeover(self.web))
+        advice = self.rejected_rollback("web").split("run: tuttictl")[1].splitlines()[0].split()
+        self.assertIn("another UID", self.rejected_rollback("web", "--take-over", "other"))
+        self.cluster.ctl(*advice)
+        self.assertEqual(self.call("GET", self.web)["spec"]["parameters"]["tag"], "1")
+
+    def test_rollback_compares_the_revision(self):
         self.bind(BOB, self.other)
         self.create(config_map("planted", self.other, when="${parameters.on}"))
-        self.call("PATCH", self.web, {"spec": {"resources": [config_map("a")]}}, "ann")
-        self.forbidden(self.other, "PATCH", self.web, setting(tag="2"), "bob")
+        self.update({"spec": {"resources": [config_map("a")]}}, "ann")
+        self.update(setting(tag="2"), "bob")
+        self.forbidden("--take-over", "PATCH", self.web, self.restoring(1), "bob")
+        self.forbidden("--take-over", "PATCH", self.web, self.restoring(1))
+        for value in ("other/2", "other/9", ""):
+            patch = setting(tag="3") | {"metadata": {"annotations": {RESTORE: value}}}
+            self.forbidden("no longer exists", "PATCH", self.web, patch, "bob")
+        restored = self.call("PATCH", self.web, self.restoring(2), "bob")
+        self.assertNotIn(RESTORE, restored["metadata"].get("annotations", {}))
 
-    def test_nested_revisions_count(self):
-        def nest(*resources):
-            inner = stack("inner", *resources, parameters={"on": False})
-            return {"name": "middle", "object": stack("middle", {"name": "inner", "object": inner})}
+    def test_rollback_of_nested_edit_needs_consent(self):
+        inner = stack("inner", config_map("b"), parameters={"tag": "1"})
+        self.call("POST", self.stacks, stack("web", {"name": "inner", "object": inner}))
+        self.wait_reason(self.web, "Synced")
+        self.call("PATCH", self.web, {"spec": {"suspend": True}})
+        self.update(setting(tag="2"), "ann", f"{self.stacks}/inner")
+        self.update({"spec": {"suspend": False}})
+        self.assertIn('ran as "ann"', self.rejected_rollback("inner", "--to-revision", "2"))
 
-        def update(spec):
-            generation = self.call("PATCH", self.web, spec, "ann")["metadata"]["generation"]
-            wait_for("the revision",
-                     lambda: self.status(self.web)["lastReadyGeneration"] == generation)
-
-        self.bind(BOB, self.other)
-        self.create(nest(config_map("b")))
-        self.assertEqual(self.author_after(setting(tag="2"), "bob"), "bob")
-        for resource in (config_map("b", self.other, when="${parameters.on}"), config_map("b")):
-            update({"spec": {"resources": [nest(resource)]}})
-        for tag in "abcde":  # displaces the outer Stack's own revisions
-            update(setting(tag=tag))
-        self.forbidden(self.other, "PATCH", self.web, setting(tag="2"), "bob")
-
-    def test_adopted_stacks_count(self):
-        self.bind(BOB, self.other)
-        self.create({"name": "inner", "when": "${parameters.on}", "adopt": True,
-                     "object": stack("inner", config_map("b"))})  # fmt: skip
-        self.forbidden("in the namespace", "PATCH", self.web, setting(tag="2"), "bob")
+    def test_automatic_rollback_keeps_nested_identity(self):
+        nested = {"name": "inner", "object": stack(
+            "inner", config_map("b"), parameters={"tag": "${parameters.tag}"})}  # fmt: skip
+        self.create(nested, failurePolicy="Rollback")
+        self.call("POST", f"/api/v1/namespaces/{self.ns}/configmaps", named("taken"))
+        patch = setting(tag="2") | self.takeover(self.web)
+        patch["spec"] |= {"resources": [nested, config_map("taken")], "progressDeadlineSeconds": 1}
+        self.call("PATCH", self.web, patch)
+        inner = f"{self.stacks}/inner"
+        wait_for("the rollback", lambda: self.status(inner)["lastReadyGeneration"] == 3)
+        self.assertEqual(self.status(inner)["lastReadyIdentity"]["username"], "ann")
 
     def test_names_cannot_forge_advice(self):
         self.create()

@@ -4,7 +4,7 @@ import { ApiObject, objectPath, request, useGet } from '../../api';
 import type { ObjectProps } from '../../app/area';
 import { navigate, objectUrl } from '../../app/router';
 import { isEqual, omit } from '../../edit/merge';
-import { openEdit } from '../../edit/proposal';
+import { openEdit, restoreStack } from '../../edit/proposal';
 import { ActionButton, Async, Command, ConfirmDialog, Field, formatTime } from '../../ui';
 import { shellQuote, toast } from '../../ui';
 
@@ -26,7 +26,7 @@ function RollbackDialog({ objectRef, object, onClose }: ObjectProps & { onClose:
     .filter((one) => one.spec && !isSameSpec(one.spec, object.spec))
     .sort((a, b) => b.generation - a.generation);
   const revision = revisions.find((one) => String(one.generation) === choice) ?? revisions[0];
-  const plan = () => openEdit(object, { ...object, spec: revision.spec }, {
+  const plan = () => openEdit(object, restoreStack(object, revision), {
     title: `Roll back ${name} to generation ${revision.generation}`,
   });
   return (

@@ -13,7 +13,7 @@ type Props = ObjectProps & {source: RevisionSource};
 function Comparison({objectRef, object, source, items}: Props & {items: ApiObject[]}) {
   const current = source.current(object);
   const revisions = items.map((item) => ({
-    id: String(source.number(item)), content: source.content(item), ...item.metadata,
+    id: String(source.number(item)), content: source.content(item), item, ...item.metadata,
   }));
   const previous = revisions.find(({content}) => !isEqual(content, current)) ?? revisions[0];
   const [id, select] = useQuery('revision');
@@ -23,7 +23,8 @@ function Comparison({objectRef, object, source, items}: Props & {items: ApiObjec
   const reason = useForbidden('update', objectRef) ||
     (isEqual(selected.content, current) && 'The object already matches this revision');
   const rollBack = () => openEdit(object,
-    {...object, spec: {...(source.isWhole ? {} : object.spec), ...selected.content}},
+    source.restore?.(object, selected.item) ??
+      {...object, spec: {...object.spec, ...selected.content}},
     {title: `Roll back ${object.kind} ${objectRef.name} to revision ${selected.id}`});
   return (
     <div className="object-revisions">

@@ -1,6 +1,7 @@
 // Describes where the kinds that keep revisions store them, and how each is restored.
 import type {ApiObject, Ref} from '../../api';
 import {omit} from '../../edit/merge';
+import {restoreStack} from '../../edit/proposal';
 
 export interface RevisionSource {
   collection: Ref;
@@ -9,8 +10,8 @@ export interface RevisionSource {
   /** Returns the part of the spec that a stored revision has, in the form that `current` has. */
   content: (source: ApiObject) => object;
   current: (object: ApiObject) => object;
-  /** Set if `content` is the whole spec. */
-  isWhole?: boolean;
+  /** Returns the object after a rollback. By default, `content` is merged into the spec. */
+  restore?: (object: ApiObject, source: ApiObject) => ApiObject;
 }
 
 /** Returns a pod template without what the controllers add to their copy. */
@@ -34,7 +35,7 @@ export const REVISION_SOURCES: Record<string, RevisionSource | undefined> = {
     number: (source) => source.generation,
     content: (source) => source.spec,
     current: (object) => object.spec,
-    isWhole: true,
+    restore: restoreStack,
   },
   'deployments.apps': {
     collection: {group: 'apps', version: 'v1', plural: 'replicasets'},

@@ -9,6 +9,10 @@
 #include "lib/json/json.h"
 #include "model/kinds/infra/author.h"
 
+/* Declares that an update restores a StackRevision. The value is "UID/GENERATION", from the
+ * revision's metadata.uid and generation. The API does not store it. */
+#define TT_RESTORE_ANNOTATION "tutti.dev/restore-revision"
+
 /* The members of a spec that change how an object operates, but not what it may do (ADR 0561). */
 #define TT_OPERATIONAL_FIELDS                                                                      \
     "suspend", "attempt", "failurePolicy", "progressDeadlineSeconds", "driftPolicy", "driftLimit", \

@@ -81,6 +81,9 @@ static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err
               tt_json_put_str(doc, root, TT_STR("stack"), stack->id.name) &&
               tt_json_put_i64(doc, root, TT_STR("generation"), stack->generation) &&
               tt_json_put(doc, root, TT_STR("spec"), yyjson_val_mut_copy(doc, spec));
+    if (ok && stack->identity.deputy != NULL) {
+        ok = tt_json_put(doc, root, TT_STR("identity"), tt_deputy_author(&stack->identity, doc));
+    }
     if (!ok) {
         return TT_FAIL(err, TT_ETOOLARGE, "the revision exceeds the size limit");
     }

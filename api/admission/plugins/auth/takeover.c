@@ -2,7 +2,7 @@
  * the new spec for both is not enough: a spec can contain resources that only a later edit enables,
  * and a state machine chooses Secrets at run time.
  *
- * Only the namespaces that the spec and its revisions can reach are compared. Otherwise, any
+ * Only the namespaces that the spec can reach are compared. Otherwise, any
  * tenant could block a user's edits by binding a role to that user. */
 #include "api/admission/plugins/auth/takeover.h"
 
@@ -15,16 +15,9 @@
 #include "api/admission/seal.h"
 #include "base/map.h"
 #include "model/kinds/infra/takeover.h"
-#include "model/stack/inventory.h"
+#include "model/stack/graph.h"
 
-enum {
-    KEYS_MAX = 1 << 20,
-    REVISIONS_MAX = 8,
-    STACKS_MAX = 256,
-    CAUSE_SIZE_MAX = 300,
-    SCRATCH_CHUNK = 64 << 10,
-    SCRATCH_MAX = 32 << 20
-};
+enum { KEYS_MAX = 1 << 20, CAUSE_SIZE_MAX = 300, SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
 struct comparison {
     const struct tt_subject *writer;
@@ -32,7 +25,6 @@ struct comparison {
     struct tt_map *namespaces;     /* those that were compared */
     struct tt_map *roles;          /* keys of the roles that `previous` is known to have in `ns` */
     struct tt_str ns;              /* being compared; "" for the cluster scope */
-    size_t stack_count;            /* Stacks whose revisions were compared */
     bool is_raised;                /* the writer has an additional permission in `ns` */
 };
 
@@ -103,13 +95,6 @@ static bool overrides_stacks(yyjson_mut_val *manifest)
     return has_stacks && yyjson_mut_obj_get(spec, "overrides") != NULL;
 }
 
-/* Reports whether the resource may adopt a Stack, whose revisions no inventory leads to yet. */
-static bool adopts_stack(yyjson_mut_val *resource)
-{
-    return yyjson_mut_is_true(yyjson_mut_obj_get(resource, "adopt")) &&
-           tt_str_eq_c(tt_json_mut_get_text(resource, "object.kind"), "Stack");
-}
-
 /* Compares the namespaces of a manifest and of its resources, including disabled ones. Returns
  * false if the manifest can reach any namespace. The document depth limit bounds the recursion. */
 static bool compare_manifest(struct comparison *comparison, yyjson_mut_val *manifest)
@@ -122,83 +107,11 @@ static bool compare_manifest(struct comparison *comparison, yyjson_mut_val *mani
     yyjson_mut_arr_iter resources =
         yyjson_mut_arr_iter_with(tt_json_mut_get(manifest, "spec.resources"));
     for (yyjson_mut_val *resource; (resource = yyjson_mut_arr_iter_next(&resources)) != NULL;) {
-        if (adopts_stack(resource) ||
-            !compare_manifest(comparison, yyjson_mut_obj_get(resource, "object"))) {
+        if (!compare_manifest(comparison, yyjson_mut_obj_get(resource, "object"))) {
             return false;
         }
     }
     return true;
-}
-
-static bool compare_stored(struct comparison *comparison, const struct tt_item *item,
-                           struct tt_arena *scratch)
-{
-    const struct tt_admission *admission = comparison->previous;
-    struct tt_str text;
-    yyjson_doc *doc = NULL;
-    yyjson_mut_doc *copy = NULL;
-    if (admission->scanned_size != NULL) {
-        *admission->scanned_size += item->value.bytes.len;
-    }
-    return tt_item_text(item, admission->sealer, scratch, &text, NULL) == TT_OK &&
-           tt_json_read(scratch, text, &doc, NULL) == TT_OK &&
-           tt_json_mutable(scratch, yyjson_doc_get_root(doc), &copy, NULL) == TT_OK &&
-           compare_manifest(comparison, yyjson_mut_doc_get_root(copy));
-}
-
-/* Compares the namespaces of the revisions that a rollback could restore under the new author.
- * Returns false if they can reach any namespace, or cannot all be read into `scratch`. */
-static bool compare_revisions(struct comparison *comparison, struct tt_object_ref ref,
-                              struct tt_arena *scratch)
-{
-    ref.resource = TT_STR("stackrevisions");
-    struct tt_str key = admission_key(comparison->previous, &ref);
-    /* Their names are STACK-GENERATION, and ':' follows '9'. */
-    TT_AUTO_FREE char *from = tt_xasprintf("%.*s-0", TT_STR_ARG(key));
-    TT_AUTO_FREE char *to = tt_xasprintf("%.*s-:", TT_STR_ARG(key));
-    TT_AUTO(tt_scan) scan = NULL;
-    bool ok = key.len > 0 && tt_scan_new(comparison->previous->version, tt_str_c(from),
-                                         tt_str_c(to), 0, &scan, NULL) == TT_OK;
-    size_t count = 0;
-    for (const struct tt_item *item; ok && (item = tt_scan_next(scan)) != NULL;) {
-        uint64_t generation;
-        if (tt_str_to_u64(tt_str_skip(item->key, key.len + 1), &generation)) {
-            ok = ++count <= REVISIONS_MAX && compare_stored(comparison, item, scratch);
-        }
-    }
-    return ok;
-}
-
-static bool is_stack(const struct tt_object_ref *ref)
-{
-    return tt_str_eq_c(ref->group, TT_STACK_GROUP) && tt_str_eq_c(ref->resource, TT_STACK_PLURAL);
-}
-
-/* Compares the revisions of a Stack and of the nested Stacks, which inherit its identity. A nested
- * Stack's stored spec counts too, because it can still become a revision. Returns false like
- * compare_revisions. STACKS_MAX bounds the recursion. */
-static bool compare_history(struct comparison *comparison, const struct tt_object_ref *stack,
-                            struct tt_arena *scratch)
-{
-    struct tt_admission *admission = comparison->previous;
-    const struct tt_stack_id id = {stack->ns, stack->name};
-    struct tt_inventory rows = {0};
-    bool ok = ++comparison->stack_count <= STACKS_MAX &&
-              compare_revisions(comparison, *stack, scratch) &&
-              tt_inventory_read(admission->version, scratch, &id, &rows, NULL) == TT_OK;
-    for (size_t i = 0; i < rows.count; i++) {
-        const struct tt_object_ref *ref = &rows.items[i].ref;
-        if (admission->scanned_size != NULL) {
-            *admission->scanned_size += rows.items[i].item->value.bytes.len;
-        }
-        if (ok && is_stack(ref)) {
-            const struct tt_item *item =
-                tt_version_get(admission->version, admission_key(admission, ref));
-            ok = (item == NULL || compare_stored(comparison, item, scratch)) &&
-                 compare_history(comparison, ref, scratch);
-        }
-    }
-    return ok;
 }
 
 /* Rejects a writer who has a permission that `object` can use and its previous identity lacks. */
@@ -211,12 +124,8 @@ static int compare(const struct tt_subject *writer, struct tt_admission *previou
                                     .namespaces = tt_map_new(KEYS_MAX, NULL),
                                     .ns = TT_STR(""),
                                     .is_raised = !tt_auth_uses_rbac(writer)};
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
-    const struct tt_object_ref ref = admission_ref(object);
-    tt_arena_hold_secret(scratch);
     compare_scope(&comparison, TT_STR(""));
-    int r = object->kind->namespaced && compare_manifest(&comparison, object->root) &&
-                    (!is_stack(&ref) || compare_history(&comparison, &ref, scratch))
+    int r = object->kind->namespaced && compare_manifest(&comparison, object->root)
                 ? TT_OK
                 : admission_each(previous, &all, compare_namespace, &comparison, err);
     tt_map_free(comparison.namespaces);
@@ -444,4 +353,102 @@ int admission_check_takeover(struct tt_admission *admission, struct tt_object *o
                            tt_str(digits, size))
                ? TT_OK
                : TT_TOO_LARGE(err, "the request");
+}
+
+/* ---- manual rollbacks ---- */
+
+/* Reads the StackRevision of `stack` that `id`, a value of TT_RESTORE_ANNOTATION, identifies.
+ * Returns NULL if it does not exist or cannot be read. */
+static yyjson_val *read_revision(struct tt_admission *admission, const struct tt_object *stack,
+                                 struct tt_str id, struct tt_arena *scratch)
+{
+    struct tt_object_ref ref = admission_ref(stack);
+    struct tt_str uid, text;
+    uint64_t generation;
+    yyjson_doc *doc = NULL;
+    if (!tt_str_cut(&id, '/', &uid) || !tt_str_to_u64(id, &generation)) {
+        return NULL;
+    }
+    TT_AUTO_FREE char *name =
+        tt_xasprintf("%.*s-%llu", TT_STR_ARG(ref.name), (unsigned long long)generation);
+    ref.resource = TT_STR("stackrevisions");
+    ref.name = tt_str_c(name);
+    const struct tt_item *item = tt_version_get(admission->version, admission_key(admission, &ref));
+    if (item == NULL || tt_item_text(item, admission->sealer, scratch, &text, NULL) != TT_OK ||
+        tt_json_read(scratch, text, &doc, NULL) != TT_OK) {
+        return NULL;
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    return tt_str_eq(tt_json_get_str(root, "metadata.uid"), uid) ? root : NULL;
+}
+
+/* Reports whether `identity` has a permission that `object` can use and `author` lacks. */
+static bool raises_permissions(const struct tt_admission *admission, const struct tt_object *object,
+                               const struct tt_subject *identity, yyjson_val *author)
+{
+    const struct tt_subject *subject = tt_deputy_subject(admission->arena, author);
+    if (subject == NULL) {
+        return true;
+    }
+    if (tt_str_eq(subject->user, identity->user) || !tt_auth_uses_rbac(subject)) {
+        return false;
+    }
+    struct tt_rbac *built = admission->rbac == NULL ? tt_rbac_new(admission->version) : NULL;
+    struct tt_admission previous =
+        probe_as(admission, subject, built != NULL ? built : admission->rbac);
+    bool is_raised =
+        !admission_is_superuser(&previous) && compare(identity, &previous, object, NULL) != TT_OK;
+    tt_rbac_unref(built);
+    return is_raised;
+}
+
+static int check_revision(struct tt_admission *admission, const struct tt_object *object,
+                          const struct tt_object *old, struct tt_str id, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(scratch);
+    yyjson_val *revision = read_revision(admission, old, id, scratch);
+    if (revision == NULL) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "the revision in the annotation " TT_RESTORE_ANNOTATION
+                       " no longer exists or cannot be read");
+    }
+    const struct tt_subject *identity = identity_of(admission, object);
+    if (identity == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    /* The status also reflects a takeover that followed the creation of the revision. */
+    int64_t generation = tt_json_get_i64(revision, "generation", 0);
+    yyjson_mut_val *latest = tt_json_mut_get(old->root, "status.lastReadyIdentity");
+    bool is_latest = generation == tt_json_mut_get_i64(old->root, "status.lastReadyGeneration", 0);
+    yyjson_val *author = is_latest && latest != NULL ? admission_freeze(admission, latest)
+                                                     : yyjson_obj_get(revision, "identity");
+    if (author != NULL && !raises_permissions(admission, object, identity, author)) {
+        return TT_OK;
+    }
+    struct tt_str user = author != NULL ? tt_json_get_str(author, "username") : TT_STR("unknown");
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "revision %lld ran as \"%.*s\" and may gain permissions as \"%.*s\"; to run it "
+                   "with your permissions, review its whole spec, then run: "
+                   "tuttictl rollback %.*s -n %.*s --to-revision %lld --take-over %.*s",
+                   (long long)generation, TT_STR_ARG(user), TT_STR_ARG(identity->user),
+                   TT_STR_ARG(tt_object_name(old)), TT_STR_ARG(tt_object_namespace(old)),
+                   (long long)generation, TT_STR_ARG(tt_json_get_str(revision, "metadata.uid")));
+}
+
+int admission_check_restore(struct tt_admission *admission, struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err)
+{
+    if (!tt_kind_is_stack(object->kind)) {
+        return TT_OK;
+    }
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    yyjson_mut_val *id = yyjson_mut_obj_remove_key(annotations, TT_RESTORE_ANNOTATION);
+    if (id != NULL && yyjson_mut_obj_size(annotations) == 0) {
+        (void)tt_json_remove_path(object->root, "metadata.annotations"); /* it is present */
+    }
+    return id == NULL || old == NULL || admission->subject == NULL ||
+                   admission_only_operates(admission, object, old)
+               ? TT_OK
+               : check_revision(admission, object, old, tt_json_mut_str_of(id), err);
 }

@@ -14,5 +14,9 @@
  * a counter. Rejects a controller's token unless its deputy has may_take_over. */
 int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
+/* Removes TT_RESTORE_ANNOTATION from a Stack, and rejects the update if the revision that it names
+ * could gain permissions (ADR 0679). Call it once the author is final. `old` is NULL on create. */
+int admission_check_restore(struct tt_admission *admission, struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err) TT_MUST_USE;
 
 #endif
