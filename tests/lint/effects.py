@@ -109,6 +109,7 @@ SATISFIED = {
     "ServerPool.spec.records": "copied to a DNSRecordSet",
     "Provider.spec.secrets.key": "the effector reads it in the stored spelling, as entry",
     "Stack.spec.attempt": "any change of the spec causes a retry",
+    "StackRevision.identity.groups": "tt_deputy_subject reads them, as for status.author",
     "Placement.spec.kinds": "compared with those of model/kinds/site/placed.c",
     "Schedule.spec.targets.kinds": "compared with those of model/cost/scaling.c",
     "Budget.spec.targets.kinds": "compared with those of model/cost/scaling.c",
