@@ -1,6 +1,6 @@
-/* Sheds load when the process is short of memory.
- * New requests and connections are rejected at the budget. Existing connections are closed only at
- * twice the budget, so that a tenant near the limit does not reconnect continually. */
+/* Sheds load when the process is short of memory. New requests are rejected at the budget, and
+ * connections are closed at twice as many bytes. Another tenant may have caused the shortage, so
+ * each keeps a quarter of its configured bytes and half of its connections. */
 #include "lib/http/server_internal.h"
 
 #include "base/headroom.h"
@@ -33,7 +33,7 @@ static bool is_excess(const struct tt_http_server *server, const struct http_acc
     size_t count = owner->refs - owner->shed_count;
     size_t total = owner->retained_bytes + owner->body_bytes - owner->shed_bytes;
     size_t total_max = 2 * server->overload.budget + server->limits.large_body_size_max;
-    return count > 2 * server->overload.connections_max ||
+    return count > server->overload.connections_max ||
            (total > total_max && size >= total / tt_size_max(count, 1));
 }
 
@@ -85,15 +85,17 @@ void http_overload_update(struct tt_http_server *server)
         return;
     }
     overload->measure_ms = now_ms + MEASURE_MS;
-    overload->budget = (size_t)tt_u64_max(
-        tt_headroom_measure(limits->headroom) / limits->headroom_divisor, BUDGET_MIN);
+    uint64_t budget = tt_headroom_measure(limits->headroom) / limits->headroom_divisor;
+    overload->budget =
+        (size_t)tt_u64_max(budget, tt_size_max(limits->retained_max / 4, BUDGET_MIN));
     overload->retained_max = tt_size_min(overload->budget, limits->retained_max);
-    overload->connections_max = overload->budget / CONNECTION_SIZE;
+    size_t count_max = overload->budget / CONNECTION_SIZE;
+    overload->connections_max = tt_size_max(count_max, limits->connections_per_tenant_max / 2);
     struct tt_unauth_conn *evicted;
-    while ((evicted = tt_unauth_set_evict(server->unauth_conns, overload->connections_max))) {
+    while ((evicted = tt_unauth_set_evict(server->unauth_conns, count_max))) {
         http_conn_abort(TT_CONTAINER_OF(evicted, struct http_conn, unauth));
     }
-    http_exchange_pool_trim(server, (uint32_t)tt_size_min(overload->connections_max, UINT32_MAX));
+    http_exchange_pool_trim(server, (uint32_t)tt_size_min(count_max, UINT32_MAX));
     if (now_ms >= overload->shed_ms) {
         overload->shed_ms = now_ms + SHED_MS;
         if (find_excess(server)) {

@@ -7,6 +7,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
 #include "base/err.h"
 
@@ -157,4 +158,21 @@ void tt_socket_limit_buffers(int fd, bool is_limited)
 #else
     (void)fd, (void)is_limited;
 #endif
+}
+
+size_t tt_socket_unacknowledged(int fd)
+{
+    struct sockaddr_storage peer;
+    socklen_t peer_size = sizeof peer;
+    int size = 0;
+    /* TIOCOUTQ (tcp(7)) still counts the bytes that a reset has discarded. */
+    bool is_queued = ioctl(fd, TIOCOUTQ, &size) == 0 && size > 0 &&
+                     getpeername(fd, (struct sockaddr *)&peer, &peer_size) == 0;
+    return is_queued ? (size_t)size : 0;
+}
+
+void tt_socket_reset_on_close(int fd)
+{
+    const struct linger reset = {.l_onoff = 1, .l_linger = 0};
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset); /* best effort */
 }

@@ -32,6 +32,8 @@ enum {
     UNAUTH_READ_SIZE = 512, /* an HTTP/2 request can be as small as 9 bytes */
     READ_BATCH = 32,        /* reads per event, for fairness */
     DRAIN_MS = 1000,        /* timeout without write progress, and again for the peer's EOF */
+    LINGER_MS = 30000,      /* timeout without progress of the bytes in the kernel */
+    ORPHANED_MAX = 4096,    /* bytes that may outlive the stream, where no limit counts them */
     HANDSHAKE_MS = 10000,
     DISCARD_BATCH = 16
 };
@@ -157,6 +159,9 @@ void tt_stream_finish(struct tt_tls_stream *stream)
         uv_close((uv_handle_t *)&stream->poll, on_poll_closed);
     }
     if (stream->fd >= 0) {
+        if (tt_socket_unacknowledged(stream->fd) > ORPHANED_MAX && stream->unauth != NULL) {
+            tt_socket_reset_on_close(stream->fd);
+        }
         (void)close(stream->fd); /* allowed right after uv_close; errors no longer matter */
         stream->fd = -1;
     }
@@ -192,7 +197,7 @@ static void poll_update(struct tt_tls_stream *stream)
         bool writable_due = stream->was_high && stream->ring.size <= stream->ring.size_max / 2;
         mask = (stream->paused || stream->is_deferred ? 0 : UV_READABLE) |
                (stream->write_blocked || writable_due ? UV_WRITABLE : 0);
-    } else {
+    } else if (stream->lingering_size == 0) {
         mask = stream->write_blocked ? UV_WRITABLE : UV_READABLE;
     }
     if (mask == stream->poll_mask) {
@@ -345,6 +350,20 @@ static void write_queue(struct tt_tls_stream *stream)
     }
 }
 
+/* Finishes a graceful close. A server first waits while the kernel delivers the last bytes. */
+static void linger(struct tt_tls_stream *stream)
+{
+    size_t size = stream->unauth != NULL ? tt_socket_unacknowledged(stream->fd) : 0;
+    stream->lingered_ms = size == stream->lingering_size ? stream->lingered_ms + DRAIN_MS : 0;
+    stream->lingering_size = size;
+    if (size <= ORPHANED_MAX || !stream->notified_end || stream->lingered_ms >= LINGER_MS) {
+        tt_stream_finish(stream);
+        return;
+    }
+    poll_update(stream);
+    tt_timer_start(&stream->timer, DRAIN_MS, 0);
+}
+
 static void drain(struct tt_tls_stream *stream)
 {
     if (!stream->notified_end) {
@@ -367,7 +386,7 @@ static void drain(struct tt_tls_stream *stream)
         stream->write_blocked = false;
         (void)shutdown(stream->fd, SHUT_WR);
         if (stream->ssl != NULL && (SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
-            tt_stream_finish(stream); /* the peer has already closed */
+            linger(stream); /* the peer has already closed */
             return;
         }
         tt_timer_start(&stream->timer, DRAIN_MS, 0);
@@ -557,7 +576,7 @@ static void on_drain_event(struct tt_tls_stream *stream)
         stream->write_blocked = false;
         drain(stream);
     } else if (discard(stream)) {
-        tt_stream_finish(stream);
+        linger(stream);
     }
 }
 
@@ -608,7 +627,7 @@ static void on_drain_timeout(struct tt_tls_stream *stream)
             return;
         }
     }
-    tt_stream_finish(stream);
+    linger(stream);
 }
 
 static void on_timer(struct tt_timer *timer)
@@ -733,9 +752,8 @@ void tt_tls_stream_close(struct tt_tls_stream *stream)
 
 void tt_tls_stream_abort(struct tt_tls_stream *stream)
 {
-    struct linger reset = {.l_onoff = 1, .l_linger = 0};
     if (stream->fd >= 0) {
-        (void)setsockopt(stream->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset); /* best effort */
+        tt_socket_reset_on_close(stream->fd);
     }
     tt_stream_finish(stream);
 }

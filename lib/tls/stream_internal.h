@@ -41,9 +41,11 @@ struct tt_tls_stream {
     bool write_blocked;                 /* OpenSSL waits for a writable socket */
     bool was_high;                      /* the queue exceeded half its maximum; `writable` is due */
     bool notified_end;                  /* close_notify was sent */
-    bool is_overdue;                    /* one drain timeout passed without progress */
-    bool failed;                        /* err is set and is passed to `closed` */
-    bool refused;                       /* every address tried refused the connection */
+    size_t lingering_size; /* bytes in the kernel at the last check of a closing stream */
+    uint32_t lingered_ms;  /* time since that size changed */
+    bool is_overdue;       /* one drain timeout passed without progress */
+    bool failed;           /* err is set and is passed to `closed` */
+    bool refused;          /* every address tried refused the connection */
     bool has_peer;
     bool is_deferred;              /* reading waits for the timer; see read_some */
     struct tt_ring ring;           /* bytes not yet given to OpenSSL */

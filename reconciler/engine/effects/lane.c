@@ -1,5 +1,5 @@
 /* A share is in the lane's ready list exactly while it has a waiting entry and is below its
- * limit. */
+ * limits. */
 #include "reconciler/engine/effects/lane.h"
 
 #include "base/mem.h"
@@ -9,6 +9,7 @@ struct lane_share {
     struct lane *lane;      /* borrowed */
     char *name;             /* owned */
     struct tt_list waiting; /* entries, oldest first */
+    size_t size;            /* bytes of all entries */
     uint32_t running;       /* entries taken and not ended */
     uint32_t count;         /* all entries; the share is freed with the last */
 };
@@ -27,7 +28,8 @@ void lane_init(struct lane *lane, size_t entries_max, uint32_t running_max, uint
     *lane = (struct lane){.shares = tt_map_new(entries_max, share_free),
                           .entries_max = entries_max,
                           .running_max = running_max,
-                          .share_max = share_max};
+                          .share_max = share_max,
+                          .share_size_max = SIZE_MAX};
     tt_list_init(&lane->ready);
 }
 
@@ -39,7 +41,8 @@ void lane_fini(struct lane *lane)
 
 static void update_ready(struct lane_share *share)
 {
-    bool is_ready = !tt_list_empty(&share->waiting) && share->running < share->lane->share_max;
+    bool is_ready = !tt_list_empty(&share->waiting) && share->running < share->lane->share_max &&
+                    share->size < share->lane->share_size_max;
     if (!is_ready) {
         tt_list_remove(&share->link);
     } else if (tt_list_empty(&share->link)) {
@@ -79,8 +82,8 @@ void lane_leave(struct lane_entry *entry)
         lane_release(entry);
     }
     tt_list_remove(&entry->link);
+    lane_charge(entry, 0);
     entry->share = NULL;
-    update_ready(share);
     share->lane->count--;
     if (--share->count == 0) {
         (void)tt_map_remove(share->lane->shares, tt_str_c(share->name)); /* frees it */
@@ -91,6 +94,13 @@ void lane_enqueue(struct lane_entry *entry)
 {
     TT_ASSERT(!entry->is_running && tt_list_empty(&entry->link));
     tt_list_push_back(&entry->share->waiting, &entry->link);
+    lane_charge(entry, 0);
+}
+
+void lane_charge(struct lane_entry *entry, size_t size)
+{
+    entry->share->size += size - entry->size;
+    entry->size = size;
     update_ready(entry->share);
 }
 

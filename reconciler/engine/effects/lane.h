@@ -21,10 +21,12 @@ struct lane {
     uint32_t running;      /* entries taken and not ended */
     uint32_t running_max;  /* limit of `running` */
     uint32_t share_max;    /* running entries per namespace */
+    size_t share_size_max; /* bytes at which a namespace starts no further entry; may be changed */
 };
 struct lane_entry {
     struct tt_list link;      /* in its share while waiting */
     struct lane_share *share; /* set from lane_join to lane_leave */
+    size_t size;              /* from lane_charge */
     bool is_running;          /* taken and not ended */
 };
 
@@ -44,6 +46,8 @@ void lane_enqueue(struct lane_entry *entry);
 /* Dequeues the next waiting entry, serving namespaces round-robin, and marks it as running. Returns
  * NULL if none is waiting or the concurrency limits are reached. */
 struct lane_entry *lane_take(struct lane *lane);
+/* Records that an entry holds `size` bytes until it leaves the fair queue or is queued again. */
+void lane_charge(struct lane_entry *entry, size_t size);
 /* Marks a running entry as no longer running, which frees its concurrency slot. The entry stays
  * registered with the queue. */
 void lane_release(struct lane_entry *entry);

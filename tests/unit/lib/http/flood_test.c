@@ -5,6 +5,7 @@
 
 #include "base/headroom.h"
 #include "lib/http/retained.h"
+#include "lib/tls/stream_internal.h"
 #include "tests/unit/lib/http/raw.h"
 #include "tests/unit/lib/http/web_call.h"
 
@@ -563,9 +564,11 @@ static void low_memory_closes_only_the_large_connections(void **state)
     struct web web;
     struct raw large, small;
     struct tt_headroom *headroom = tt_headroom_new(UINT64_C(1) << 40);
-    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom,
+                                          .connections_per_tenant_max = 200,
+                                          .retained_max = 32 << 20});
     open_stream(&web, &large);
-    tt_http_retain(web.held[0], 64 << 20);
+    tt_http_retain(web.held[0], 24 << 20);
     open_stream(&web, &small);
     tt_headroom_set_limit(headroom, 0);
     assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &large));
@@ -585,11 +588,13 @@ static void low_memory_closes_only_the_large_connections(void **state)
 static void low_memory_closes_the_newest_connections(void **state)
 {
     (void)state;
-    enum { KEPT = 128 };
+    enum { KEPT = 100 };
     struct web web;
     struct raw raws[KEPT + 1];
     struct tt_headroom *headroom = tt_headroom_new(UINT64_C(1) << 40);
-    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom,
+                                          .connections_per_tenant_max = 200,
+                                          .retained_max = 32 << 20});
     for (size_t i = 0; i <= KEPT; i++) {
         raw_connect(&web, &raws[i], web.h1_tls);
         raw_text(&raws[i], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
@@ -612,7 +617,9 @@ static void further_connections_have_small_socket_buffers(void **state)
     struct web web;
     struct raw raws[2];
     struct tt_headroom *headroom = tt_headroom_new(0);
-    web_up(&web, &(struct tt_http_limits){.headroom = headroom});
+    web_up(&web, &(struct tt_http_limits){.headroom = headroom,
+                                          .connections_per_tenant_max = 200,
+                                          .retained_max = 32 << 20});
     open_stream(&web, &raws[0]);
     open_stream(&web, &raws[1]);
     tt_tls_stream_pause(raws[1].stream, true);
@@ -626,6 +633,64 @@ static void further_connections_have_small_socket_buffers(void **state)
     raw_end(&web, &raws[1]);
     web_down(&web);
     tt_headroom_free(headroom);
+}
+
+static bool has_no_connection(void *ctx)
+{
+    struct tt_http_server_stats stats;
+    tt_http_server_get_stats(((struct web *)ctx)->server, &stats);
+    return stats.connections_open == 0;
+}
+
+static bool has_sent_big(void *ctx)
+{
+    return ((struct web *)ctx)->released > 0;
+}
+
+static bool is_past(void *deadline_ms)
+{
+    return tt_clock_ms(tt_clock_real()) > *(uint64_t *)deadline_ms;
+}
+
+static void request_without_reading(struct web *web, struct raw *raw, const char *request)
+{
+    web_up(web, NULL);
+    raw_connect(web, raw, web->h1_tls);
+    tt_tls_stream_pause(raw->stream, true);
+    raw_text(raw, request);
+    assert_true(fixture_turn_until(&web->fixture, has_sent_big, web));
+}
+
+static void closed_connection_counts_until_its_response_is_delivered(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    request_without_reading(&web, &raw, "GET /big HTTP/1.0\r\n\r\n");
+    uint64_t deadline_ms = tt_clock_ms(tt_clock_real()) + 1500; /* beyond the wait for the EOF */
+    assert_true(fixture_turn_until(&web.fixture, is_past, &deadline_ms));
+    assert_false(has_no_connection(&web));
+    tt_tls_stream_pause(raw.stream, false);
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
+    assert_true(raw.in.len > web.big_size);
+    assert_true(fixture_turn_until(&web.fixture, has_no_connection, &web));
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
+static void failed_connection_leaves_no_response_in_the_kernel(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    request_without_reading(&web, &raw, "GET /big HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_int_equal(shutdown(raw.stream->fd, SHUT_WR), 0);
+    assert_true(fixture_turn_until(&web.fixture, has_no_connection, &web));
+    tt_tls_stream_pause(raw.stream, false);
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
+    assert_true(raw.in.len < web.big_size);
+    raw_end(&web, &raw);
+    web_down(&web);
 }
 
 int main(void)
@@ -649,6 +714,8 @@ int main(void)
         cmocka_unit_test(low_memory_closes_only_the_large_connections),
         cmocka_unit_test(low_memory_closes_the_newest_connections),
         cmocka_unit_test(further_connections_have_small_socket_buffers),
+        cmocka_unit_test(closed_connection_counts_until_its_response_is_delivered),
+        cmocka_unit_test(failed_connection_leaves_no_response_in_the_kernel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
