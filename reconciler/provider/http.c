@@ -268,7 +268,9 @@ static int load_credentials(struct tt_effect_call *call, yyjson_val *input,
                                    is_signed               ? "secretAccessKey"
                                    : request->user.len > 0 ? "password"
                                                            : "token");
-    if (tt_arena_failure_count(call->arena) != failure_count) {
+    if (tt_arena_failure_count(call->arena) != failure_count ||
+        request->user.len > TT_WEB_EFFECTOR_VALUE_SIZE_MAX ||
+        request->secret.len > TT_WEB_EFFECTOR_VALUE_SIZE_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Secret %.*s is too large", TT_STR_ARG(name));
     }
     request->auth = auth_of(request);

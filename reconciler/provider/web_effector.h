@@ -12,6 +12,8 @@
 
 /* Bytes of a Secret's ca.crt, which is parsed for each connection on the effects thread. */
 enum { TT_WEB_EFFECTOR_CA_SIZE_MAX = 64 << 10 };
+/* Bytes of any other value from a Secret, which each running call holds. */
+enum { TT_WEB_EFFECTOR_VALUE_SIZE_MAX = TT_WEB_EFFECTOR_CA_SIZE_MAX };
 
 struct tt_web_effector {
     struct tt_effector base;

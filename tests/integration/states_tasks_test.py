@@ -426,6 +426,10 @@ class StatesTasksTest(StatesCase):
         arn = self.machine("bundle", task("arn:aws:states:::http:invoke", Parameters=params))
         started = self.states.good("StartExecution", stateMachineArn=arn)
         self.assertIn("exceeds 64 KiB", self.end(started["executionArn"], HANG_S)["cause"])
+        secret["stringData"] = {"token": "x" * 70000}
+        self.cluster.call("PUT", "/api/v1/namespaces/default/secrets/bundle", secret)
+        started = self.states.good("StartExecution", stateMachineArn=arn)
+        self.assertIn("bundle is too large", self.end(started["executionArn"], HANG_S)["cause"])
 
     def test_object_create_fails_if_the_object_exists(self):
         params = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "once"}}

@@ -35,6 +35,7 @@ enum {
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 8 << 20,
     SHARE_DIVISOR = 32,
+    SHARE_SIZE_MIN = 4 << 20,
     CPU_QUIET_FACTOR = 10,
     CANCEL_MS = 2000, /* a cancelled call that takes longer is logged */
 };
@@ -283,7 +284,7 @@ static bool read_row(struct run *run)
     if (is_open && run->entry.is_running) {
         /* The store's limit stands in for the memory. The effector also encodes the request. */
         run->lane->queue.share_size_max =
-            tt_u64_max(tt_usage_limits(version).total / SHARE_DIVISOR, ARENA_MAX);
+            tt_u64_max(tt_usage_limits(version).total / SHARE_DIVISOR, SHARE_SIZE_MIN);
         lane_charge(&run->entry, tt_arena_used(run->arena) + item->value.bytes.len);
     }
     return is_open;

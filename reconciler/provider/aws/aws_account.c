@@ -19,6 +19,10 @@ static int read_entry(struct tt_effect_call *call, const char *entry, bool is_re
         tt_err_init(err);
         r = TT_OK;
     }
+    if (value.len > TT_WEB_EFFECTOR_VALUE_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID, "%s of the account's Secret exceeds %d KiB", entry,
+                       TT_WEB_EFFECTOR_VALUE_SIZE_MAX >> 10);
+    }
     *ret = tt_str_trim(value);
     return r == TT_OK && is_required && ret->len == 0
                ? TT_FAIL(err, TT_EINVALID, "the Secret %.*s has an empty %s",
@@ -57,10 +61,6 @@ int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_
     }
     if (r != TT_OK) {
         return r;
-    }
-    if (account->ca_pem.len > TT_WEB_EFFECTOR_CA_SIZE_MAX) {
-        return TT_FAIL(err, TT_EINVALID, "ca.crt of the account's Secret exceeds %d KiB",
-                       TT_WEB_EFFECTOR_CA_SIZE_MAX >> 10);
     }
     if (!is_region(account->region)) {
         return TT_FAIL(err, TT_EINVALID, "invalid AWS region");

@@ -523,6 +523,34 @@ static void namespace_at_its_limit_does_not_block_others(void **state)
     WAIT_UNTIL(row_contains(f, "c", "\"state\":\"done\""));
 }
 
+static void large_request_delays_only_its_namespace(void **state)
+{
+    struct fixture *f = *state;
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, TT_VALUE_SIZE_MAX);
+    tt_buf_c(&row, "{\"token\":\"t\",\"state\":\"open\",\"class\":\"fake\",\"controller\":\"c\","
+                   "\"key\":\"default/k\",\"term\":1,\"timeoutMs\":600000,\"request\":{\"a\":[");
+    for (int i = 0; i < 125000; i++) {
+        tt_buf_c(&row, "0,");
+    }
+    tt_buf_c(&row, "0]}}");
+    tt_effects_set_term(f->effects, 1);
+    change(f, &(struct tt_txn_op){.kind = TT_OP_PUT,
+                                  .key = TT_STR("t/effects/a"),
+                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_buf_view(&row)}});
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 1);
+    request_effect(f, "b", 1, "fake");
+    request_effect_in(f, "c", 1, "fake", "other");
+    WAIT_UNTIL(count(f->fake, &f->fake->started) >= 2);
+    assert_last_token(f->fake, "token-of-c");
+    assert_int_equal(count(f->fake, &f->fake->started), 2);
+    complete_call(f->fake->open[0], TT_OK);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 3);
+    complete_call(f->fake->open[1], TT_OK);
+    complete_call(f->fake->open[2], TT_OK);
+    WAIT_UNTIL(row_contains(f, "b", "\"state\":\"done\""));
+}
+
 static void failed_result_write_is_retried_with_backoff(void **state)
 {
     struct fixture *f = *state;
@@ -617,6 +645,7 @@ int main(void)
         TEST(a_class_has_its_own_bound),
         TEST(class_start_rate_is_limited),
         TEST(namespace_at_its_limit_does_not_block_others),
+        TEST(large_request_delays_only_its_namespace),
         TEST(failed_result_write_is_retried_with_backoff),
         TEST(many_effects_each_run_once),
         TEST(effects_beyond_the_tracking_limit_all_run),
