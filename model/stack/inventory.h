@@ -22,10 +22,9 @@
 
 /* How the object came to be in its current state. */
 enum tt_inventory_flag {
-    TT_INVENTORY_ADOPTED = 1,     /* it existed before the Stack managed it */
-    TT_INVENTORY_REPLACED = 2,    /* the Stack deleted it or is about to create it */
-    TT_INVENTORY_CREATED = 4,     /* just created; not stored, as it is the default */
-    TT_INVENTORY_UNCONFIRMED = 8, /* its replacement waits for a repair request */
+    TT_INVENTORY_ADOPTED = 1,  /* it existed before the Stack managed it */
+    TT_INVENTORY_REPLACED = 2, /* the Stack deleted it or is about to create it */
+    TT_INVENTORY_CREATED = 4,  /* just created; not stored, as it is the default */
 };
 struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */

@@ -95,18 +95,23 @@ class Safeguards(DeputyTest):
 
         wait_for(f"{name} reports {text}", is_reported)
 
-    def test_referenced_value_deletes_data_only_on_request(self):
+    def test_referenced_value_replaces_objects_automatically(self):
         value = "${source.data.a}"
         self.create(config_map("source", ignoreChanges=["data"]), claim("top", value),
                     nested("inner", claim("deep", "${parameters.a}"), parameters={"a": value}))
         before = self.claims()
         self.call("PATCH", f"{self.maps}/source", {"data": {"a": "2"}})
-        self.wait_keeping(before, "inner", "changing spec")
-        self.edit(outputs={"a": "unrelated"})
-        self.wait_keeping(before, "web", "unrelated")
-        self.cluster.ctl("drift", "--repair", "-n", self.ns)
-        wait_for("the repair", lambda: not before.items() & self.claims().items())
+        wait_for("the replacements", lambda: len(self.claims().items() - before.items()) == 2)
         self.wait_reason(self.web, "Synced")
+
+    def test_referenced_value_keeps_protected_objects_and_ignored_fields(self):
+        value = "${source.data.a}"
+        self.create(config_map("source", ignoreChanges=["data"]),
+                    claim("logs", value, ignoreChanges=["spec.storageClassName"]),
+                    claim("data", value, protect=True))
+        before = self.claims()
+        self.call("PATCH", f"{self.maps}/source", {"data": {"a": "2"}})
+        self.wait_keeping(before, "web", "protect")
 
     def test_malformed_repair_request_is_reported(self):
         self.create(config_map("db"))
@@ -117,15 +122,19 @@ class Safeguards(DeputyTest):
         events = f"/api/v1/namespaces/{self.ns}/events"
         wait_for("the Event", lambda: "InvalidRepairRequest" in self.send("GET", events).text)
 
-    def test_move_out_of_a_nested_stack_keeps_data(self):
-        self.create(nested("a", claim("up"), claim("across"), claim("gone")), nested("b"),
-                    failurePolicy="Keep")  # fmt: skip
+    def test_move_out_of_a_nested_stack_keeps_retained_objects(self):
+        retained = [claim(name, deletionPolicy="Retain") for name in ("up", "across")]
+        self.create(nested("a", *retained), nested("b"), failurePolicy="Keep")
         before = self.claims()
-        del before["gone"]
         self.edit(resources=[nested("a"), claim("up", adopt=True),
                              nested("b", claim("across", adopt=True), failurePolicy="Keep")])
         self.wait_keeping(before, "web", "'lastReadyGeneration': 2")
-        wait_for("the pruning", lambda: self.claims() == before)
+
+    def test_failed_sibling_does_not_delay_pruning(self):
+        self.create(nested("a", claim("gone")), nested("b"), failurePolicy="Keep")
+        self.call("POST", self.maps, named("taken"))
+        self.edit(resources=[nested("a"), nested("b", config_map("taken"))])
+        wait_for("the pruning", lambda: not self.claims())
 
     def test_move_into_a_nested_stack_reports_the_steps(self):
         self.create(claim("data"))

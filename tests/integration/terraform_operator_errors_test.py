@@ -14,11 +14,6 @@ STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 CHANGED = ("False", "ProviderChanged")
 
 
-def resource(name, kind, **spec):
-    return {"name": name,
-            "object": {"apiVersion": "terraform.tutti.dev/v1", "kind": kind, "spec": spec}}
-
-
 class OperatorErrors(ProvidersTest):
     def test_a_changed_provider_recreates_resources_only_on_request(self):
         """The fixture's folder represents a region or an account."""
@@ -105,6 +100,10 @@ class OperatorErrors(ProvidersTest):
         wait_for("the repair", lambda: all(self.read(f"west/{name}") == "edited" for name in names))
 
     def test_a_changed_provider_changes_a_data_source_only_on_request(self):
+        def resource(name, kind, **spec):
+            return {"name": name, "object": {"apiVersion": "terraform.tutti.dev/v1", "kind": kind,
+                                             "spec": spec}}  # fmt: skip
+
         os.mkdir(f"{self.files}/south")
         self.write("zone", "disk-north")
         self.write("south/zone", "disk-south")
@@ -114,7 +113,7 @@ class OperatorErrors(ProvidersTest):
             resource("zone", "DataFixtureFile", provider="lookup", arguments={"name": "zone"}),
             resource("disk", "FixtureFile", provider="fixture", replace="WhenNeeded", arguments={
                 "name": "${zone.status.attributes.content}", "content": "data"})), codes=(201,))
-        wait_for("the Stack", lambda: self.applied_status("zoned"))
+        wait_for("the resource", lambda: self.read("disk-north"))
         for folder, expected in (("/south", CHANGED), ("", ("True", "Synced")),
                                  ("/missing", ("False", "Failed")), ("/south", CHANGED)):
             self.cluster.call("PATCH", "/apis/infra.tutti.dev/v1/providers/lookup",
@@ -125,49 +124,7 @@ class OperatorErrors(ProvidersTest):
             attributes = self.status("datafixturefiles/zone")["attributes"]
             self.assertEqual(attributes["content"], "disk-north")
         self.cluster.ctl("drift", "--repair")
-        wait_for("the report", lambda: self.awaits_confirmation("zoned"))
-        self.cluster.ctl("drift", "--repair")
         wait_for("the replacement", lambda: self.read("disk-south"))
-
-    def applied_status(self, name):
-        """Returns the status of a Stack as text, or "" until it has applied its spec."""
-        item = self.cluster.call("GET", f"{STACKS}/{name}")
-        applied = item.get("status", {}).get("lastReadyGeneration")
-        return str(item["status"]) if applied == item["metadata"]["generation"] else ""
-
-    def awaits_confirmation(self, name):
-        return "would delete the object" in self.applied_status(name)
-
-    def test_a_changed_data_source_replaces_resources_only_on_request(self):
-        def file(name, path, content="data"):
-            return resource(name, "FixtureFile", provider="fixture", replace="WhenNeeded",
-                            arguments={"name": path, "content": content})
-
-        def is_held():
-            self.assertTrue(all(self.read(f"a-{name}") for name in names))
-            return self.read("label") == "b" and self.awaits_confirmation("module") and (
-                "top: changing" in str(self.cluster.call("GET", f"{STACKS}/image")))
-
-        names, value = ("top", "top-part", "nested"), "${image.status.attributes.content}"
-        self.write("image", "a")
-        self.provide("fixture", [], "images", configuration={"folder": self.files},
-                     secrets=[TOKEN], checkSeconds=1)
-        module = stack("module", file("nested", "${parameters.id}-nested"),
-                       parameters={"id": value})
-        self.cluster.call("POST", STACKS, stack(
-            "image",
-            resource("image", "DataFixtureFile", provider="images", arguments={"name": "image"}),
-            file("top", f"{value}-top"), file("part", "${top.status.attributes.name}-part"),
-            file("label", "label", value), {"name": "module", "object": module}), codes=(201,))
-        wait_for("the Stack", lambda: self.applied_status("image"))
-        self.write("image", "b")
-        wait_for("the report", is_held)
-        self.cluster.call("PATCH", f"{STACKS}/image", {"spec": {"outputs": {"a": "new"}}}, MERGE)
-        wait_for("the unrelated edit", lambda: is_held() and "outputs" in self.cluster.call(
-            "GET", f"{STACKS}/image")["status"])
-        self.cluster.ctl("drift", "--repair")
-        wait_for("the replacements", lambda: all(self.read(f"b-{name}") for name in names))
-        wait_for("the Stack", lambda: "Synced" in self.applied_status("image"))
 
     def test_deletion_waits_for_the_previous_provider(self):
         self.provide_account("east")

@@ -13,13 +13,11 @@
  * remain: their former dependencies, and the objects in their namespaces. */
 #include <stdlib.h>
 
-#include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
-#include "reconciler/infrastructure/stack/stack_move.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 /* An inventory entry to prune. */
@@ -29,7 +27,6 @@ struct removal {
     bool is_done;             /* in this pass or earlier */
     bool is_left;             /* its deletion is still pending */
     bool is_kept;             /* not deleted, and blocks nothing */
-    bool may_move;            /* kept until other Stacks have applied their specs */
     bool is_held;             /* a kept entry depends on it */
     bool is_in_use;           /* a resource that is not settled may use it */
     bool is_urgent;           /* it depends on a resource that is being torn down */
@@ -140,6 +137,87 @@ static int keep_held(struct removal *removal)
     return TT_OK;
 }
 
+/* ---- waiting for parent Stacks ---- */
+
+/* Reports whether all of the Stack's resources are Ready or Drifted, which is when it prunes. */
+static bool is_settled(const struct tt_view *stack)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
+    {
+        struct tt_str step = tt_json_get_str(item, "step");
+        if (!tt_str_eq_c(step, stack_step_names[STACK_READY]) &&
+            !tt_str_eq_c(step, stack_step_names[STACK_DRIFTED])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
+static bool is_stale(const struct tt_view *stack, const struct tt_object_ref *nested)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
+    {
+        struct tt_str step = tt_json_get_str(item, "step"), ns = stack->ref.ns;
+        struct tt_str name = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
+        if (tt_str_find(name, '/') >= 0) {
+            (void)tt_str_cut(&name, '/', &ns); /* it has the separator */
+        }
+        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested->name) &&
+            tt_str_eq(ns, nested->ns) &&
+            (tt_str_eq_c(step, stack_step_names[STACK_WAITING]) ||
+             tt_str_eq_c(step, stack_step_names[STACK_FAILED]))) {
+            return true;
+        }
+    }
+    return yyjson_is_true(tt_json_get(stack->root, "spec.suspend")) ||
+           tt_view_i64(stack, "status.observedGeneration", 0) !=
+               tt_view_i64(stack, "metadata.generation", 0);
+}
+
+/* Reports whether the Stack may still roll back, or is rolling back. */
+static bool may_roll_back(const struct tt_view *stack)
+{
+    int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
+    int64_t last_ready = tt_view_i64(stack, "status.lastReadyGeneration", 0);
+    return last_ready != 0 && last_ready != generation &&
+           tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "Rollback") &&
+           (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
+}
+
+/* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
+ * and false if this Stack is itself being deleted. */
+static bool has_undecided_parent(const struct stack_pass *stack)
+{
+    struct tt_view parent = stack->view;
+    if (tt_view_is_deleting(&parent)) {
+        return false;
+    }
+    for (unsigned depth = 0; depth < STACK_NESTING_MAX; depth++) {
+        struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
+                                    .resource = TT_STR(TT_STACK_PLURAL),
+                                    .name = tt_stack_mark(parent.root)};
+        if (ref.name.len == 0 || !tt_str_cut(&ref.name, '/', &ref.ns) || ref.name.len == 0) {
+            return false;
+        }
+        const struct tt_object_ref nested = parent.ref;
+        int r = tt_pass_get(stack->pass, &ref, &parent, NULL);
+        if (r == TT_OK && parent.item == NULL) {
+            return false;
+        }
+        if (r != TT_OK || parent.root == NULL ||
+            (!tt_view_is_deleting(&parent) &&
+             (is_stale(&parent, &nested) || may_roll_back(&parent)))) {
+            return true;
+        }
+    }
+    return true;
+}
+
 /* ---- protection in nested Stacks ---- */
 
 static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
@@ -238,23 +316,6 @@ static int delete (struct stack_pass *stack, struct removal *removal, const stru
     return r == TT_OK && is_deleted ? remove_entry(stack, entry, err) : r;
 }
 
-/* Deletes a stateful object, unless it may have moved to another Stack. */
-static int delete_stateful(struct stack_pass *stack, struct removal *removal,
-                           const struct tt_item *item, bool *ret_left, struct tt_err *err)
-{
-    enum stack_move move = stack_find_move(stack, removal->entry);
-    if (move == STACK_MOVED) {
-        return release(stack, removal->entry, item, err);
-    }
-    if (move == STACK_MOVE_UNKNOWN && !removal->is_urgent) {
-        removal->is_kept = removal->may_move = true;
-        removal->needed = TT_STR("kept for now: another stack under the same outermost stack has "
-                                 "not finished applying its newest spec and may list it");
-        return TT_OK;
-    }
-    return delete (stack, removal, item, ret_left, err);
-}
-
 /* Deletes, releases or keeps the entry's object. Sets *ret_left if deletion is still pending. */
 static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *ret_left,
                        struct tt_err *err)
@@ -300,9 +361,6 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
-    if (!*ret_left && tt_object_is_stateful(tt_pass_kind(stack->pass, &entry->ref), object)) {
-        return delete_stateful(stack, removal, item, ret_left, err);
-    }
     return *ret_left ? TT_OK : delete (stack, removal, item, ret_left, err);
 }
 
@@ -567,7 +625,7 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     if (stack->is_rollback) {
         find_protecting_specs(stack, ret->all, ret->count);
     }
-    stack->awaits_parent = ret->count > 0 && stack_has_undecided_parent(stack);
+    stack->awaits_parent = ret->count > 0 && has_undecided_parent(stack);
     bool has_managed = false;
     for (size_t i = 0; i < ret->count; i++) {
         change_dependents(ret, &ret->all[i], 1);
@@ -697,7 +755,7 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
         if (is_reported(stack, removal)) {
             report_removal(stack, removal);
         }
-        *ret_left += !removal->is_done || removal->may_move;
+        *ret_left += !removal->is_done;
     }
     return r;
 }

@@ -11,11 +11,6 @@ static bool covers_all(const struct stack_pass *stack)
     return tt_str_eq_c(tt_repair_request(stack->view.root), "true");
 }
 
-static bool lists_replacement(const struct stack_pass *stack, struct tt_str name)
-{
-    return yyjson_equals_str(tt_map_get(stack->repairs, name), "replace");
-}
-
 static bool is_well_formed(yyjson_val *request)
 {
     yyjson_val *resources = yyjson_obj_get(request, "resources"), *name, *action;
@@ -49,30 +44,25 @@ void stack_read_repair(struct stack_pass *stack)
 
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change)
 {
-    struct tt_str name = change->resource->name;
-    if (change->kind == TT_STACK_REPLACE && change->item != NULL) {
-        return stack_repair_confirms(stack, name, change->item);
+    if (stack->repairs == NULL) {
+        return false;
     }
-    return stack->repairs != NULL &&
-           (covers_all(stack) || tt_map_get(stack->repairs, name) != NULL);
-}
-
-bool stack_repair_confirms(const struct stack_pass *stack, struct tt_str name,
-                           const struct tt_item *item)
-{
-    return stack->repairs != NULL &&
-           (covers_all(stack) ||
-            (lists_replacement(stack, name) && item->create_revision <= stack->reviewed_at));
+    if (covers_all(stack)) {
+        return true;
+    }
+    yyjson_val *action = tt_map_get(stack->repairs, change->resource->name);
+    if (change->kind != TT_STACK_REPLACE || change->item == NULL) {
+        return action != NULL;
+    }
+    return yyjson_equals_str(action, "replace") &&
+           change->item->create_revision <= stack->reviewed_at;
 }
 
 int stack_finish_repair(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_object object;
-    for (size_t i = 0; stack->repairs != NULL && i < stack->graph.resource_count; i++) {
-        const struct stack_state *state = &stack->states[i];
-        /* The replacement of one resource can cause those of its dependents. */
-        if (state->is_drifted ||
-            (!stack_is_settled(state) && lists_replacement(stack, state->name))) {
+    for (uint32_t i = 0; stack->repairs != NULL && i < stack->graph.resource_count; i++) {
+        if (stack->states[i].is_drifted) {
             return TT_OK;
         }
     }

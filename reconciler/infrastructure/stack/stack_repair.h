@@ -12,10 +12,6 @@
 void stack_read_repair(struct stack_pass *stack);
 /* Reports whether the Stack has a request that covers the repair `change`. */
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change);
-/* Reports whether the Stack has a request that confirms the replacement of `item`, the
- * object of the resource `name`. */
-bool stack_repair_confirms(const struct stack_pass *stack, struct tt_str name,
-                           const struct tt_item *item);
 /* Removes the request once no resource waits for a repair, with a warning Event if it is malformed.
  * The removal needs a pass that writes nothing else. */
 int stack_finish_repair(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;

@@ -17,7 +17,6 @@
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
-#include "reconciler/infrastructure/stack/stack_confirm.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_order.h"
 
@@ -448,14 +447,6 @@ static int refine(struct planning *planning, struct tt_stack_change *change, boo
                : tt_stack_change_refine(&planning->world, change, NULL, err);
 }
 
-/* Reports whether the drift policy or a confirmation decides whether the update is applied. */
-static bool is_decided_later(const struct planning *planning, const struct tt_stack_change *change,
-                             const struct impact *impact)
-{
-    return change->is_drift || (impact->outlook != OUTLOOK_REPLACED &&
-                                stack_is_unrequested(planning->stack, &planning->world, change));
-}
-
 /* Plans the change of a resource that is not a Stack. */
 static int plan_change(struct planning *planning, struct tt_stack_change *change,
                        struct impact *impact, struct tt_err *err)
@@ -465,8 +456,8 @@ static int plan_change(struct planning *planning, struct tt_stack_change *change
     if (!carry_decision(planning, change)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    if (change->kind == TT_STACK_UPDATE && !is_due && is_decided_later(planning, change, impact)) {
-        return TT_OK;
+    if (change->kind == TT_STACK_UPDATE && change->is_drift && !is_due) {
+        return TT_OK; /* the drift policy decides */
     }
     int r = refine(planning, change, is_due, impact, err);
     if (impact->outlook == OUTLOOK_REPLACED && !tt_stack_change_writes(change)) {
@@ -732,15 +723,6 @@ int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *chang
                ? tt_stack_change_refine(&stack->world, change, yyjson_obj_get(response, "plan"),
                                         err)
                : r;
-}
-
-int stack_plan_update(struct stack_pass *stack, const struct tt_stack_change *change,
-                      yyjson_val **ret_response, bool *ret_pending, struct tt_err *err)
-{
-    bool can_plan = is_plannable(change);
-    int r = can_plan ? query_provider(stack, change, true, ret_response, err) : TT_OK;
-    *ret_pending = can_plan && *ret_response == NULL;
-    return r;
 }
 
 int stack_follow_decision(const struct stack_pass *stack, struct tt_stack_change *change,

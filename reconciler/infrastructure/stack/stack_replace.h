@@ -65,9 +65,5 @@ int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST
  * stack->replacements is NULL or still planning. */
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
                          bool *ret_pending, struct tt_err *err) TT_MUST_USE;
-/* Requests the provider's plan for the update of a managed resource. Sets *ret_pending until the
- * provider responds. Leaves *ret_response unchanged if the provider cannot plan such an update. */
-int stack_plan_update(struct stack_pass *stack, const struct tt_stack_change *change,
-                      yyjson_val **ret_response, bool *ret_pending, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -4,11 +4,11 @@
  * Failure: a rejected write becomes the resource's state. */
 #include "reconciler/infrastructure/stack/stack_up.h"
 
+#include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
-#include "reconciler/infrastructure/stack/stack_confirm.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -343,9 +343,7 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
     struct tt_err cause;
     size_t writes = stack->pass->write_count;
     tt_err_init(&cause);
-    int r = stack_mark_unrequested(stack, change)
-                ? tt_pass_view(stack->pass, change->item, &view, &cause)
-                : TT_TOO_LARGE(&cause, "the stack");
+    int r = tt_pass_view(stack->pass, change->item, &view, &cause);
     if (r == TT_OK) {
         r = tt_pass_update_admitted(stack->pass, &view, &change->desired, &cause);
     }
@@ -663,23 +661,12 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
     return act(stack, change, state, err);
 }
 
-/* Sets *ret_waits and the resource's state if the change needs a confirmation, or may need one. */
-static int await_confirmation(struct stack_pass *stack, const struct tt_stack_change *change,
-                              bool *ret_waits, struct tt_err *err)
+/* Reports whether repairing the drift would delete data, which no user has requested (ADR 0614). */
+static bool needs_repair_request(const struct stack_pass *stack,
+                                 const struct tt_stack_change *change)
 {
-    struct stack_state *state = state_of(stack, change->resource);
-    struct tt_str message;
-    bool is_pending = false;
-    int r = stack_check_confirmation(stack, change, &message, &is_pending, err);
-    *ret_waits = is_pending || message.len > 0;
-    if (r != TT_OK || !*ret_waits) {
-        return r;
-    }
-    state->is_stale = is_pending;
-    set_step(state, is_pending ? STACK_WAITING : STACK_DRIFTED,
-             is_pending ? TT_STR("for the providers' plans") : message);
-    return change->is_adoption ? TT_OK
-                               : write_row(stack, change->resource, TT_INVENTORY_UNCONFIRMED, err);
+    return change->kind == TT_STACK_REPLACE && !stack_repair_covers(stack, change) &&
+           tt_object_is_stateful(change->resource->kind, change->stored);
 }
 
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
@@ -703,10 +690,13 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
         return sync_row(stack, change, err);
     }
-    bool waits = false;
-    int r = await_confirmation(stack, change, &waits, err);
-    if (r != TT_OK || waits) {
-        return r;
+    if (needs_repair_request(stack, change)) {
+        set_step(state, STACK_DRIFTED,
+                 stack_printf(stack,
+                              "restoring %s would delete the object and its data: update the "
+                              "manifest, or run \"tuttictl drift --repair\"",
+                              change->why));
+        return sync_row(stack, change, err);
     }
     const struct tt_contested contested = tt_pass_contested(stack->pass, &state->ref);
     if (contested.wait_ms > 0) { /* the Stack polls while a resource is not ready */
@@ -752,12 +742,10 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
         return r;
     }
     state->is_stale = !change->is_drift;
-    if (change->is_drift && !may_repair) {
+    if (change->is_drift && (!may_repair || needs_repair_request(stack, change))) {
         return handle_drift(stack, change, state, err);
     }
-    bool waits = false;
-    r = await_confirmation(stack, change, &waits, err);
-    return r != TT_OK || waits ? r : act_in_order(stack, change, state, err);
+    return act_in_order(stack, change, state, err);
 }
 
 /* Resumes a held nested Stack once it has its new parameters and its dependencies are ready. */
