@@ -437,6 +437,25 @@ class Reserved(unittest.TestCase):
             self.expect(create(address), 422)
         self.expect(create("2001:db8::1"), 201)
 
+    def test_a_new_port_does_not_take_an_existing_node_port(self):
+        def node_ports(response):
+            self.assertLess(response.code, 300, response.text)
+            spec = response.json["spec"]
+            return [port["nodePort"] for port in spec["ports"]] + [spec["healthCheckNodePort"]]
+
+        def update(*ports):
+            body = {"metadata": {"name": "grown"}, "spec": {**balancer, "ports": ports}}
+            return call("PUT", "/api/v1/namespaces/test/services/grown", body, user="admin")
+
+        balancer = {"type": "LoadBalancer", "externalTrafficPolicy": "Local"}
+        web, tcp = {"name": "web", "port": 80}, {"name": "tcp", "port": 53}
+        udp = {"name": "udp", "port": 53, "protocol": "UDP"}
+        dns, health = node_ports(self.service("test", "grown", ports=[udp], **balancer))
+        added, *others = node_ports(update(web, tcp, udp))
+        self.assertEqual(others, [dns, dns, health])
+        self.assertNotIn(added, others)
+        self.expect(update(web, {**tcp, "nodePort": added}), 422, "spec.ports[1].nodePort")
+
     def test_labels_do_not_hide_or_claim_allocations(self):
         labels = {"clusterIP": "10.96.7.7"}
         spec = self.service("test", "first", labels, type="NodePort").json["spec"]

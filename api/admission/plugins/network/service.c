@@ -257,20 +257,35 @@ static int set_families(struct tt_object *object, struct tt_err *err)
 
 /* ---- node ports ---- */
 
+/* Returns the field path of `port`, which is the spec or an entry of spec.ports. */
+static const char *port_path(const struct tt_object *object, yyjson_mut_val *port)
+{
+    const char *path = NULL;
+    size_t index, count;
+    yyjson_mut_val *other;
+    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, other)
+    {
+        if (other == port) {
+            path = tt_arena_printf(object->arena, "spec.ports[%zu]", index);
+        }
+    }
+    return path != NULL ? path : "spec";
+}
+
 /* Allocates the node port of `port`, or the healthCheckNodePort if `port` is the spec. */
 static int allocate_port(const struct allocated *allocated, struct tt_object *object,
                          yyjson_mut_val *port, uint64_t start, struct tt_err *err)
 {
     bool is_health_check = port == tt_json_mut_get(object->root, "spec");
     const char *field = is_health_check ? "healthCheckNodePort" : "nodePort";
-    const char *parent = is_health_check ? "spec" : "spec.ports[0]";
     int64_t requested = tt_json_mut_get_i64(port, field, 0);
     uint32_t slot = 0;
     if (requested != 0 && (requested < TT_NODE_PORT_FIRST || requested > TT_NODE_PORT_LAST)) {
         return TT_FAIL(err, TT_EINVALID,
                        "%s.%s: Invalid value: %lld: provided port is not in the "
                        "valid range. The range of valid ports is %d-%d",
-                       parent, field, (long long)requested, TT_NODE_PORT_FIRST, TT_NODE_PORT_LAST);
+                       port_path(object, port), field, (long long)requested, TT_NODE_PORT_FIRST,
+                       TT_NODE_PORT_LAST);
     }
     if (requested != 0) {
         slot = (uint32_t)(requested - TT_NODE_PORT_FIRST);
@@ -278,7 +293,7 @@ static int allocate_port(const struct allocated *allocated, struct tt_object *ob
             return TT_FAIL(err, TT_EINVALID,
                            "%s.%s: Invalid value: %lld: provided port is already "
                            "allocated",
-                           parent, field, (long long)requested);
+                           port_path(object, port), field, (long long)requested);
         }
     } else if (find_free(allocated->ports, PORTS, 0, start, &slot) != TT_OK) {
         return TT_FAIL(err, TT_EBUSY, "all node ports are allocated");
@@ -307,28 +322,32 @@ static bool is_on_request(const struct tt_object *service)
                                        service->root, "spec.allocateLoadBalancerNodePorts"));
 }
 
-/* Returns the node port that `port` shares with an earlier port of another protocol, or 0. Unless
- * it requests one, it shares that of a port with the same number. */
+/* Returns the allocated node port that `port` shares with a port of another protocol, or 0. Unless
+ * it specifies one, it shares that of a port with the same number. */
 static int64_t shared_node_port(yyjson_mut_val *ports, yyjson_mut_val *port)
 {
     int64_t shared = tt_json_mut_get_i64(port, "nodePort", 0);
     bool is_shared = false;
     size_t index, count;
     yyjson_mut_val *other;
+    /* Specified node ports are allocated first, in list order. */
+    yyjson_mut_val *end = shared != 0 ? port : NULL;
     yyjson_mut_arr_foreach(ports, index, count, other)
     {
-        if (other == port || index == TT_SERVICE_PORTS_MAX) {
+        if (shared != 0 || index == TT_SERVICE_PORTS_MAX) {
             break;
         }
-        if (shared == 0 &&
-            tt_json_mut_get_i64(other, "port", 0) == tt_json_mut_get_i64(port, "port", 0)) {
+        if (tt_json_mut_get_i64(other, "port", 0) == tt_json_mut_get_i64(port, "port", 0)) {
             shared = tt_json_mut_get_i64(other, "nodePort", 0);
         }
     }
     yyjson_mut_arr_foreach(ports, index, count, other)
     {
-        if (other == port || index == TT_SERVICE_PORTS_MAX) {
-            return other == port && is_shared ? shared : 0;
+        if (other == end) {
+            break;
+        }
+        if (index == TT_SERVICE_PORTS_MAX) {
+            return 0;
         }
         if (tt_json_mut_get_i64(other, "nodePort", 0) == shared) {
             if (tt_str_eq(tt_json_mut_get_str(other, "protocol"),
@@ -338,7 +357,7 @@ static int64_t shared_node_port(yyjson_mut_val *ports, yyjson_mut_val *port)
             is_shared = true;
         }
     }
-    return 0;
+    return is_shared ? shared : 0;
 }
 
 /* Gives an entry of spec.ports its node port. */
@@ -357,8 +376,9 @@ static int assign_port(const struct allocated *allocated, struct tt_object *obje
                : TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-static int allocate_ports(const struct allocated *allocated, struct tt_object *object,
-                          uint64_t start, struct tt_err *err)
+/* Allocates either the node ports that the Service specifies or those that it omits. */
+static int assign_ports(const struct allocated *allocated, struct tt_object *object,
+                        bool is_specified, uint64_t start, struct tt_err *err)
 {
     struct tt_str type = tt_json_mut_get_str(object->root, "spec.type");
     bool needs_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
@@ -370,16 +390,25 @@ static int allocate_ports(const struct allocated *allocated, struct tt_object *o
     {
         if (!needs_ports) {
             (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
-        } else if (r == TT_OK) {
+        } else if (r == TT_OK && (tt_json_mut_get_i64(port, "nodePort", 0) != 0) == is_specified) {
             r = assign_port(allocated, object, port, start + index, err);
         }
     }
     if (!needs_health_check(object)) {
         (void)tt_json_remove_path(object->root, "spec.healthCheckNodePort"); /* usually absent */
-    } else if (r == TT_OK) {
+    } else if (r == TT_OK && (tt_json_mut_get_i64(object->root, "spec.healthCheckNodePort", 0) !=
+                              0) == is_specified) {
         r = allocate_port(allocated, object, tt_json_mut_get(object->root, "spec"), start, err);
     }
     return r;
+}
+
+/* Reserves the specified node ports first, so that no other port receives one of them. */
+static int allocate_ports(const struct allocated *allocated, struct tt_object *object,
+                          uint64_t start, struct tt_err *err)
+{
+    int r = assign_ports(allocated, object, true, start, err);
+    return r == TT_OK ? assign_ports(allocated, object, false, start, err) : r;
 }
 
 /* ---- fields omitted from an update ---- */
