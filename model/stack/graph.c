@@ -210,6 +210,18 @@ static void resource_issue(struct reader *reader, enum tt_issue_kind kind, const
                   "\"%.*s\": %s", TT_STR_ARG(TT_ELIDED(value, WORD_MAX)), message);
 }
 
+/* Rejects a name or namespace that the controller could not look up. The kind's own rules apply
+ * only once all values of the object are known. */
+static void check_key(struct reader *reader, const struct tt_object_ref *ref)
+{
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    if (ref->name.len > 0 && tt_key_object(&key, ref, NULL) != TT_OK) {
+        resource_issue(reader, TT_ISSUE_INVALID, "object.metadata",
+                       "the name or namespace is too long, or contains '/' or NUL", ref->name);
+    }
+}
+
 /* Sets the resource's object reference. It must be known before apply, because permissions on the
  * object are checked when the Stack is written. */
 static void set_object_ref(struct reader *reader, struct tt_stack_resource *resource)
@@ -228,6 +240,7 @@ static void set_object_ref(struct reader *reader, struct tt_stack_resource *reso
     if (resource->kind->namespaced) {
         resource->ref.ns = ns.len > 0 ? ns : reader->graph->ns;
     }
+    check_key(reader, &resource->ref);
     uint32_t *slot = object_slot_of(reader->graph, &resource->ref);
     if (*slot != 0) {
         resource_issue(reader, TT_ISSUE_DUPLICATE, "object", "another resource is the same object",

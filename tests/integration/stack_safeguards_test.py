@@ -113,6 +113,15 @@ class Safeguards(DeputyTest):
         self.call("PATCH", f"{self.maps}/source", {"data": {"a": "2"}})
         self.wait_keeping(before, "web", "protect")
 
+    def test_invalid_name_is_rejected_despite_unknown_values(self):
+        for metadata in {"name": "a/b"}, {"namespace": "a/b"}, {"name": "a" * 2000}:
+            resource = claim("data", "${configmap/absent:data.a}")
+            resource["object"]["metadata"] = metadata
+            for item in resource, nested("inner", resource):
+                response = self.send("POST", self.stacks, stack("web", item))
+                self.assertEqual(response.code, 422, response.text)
+                self.assertIn("the name or namespace", response.text)
+
     def test_malformed_repair_request_is_reported(self):
         self.create(config_map("db"))
         for value in "{", "yes", '{"resources":["db"]}':
