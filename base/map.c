@@ -8,9 +8,15 @@
  * Iteration reads only the array, so its order is the same in every process.
  * A removal leaves a gap in the array and a tombstone in the table, which keeps probe chains intact
  * and lets an iteration remove its current entry. An insertion into a full array rebuilds both.
+ * So does a removal that leaves the map sparse. It records the entries' previous positions, which
+ * cursors keep referring to until the next insertion.
  * Failure modes: the map is full (count_max entries). */
 
-enum { MAP_FIRST_SLOTS = 16 };
+enum {
+    MAP_FIRST_SLOTS = 4, /* many maps never have more than one entry */
+    MAP_REBUILT_SLOTS_MIN = 16,
+    MAP_SLOTS_PER_ENTRY_MAX = 8, /* a rebuild leaves at most 4 */
+};
 enum { SLOT_EMPTY, SLOT_TOMBSTONE, SLOT_FIRST_ENTRY }; /* a larger slot refers to a later entry */
 
 /* Kept at 24 bytes because large maps have millions of entries. */
@@ -25,9 +31,10 @@ struct tt_map {
     uint32_t *slots;                 /* NULL before the first insertion */
     size_t slot_count;               /* a power of two */
     struct map_entry *entries;       /* has room for capacity_of(slot_count) */
+    uint32_t *positions;             /* ascending, one per entry; NULL: equal to the indexes */
     size_t entry_count;              /* including removed entries */
     size_t used;                     /* entries that are not removed */
-    size_t count_max;                /* limit of used */
+    size_t count_max;                /* limit of used; 0 while the map is being freed */
     void (*free_value)(void *value); /* may be NULL */
 };
 
@@ -38,7 +45,7 @@ static uint32_t hash_of(struct tt_str key)
 
 static size_t capacity_of(size_t slot_count)
 {
-    return slot_count / 8 * 5;
+    return slot_count * 5 / 8;
 }
 
 struct tt_map *tt_map_new(size_t count_max, void (*free_value)(void *value))
@@ -62,12 +69,14 @@ void tt_map_free(struct tt_map *map)
     if (!map) {
         return;
     }
+    map->count_max = 0; /* free_value may remove entries, which must not move the others */
     for (size_t i = 0; i < map->entry_count; i++) {
         if (map->entries[i].key != NULL) {
             tt_free(map->entries[i].key);
             drop_value(map, map->entries[i].value);
         }
     }
+    tt_free(map->positions);
     tt_free(map->entries);
     tt_free(map->slots);
     tt_free(map);
@@ -120,15 +129,12 @@ static void append(struct tt_map *map, struct map_entry entry)
     map->entries[map->entry_count++] = entry;
 }
 
-/* Rebuilds the map if its array is full. */
-static void reserve_entry(struct tt_map *map)
+/* Closes the gaps, and sizes the map for its entries and at least one more. */
+static void rebuild(struct tt_map *map)
 {
-    if (map->entry_count < capacity_of(map->slot_count)) {
-        return;
-    }
     struct map_entry *old = map->entries;
     size_t old_count = map->entry_count;
-    map->slot_count = MAP_FIRST_SLOTS;
+    map->slot_count = old == NULL ? MAP_FIRST_SLOTS : MAP_REBUILT_SLOTS_MIN;
     while (map->slot_count / 2 < map->used + 1) {
         map->slot_count *= 2;
     }
@@ -143,6 +149,54 @@ static void reserve_entry(struct tt_map *map)
         }
     }
     tt_free(old);
+}
+
+static void reserve_entry(struct tt_map *map)
+{
+    tt_free(TT_TAKE(map->positions));
+    if (map->entry_count == capacity_of(map->slot_count)) {
+        rebuild(map);
+    }
+}
+
+static size_t position_of(const struct tt_map *map, size_t index)
+{
+    return map->positions != NULL ? map->positions[index] : index;
+}
+
+/* Returns the index of the first entry at or after `position`. */
+static size_t index_of(const struct tt_map *map, size_t position)
+{
+    if (map->positions == NULL) {
+        return position;
+    }
+    size_t low = 0, high = map->entry_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (map->positions[middle] < position) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static void shrink_if_sparse(struct tt_map *map)
+{
+    if (map->count_max == 0 || map->slot_count <= MAP_REBUILT_SLOTS_MIN ||
+        map->slot_count / MAP_SLOTS_PER_ENTRY_MAX <= map->used) {
+        return;
+    }
+    uint32_t *positions = tt_xcalloc(map->used + 1, sizeof *positions);
+    for (size_t i = 0, count = 0; i < map->entry_count; i++) {
+        if (map->entries[i].key != NULL) {
+            positions[count++] = (uint32_t)position_of(map, i);
+        }
+    }
+    tt_free(map->positions);
+    map->positions = positions;
+    rebuild(map);
 }
 
 int tt_map_set(struct tt_map *map, struct tt_str key, void *value, struct tt_err *err)
@@ -177,6 +231,7 @@ bool tt_map_remove(struct tt_map *map, struct tt_str key)
     *entry_of(map, slot) = (struct map_entry){.key = NULL};
     *slot = SLOT_TOMBSTONE;
     map->used--;
+    shrink_if_sparse(map);
     tt_free(old.key);
     drop_value(map, old.value);
     return true;
@@ -189,15 +244,14 @@ size_t tt_map_count(const struct tt_map *map)
 
 bool tt_map_next(const struct tt_map *map, size_t *cursor, struct tt_str *ret_key, void **ret_value)
 {
-    for (size_t i = *cursor; i < map->entry_count; i++) {
+    for (size_t i = index_of(map, *cursor); i < map->entry_count; i++) {
         const struct map_entry *entry = &map->entries[i];
         if (entry->key != NULL) {
             *ret_key = tt_str(entry->key, entry->key_len);
             *ret_value = entry->value;
-            *cursor = i + 1;
+            *cursor = position_of(map, i) + 1;
             return true;
         }
     }
-    *cursor = map->entry_count;
     return false;
 }

@@ -9,6 +9,7 @@
 
 #include "base/rng.h"
 #include "base/siphash.h"
+#include "tests/support/heap.h"
 
 static unsigned freed;
 
@@ -129,6 +130,40 @@ static void iteration_follows_insertion_order(void **state)
     tt_map_free(map);
 }
 
+static struct tt_str key_of(const uint32_t *number)
+{
+    return tt_str((const char *)number, sizeof *number);
+}
+
+static void sparse_map_shrinks_during_iteration(void **state)
+{
+    enum { COUNT = 100000, STRIDE = 1000 };
+    size_t before = heap_size();
+    struct tt_map *map = tt_map_new(COUNT, NULL);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        assert_int_equal(tt_map_set(map, key_of(&i), state, NULL), TT_OK);
+    }
+    struct tt_str key;
+    void *value;
+    uint32_t next = 0;
+    size_t cursor = 0;
+    while (tt_map_next(map, &cursor, &key, &value)) {
+        assert_true(tt_str_eq(key, key_of(&next)));
+        while (++next % STRIDE != 0) {
+            assert_true(tt_map_remove(map, key_of(&next)));
+        }
+    }
+    assert_int_equal(next, COUNT);
+    assert_false(tt_map_next(map, &cursor, &key, &value));
+    assert_true(heap_size() < before + (64 << 10));
+    assert_int_equal(tt_map_set(map, key_of(&next), state, NULL), TT_OK);
+    for (cursor = 0, next = 0; tt_map_next(map, &cursor, &key, &value); next += STRIDE) {
+        assert_true(tt_str_eq(key, key_of(&next)));
+    }
+    assert_int_equal(next, COUNT + STRIDE);
+    tt_map_free(map);
+}
+
 /* The expected values are from OpenSSL's SIPHASH with c-rounds:1 and d-rounds:3. */
 static void the_hash_is_siphash_with_a_random_key(void **state)
 {
@@ -148,6 +183,7 @@ static void the_hash_is_siphash_with_a_random_key(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sparse_map_shrinks_during_iteration),
         cmocka_unit_test(iteration_follows_insertion_order),
         cmocka_unit_test(the_hash_is_siphash_with_a_random_key),
         cmocka_unit_test(random_use_agrees_with_a_model),

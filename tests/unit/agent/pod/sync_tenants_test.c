@@ -2,7 +2,6 @@
 #include "tests/unit/agent/pod/sync_world.h"
 
 #include <fcntl.h>
-#include <malloc.h>
 #include <netinet/in.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -14,6 +13,7 @@
 #include "agent/volumes/claims.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "tests/support/heap.h"
 
 enum { FLOOD_PODS = 7, HEAVY_MAX = 6, REFRESHES_MAX = 4, THREADS = 3, POLLS = 20 };
 enum { CONTAINER_SHARE = 6144, POD_SHARE = 4608 };
@@ -437,18 +437,6 @@ static void log_is_reopened_until_the_runtime_creates_it(void **state)
 {
     (void)state;
     sync_world_run(step_reopen);
-}
-
-size_t sanitizer_heap_size(void) __asm__("__sanitizer_get_current_allocated_bytes")
-    __attribute__((weak));
-
-static size_t heap_size(void)
-{
-    if (sanitizer_heap_size != NULL) {
-        return sanitizer_heap_size();
-    }
-    const struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
 }
 
 /* Sets a pod whose containers have the JSON `members`, and whose volume has 2 MB of files. */
