@@ -372,6 +372,7 @@ static void release(struct sched_cache *cache, struct pod_info *pod)
     node->requested.pods += sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
     resources_subtract(&node->requested, &pod->requests);
     count_pods(node, pod->ns, -1);
+    node->pod_count--;
     counted_pod_move(&pod->counted, NO_SLOT);
     drop_unused(cache, node);
 }
@@ -381,6 +382,7 @@ static void charge(struct node_info *node, struct pod_info *pod)
     pod->node = node;
     tt_list_push_back(&node->pods, &pod->on_node);
     count_pods(node, pod->ns, 1);
+    node->pod_count++;
     resources_add(&node->requested, &pod->requests);
     node->requested.pods -= sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
     counted_pod_move(&pod->counted, node->slot);
@@ -442,6 +444,7 @@ static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struc
                           const struct tt_view *view)
 {
     struct sched_backlog *backlog = sched_shares_divert(&cache->shares, pod->ns);
+    resources_limit_extras(&pod->requests, &node->allocatable, &node->requested, node->pod_count);
     charge(node, pod);
     if (backlog != NULL && pod_terms_are_local(view)) {
         tt_list_push_back(&backlog->uncounted, &pod->in_uncounted);
@@ -721,6 +724,8 @@ void sched_cache_assume(struct sched_cache *cache, size_t run, struct pod_info *
     tt_list_push_back(&cache->assumed[run], &pod->link);
     if (node != NULL) {
         sched_cache_nominate(pod, NULL);
+        resources_limit_extras(&pod->requests, &node->allocatable, &node->requested,
+                               node->pod_count);
         charge(node, pod);
     }
 }

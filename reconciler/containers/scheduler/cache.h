@@ -46,6 +46,7 @@ struct node_info {
      * because the agent starts no further ones, and may not even reject them. */
     struct resources requested;
     struct tt_map *pod_counts;  /* owned; namespace to the number (uintptr_t) of its `pods` */
+    size_t pod_count;           /* the length of `pods` */
     size_t index;               /* in `nodes`, while the Node exists */
     uint32_t slot;              /* its unique index in the selector counts */
     struct tt_list pods;        /* by on_node; the pods summed in `requested` */

@@ -602,15 +602,12 @@ int default_quotas_check(struct default_quotas *quotas, const struct autoscaler 
                          const struct pod_info *pod, const struct node_info *node, bool *ret_fits,
                          struct tt_err *err)
 {
-    struct tt_map *requests = node->dedicated.len == 0 ? pod->requests.extras : NULL;
     struct resource resource;
     struct tt_str name;
-    void *value;
-    bool fits = true;
-    for (size_t at = 0; fits && requests != NULL && tt_map_next(requests, &at, &name, &value);) {
+    bool fits = true, is_shared = node->dedicated.len == 0;
+    for (size_t at = 0; fits && is_shared && resources_next_extra(&pod->requests, &at, &name);) {
         struct quota_pass rec = {.resources = &resource, .resource_count = 1, .pass = scaler->pass};
-        bool is_needed =
-            resources_amount(&pod->requests, name) > 0 && describe(node, name, &resource);
+        bool is_needed = describe(node, name, &resource);
         int r = is_needed ? needs_check(&rec, pod->ns, &is_needed, err) : TT_OK;
         if (r != TT_OK) {
             return r;

@@ -307,7 +307,7 @@ struct node_info *rankings_choose(struct rankings *rankings, const struct sched_
                                   size_t *work)
 {
     const struct resources *requests = demand->requests;
-    bool is_shared = demand->node.len == 0 && requests->extras == NULL && requests->ports == NULL &&
+    bool is_shared = demand->node.len == 0 && requests->packed == NULL && requests->ports == NULL &&
                      demand->self->nominee == NULL && !nominations_is_active(cache, demand->self);
     struct ranking *ranking = is_shared ? find(rankings, demand) : NULL;
     if (ranking == NULL) {

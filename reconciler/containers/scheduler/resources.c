@@ -1,7 +1,9 @@
-/* Extended resources and ports are counted in maps. An entry is removed when it returns to zero. */
+/* Extended resources and ports are counted in maps. An entry is removed when it returns to zero.
+ * A map takes five times the memory of the JSON, so a pod keeps its extended resources in an array. */
 #include "reconciler/containers/scheduler/resources.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
@@ -12,6 +14,17 @@ enum {
     COUNTS_MAX = 1 << 30, /* effectively unlimited */
     ADDRESS_SIZE = 48,
     PORT_KEY_SIZE = 80,
+    POD_EXTRAS_MIN = 4,        /* a pod with at most this many is always counted in full */
+    UNOFFERED_EXTRAS_MAX = 64, /* names in a node's sum, for a resource that the node lacks */
+    OFFERED_EXTRAS_MAX = 1024, /* for any other resource, plus POD_EXTRAS_MIN per pod */
+};
+
+/* One allocation, sorted by name. */
+struct packed_extras {
+    size_t count;
+    uint32_t *offsets; /* in `names`; count + 1 */
+    char *names;
+    int64_t amounts[]; /* 0: dropped */
 };
 
 static tt_i128 larger(tt_i128 a, tt_i128 b)
@@ -65,6 +78,100 @@ static void add_counts(struct tt_map **sum, const struct tt_map *part, int sign)
     for (size_t i = 0; part != NULL && tt_map_next(part, &i, &name, &value);) {
         set_count(sum, name, count_of(*sum, name) + sign * *(const tt_i128 *)value);
     }
+}
+
+static struct tt_str name_at(const struct packed_extras *packed, size_t index)
+{
+    return tt_str(packed->names + packed->offsets[index],
+                  packed->offsets[index + 1] - packed->offsets[index]);
+}
+
+static size_t extra_count(const struct resources *res)
+{
+    if (res->packed != NULL) {
+        return res->packed->count;
+    }
+    return res->extras != NULL ? tt_map_count(res->extras) : 0;
+}
+
+static tt_i128 extra_of(const struct resources *res, struct tt_str name)
+{
+    if (res->packed == NULL) {
+        return count_of(res->extras, name);
+    }
+    for (size_t low = 0, high = res->packed->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int order = tt_str_cmp(name_at(res->packed, middle), name);
+        if (order == 0) {
+            return res->packed->amounts[middle];
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return 0;
+}
+
+/* Returns the amount of the next extended resource and stores its name, or returns 0 at the end. */
+static tt_i128 next_extra(const struct resources *res, size_t *cursor, struct tt_str *ret_name)
+{
+    void *amount;
+    while (res->packed != NULL && *cursor < res->packed->count) {
+        size_t index = (*cursor)++;
+        if (res->packed->amounts[index] != 0) {
+            *ret_name = name_at(res->packed, index);
+            return res->packed->amounts[index];
+        }
+    }
+    return res->extras != NULL && tt_map_next(res->extras, cursor, ret_name, &amount)
+               ? *(const tt_i128 *)amount
+               : 0;
+}
+
+static void add_extra(struct resources *sum, struct tt_str name, tt_i128 amount)
+{
+    TT_ASSERT(sum->packed == NULL);
+    set_count(&sum->extras, name, count_of(sum->extras, name) + amount);
+}
+
+static void add_extras(struct resources *sum, const struct resources *part, int sign)
+{
+    struct tt_str name;
+    tt_i128 amount;
+    for (size_t i = 0; (amount = next_extra(part, &i, &name)) != 0;) {
+        add_extra(sum, name, sign * amount);
+    }
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
+}
+
+/* Moves res->extras to res->packed. Amounts saturate as in amount_of. */
+static void pack_extras(struct resources *res)
+{
+    size_t count = extra_count(res), size = 0;
+    if (count == 0) {
+        return;
+    }
+    TT_AUTO_FREE struct tt_str *names = tt_xcalloc(count, sizeof *names);
+    for (size_t i = 0, at = 0; i < count && resources_next_extra(res, &at, &names[i]); i++) {
+        size += names[i].len;
+    }
+    qsort(names, count, sizeof *names, compare_names);
+    struct packed_extras *packed = tt_xcalloc(1, sizeof *packed + count * sizeof(int64_t) +
+                                                     (count + 1) * sizeof(uint32_t) + size);
+    packed->count = count;
+    packed->offsets = (void *)(packed->amounts + count);
+    packed->names = (char *)(packed->offsets + count + 1);
+    for (size_t i = 0; i < count; i++) {
+        tt_i128 amount = count_of(res->extras, names[i]);
+        packed->amounts[i] = amount < INT64_MAX ? (int64_t)amount : INT64_MAX;
+        packed->offsets[i + 1] = packed->offsets[i] + (uint32_t)names[i].len;
+        memcpy(packed->names + packed->offsets[i], names[i].ptr, names[i].len);
+    }
+    tt_map_free(TT_TAKE(res->extras));
+    res->packed = packed;
 }
 
 /* Reports whether `name` is counted in `extras`. */
@@ -219,6 +326,7 @@ void resources_of_pod(const struct tt_view *pod, struct resources *ret_res)
     read_resources(tt_json_get(pod->root, "spec.overhead"), &overhead);
     resources_add(ret_res, &overhead);
     resources_fini(&overhead);
+    pack_extras(ret_res);
     ret_res->pods = 1;
 }
 
@@ -239,6 +347,7 @@ void resources_of_node(const struct tt_view *node, struct resources *ret_res)
 void resources_fini(struct resources *res)
 {
     tt_map_free(res->extras);
+    tt_free(res->packed);
     tt_map_free(res->ports);
     *res = (struct resources){.cpu_milli = 0};
 }
@@ -248,7 +357,32 @@ tt_i128 resources_amount(const struct resources *res, struct tt_str name)
     if (tt_str_eq(name, TT_STR("cpu"))) {
         return res->cpu_milli;
     }
-    return tt_str_eq(name, TT_STR("memory")) ? res->memory : count_of(res->extras, name);
+    return tt_str_eq(name, TT_STR("memory")) ? res->memory : extra_of(res, name);
+}
+
+bool resources_next_extra(const struct resources *res, size_t *cursor, struct tt_str *ret_name)
+{
+    return next_extra(res, cursor, ret_name) != 0;
+}
+
+void resources_limit_extras(struct resources *requests, const struct resources *all,
+                            const struct resources *used, size_t pod_count)
+{
+    struct packed_extras *packed = requests->packed;
+    if (packed == NULL || packed->count <= POD_EXTRAS_MIN) {
+        return;
+    }
+    size_t count = extra_count(used);
+    for (size_t i = 0; i < packed->count; i++) {
+        struct tt_str name = name_at(packed, i);
+        size_t count_max = extra_of(all, name) > 0 ? OFFERED_EXTRAS_MAX + POD_EXTRAS_MIN * pod_count
+                                                   : UNOFFERED_EXTRAS_MAX;
+        if (count < count_max) {
+            count += extra_of(used, name) == 0;
+        } else {
+            packed->amounts[i] = 0;
+        }
+    }
 }
 
 void resources_add(struct resources *sum, const struct resources *part)
@@ -256,7 +390,7 @@ void resources_add(struct resources *sum, const struct resources *part)
     sum->cpu_milli += part->cpu_milli;
     sum->memory += part->memory;
     sum->pods += part->pods;
-    add_counts(&sum->extras, part->extras, 1);
+    add_extras(sum, part, 1);
     add_counts(&sum->ports, part->ports, 1);
 }
 
@@ -266,7 +400,7 @@ void resources_subtract(struct resources *sum, const struct resources *part)
     sum->memory -= part->memory;
     sum->pods -= part->pods;
     TT_ASSERT(sum->cpu_milli >= 0 && sum->memory >= 0 && sum->pods >= 0);
-    add_counts(&sum->extras, part->extras, -1);
+    add_extras(sum, part, -1);
     add_counts(&sum->ports, part->ports, -1);
 }
 
@@ -275,8 +409,8 @@ static void add_count(struct tt_map **sum, const struct tt_map *part, int sign, 
     set_count(sum, name, count_of(*sum, name) + sign * count_of(part, name));
 }
 
-static void add_relevant_counts(struct tt_map **sum, const struct tt_map *part, int sign,
-                                const struct tt_map *requested)
+static void add_relevant_ports(struct tt_map **sum, const struct tt_map *part, int sign,
+                               const struct tt_map *requested)
 {
     struct tt_str name;
     void *value;
@@ -305,8 +439,15 @@ void resources_add_relevant(struct resources *sum, const struct resources *part,
     sum->cpu_milli += sign * part->cpu_milli;
     sum->memory += sign * part->memory;
     sum->pods += sign * part->pods;
-    add_relevant_counts(&sum->extras, part->extras, sign, requests->extras);
-    add_relevant_counts(&sum->ports, part->ports, sign, requests->ports);
+    if (extra_count(part) <= extra_count(requests)) {
+        add_extras(sum, part, sign);
+    } else {
+        struct tt_str name;
+        for (size_t i = 0; resources_next_extra(requests, &i, &name);) {
+            add_extra(sum, name, sign * extra_of(part, name));
+        }
+    }
+    add_relevant_ports(&sum->ports, part->ports, sign, requests->ports);
 }
 
 /* Reports whether an extended resource is insufficient, and returns the alphabetically first
@@ -315,12 +456,11 @@ static bool lacks_extra(const struct resources *all, const struct resources *use
                         const struct resources *requests, struct tt_str *ret_name)
 {
     struct tt_str name;
-    void *amount;
+    tt_i128 amount;
     bool any = false;
-    for (size_t i = 0;
-         requests->extras != NULL && tt_map_next(requests->extras, &i, &name, &amount);) {
-        tt_i128 left = count_of(all->extras, name) - count_of(used->extras, name);
-        if (*(const tt_i128 *)amount > left && (!any || tt_str_cmp(name, *ret_name) < 0)) {
+    for (size_t i = 0; (amount = next_extra(requests, &i, &name)) != 0;) {
+        tt_i128 left = extra_of(all, name) - extra_of(used, name);
+        if (amount > left && (!any || tt_str_cmp(name, *ret_name) < 0)) {
             *ret_name = name;
             any = true;
         }

@@ -15,17 +15,18 @@
 #include "reconciler/engine/pass.h"
 
 struct resources {
-    tt_i128 cpu_milli;     /* thousandths of a core */
-    tt_i128 memory;        /* bytes */
-    tt_i128 pods;          /* a count; 1 for one pod */
-    struct tt_map *extras; /* ephemeral-storage, devices, huge pages; may be NULL */
-    struct tt_map *ports;  /* use count per host port; may be NULL */
+    tt_i128 cpu_milli;            /* thousandths of a core */
+    tt_i128 memory;               /* bytes */
+    tt_i128 pods;                 /* a count; 1 for one pod */
+    struct tt_map *extras;        /* ephemeral-storage, devices, huge pages; may be NULL */
+    struct packed_extras *packed; /* replaces `extras` in the requests of a pod; may be NULL */
+    struct tt_map *ports;         /* use count per host port; may be NULL */
 };
 /* Computes a pod's requests. Each resource is the sum over its containers and sidecars or, if
  * larger, the peak of an init container plus the sidecars started before it; the pod's overhead is
  * then added. A decrease counts only once the node has applied it. Includes its host ports and a
  * pod count of 1. Invalid and negative amounts count as 0. The caller frees *ret_res with
- * resources_fini. */
+ * resources_fini, and must not use it as a sum. */
 void resources_of_pod(const struct tt_view *pod, struct resources *ret_res);
 /* Reads a Node's status.allocatable into *ret_res, which the caller frees with resources_fini. A
  * missing or zero pod limit becomes 110. Missing ephemeral-storage, as in the template of a pool,
@@ -35,6 +36,13 @@ void resources_of_node(const struct tt_view *node, struct resources *ret_res);
 void resources_fini(struct resources *res);
 /* Returns the amount of the resource `name` other than "pods", in the unit of its member. */
 tt_i128 resources_amount(const struct resources *res, struct tt_str name);
+/* Stores the name, borrowed, of the next resource other than CPU, memory and pods, or returns false
+ * at the end. Start with *cursor set to 0. */
+bool resources_next_extra(const struct resources *res, size_t *cursor, struct tt_str *ret_name);
+/* Drops those extended resources from a pod's `requests` that would give `used`, the sum of
+ * `pod_count` pods on a node with the capacity `all`, too many names (ADR 0684). */
+void resources_limit_extras(struct resources *requests, const struct resources *all,
+                            const struct resources *used, size_t pod_count);
 void resources_add(struct resources *sum, const struct resources *part);
 /* Subtracts the amounts in `part` from `sum`, to which they must have been added before. */
 void resources_subtract(struct resources *sum, const struct resources *part);

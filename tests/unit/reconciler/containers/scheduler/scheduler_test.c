@@ -313,7 +313,7 @@ static void pod_with_many_resource_names_is_fast(void **state)
         resources_subtract(&sum, &requests);
     }
     assert_steps_since(began, 500 * 400 * 64);
-    assert_int_equal(tt_map_count(requests.extras), 400 * 64);
+    assert_int_equal(resources_amount(&requests, TT_STR("a.b/25599")), 1);
     assert_int_equal(tt_map_count(sum.extras) + tt_map_count(sum.ports), 0);
     resources_fini(&requests);
     resources_fini(&sum);
