@@ -191,6 +191,7 @@ static void free_memory(void *value)
     tt_share_release(memory->share);
     tt_share_unclaim(&memory->cached);
     tt_arena_free(memory->arena);
+    hpa_history_fini(&memory->history);
     tt_free(memory);
 }
 
@@ -214,7 +215,7 @@ static int load_memory(struct hpa_controller *self, struct hpa_pass *run, struct
     run->memory->create_revision = run->view.item->create_revision;
     run->memory->target_revision = target_revision;
     run->memory->seen = run->memory->requested = -1;
-    run->memory->arena = tt_arena_new(2 << 10, REPLICAS_SIZE_MAX);
+    run->memory->arena = tt_arena_new(256, REPLICAS_SIZE_MAX);
     int r = tt_map_set(self->memories, run->pass->key, run->memory, err);
     if (r != TT_OK) {
         free_memory(TT_TAKE(run->memory));
@@ -490,7 +491,7 @@ static int act(struct hpa_controller *self, struct hpa_pass *run, struct outcome
     if (r == TT_EFORBIDDEN) {
         outcome->able = condition_of("AbleToScale", false, TT_REASON_PAUSED, "");
         outcome->able.message = tt_pass_pause(pass, &identity, err);
-        run->memory->history = (struct hpa_history){0};
+        hpa_history_fini(&run->memory->history);
         tt_err_init(err);
         return TT_OK;
     }

@@ -187,6 +187,7 @@ static void append(struct hpa_series *series, int64_t value, uint64_t now_ms, bo
         series->count--;
         memmove(&points[at], &points[at + 1], (series->count - at) * sizeof *points);
     }
+    points = series->points = tt_xrealloc(points, (series->count + 1) * sizeof *points);
     points[series->count].at_ms = now_ms;
     points[series->count++].value = value;
 }
@@ -208,6 +209,14 @@ static int64_t peak_of(const struct hpa_series *series, int64_t window_s, uint64
         i++;
     }
     return series->points[i].value;
+}
+
+void hpa_history_fini(struct hpa_history *history)
+{
+    tt_free(history->highs.points);
+    tt_free(history->lows.points);
+    tt_free(history->changes.points);
+    *history = (struct hpa_history){0};
 }
 
 void hpa_history_recommend(struct hpa_history *history, int64_t replicas, uint64_t now_ms)

@@ -68,7 +68,7 @@ struct hpa_series {
     struct {
         uint64_t at_ms;
         int64_t value;
-    } points[HPA_SERIES_MAX]; /* oldest first */
+    } * points; /* owned; oldest first */
     size_t count;
 };
 /* What an autoscaler remembers. Zero is the state of a new leader. */
@@ -76,6 +76,8 @@ struct hpa_history {
     struct hpa_series highs, lows; /* recommendations that no later one has reached; lows negated */
     struct hpa_series changes;     /* replicas added, or negative if removed */
 };
+/* Frees the points of `history`, leaving it empty and reusable. */
+void hpa_history_fini(struct hpa_history *history);
 /* Records a recommendation. Recording the current count restarts both stabilization windows. */
 void hpa_history_recommend(struct hpa_history *history, int64_t replicas, uint64_t now_ms);
 /* Records that the autoscaler has added or, if `change` is negative, removed replicas. */

@@ -29,7 +29,7 @@ struct collector {
 struct collection *collection_new(void)
 {
     struct collection *collection = TT_NEW(struct collection);
-    collection->series.arena = tt_arena_new(4 << 10, ARENA_MAX);
+    collection->series.arena = tt_arena_new(256, ARENA_MAX);
     tt_arena_hold_secret(collection->series.arena);
     tt_err_init(&collection->failure);
     atomic_init(&collection->refs, 1);

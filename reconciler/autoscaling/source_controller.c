@@ -400,7 +400,8 @@ static int conclude(struct source_pass *run, struct tt_err *err)
     source->last = done->is_rate ? collection_copy_counters(done) : NULL;
     if (source->last != NULL &&
         !tt_share_claim(run->self->counters, run->view->ref.ns,
-                        tt_arena_used(source->last->series.arena), &source->counters)) {
+                        sizeof *source->last + tt_arena_used(source->last->series.arena),
+                        &source->counters)) {
         tt_share_unclaim(&source->counters);
         collection_unref(TT_TAKE(source->last));
         failure = "the namespace exceeds its share of the memory for counters; collect fewer "

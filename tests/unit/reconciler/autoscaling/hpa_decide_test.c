@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "tests/support/heap.h"
+
 enum { UNREADY = -1, MISSING = -2, SECOND = 1000 };
 
 static void per_replica_proposals_are_conservative(void **state)
@@ -84,6 +86,8 @@ static void new_leader_waits_a_full_window_but_scales_out_at_once(void **state)
     assert_int_equal(run(plain, &history, &now_ms, 8, 0, 300), 8);
     assert_int_equal(run(plain, &history, &now_ms, 8, 0, 1), 0);
     assert_int_equal(run(plain, &other, &now_ms, 8, 9, 1), 9);
+    hpa_history_fini(&history);
+    hpa_history_fini(&other);
 }
 
 static void frequent_evaluation_keeps_the_default_rate(void **state)
@@ -93,6 +97,7 @@ static void frequent_evaluation_keeps_the_default_rate(void **state)
     (void)state;
     assert_int_equal(run(plain, &history, &now_ms, 1, 100, 15), 4);
     assert_int_equal(run(plain, &history, &now_ms, 4, 100, 15), 8);
+    hpa_history_fini(&history);
 }
 
 static void percent_policy_leaves_zero(void **state)
@@ -104,6 +109,7 @@ static void percent_policy_leaves_zero(void **state)
                          "[{\"type\":\"Percent\",\"value\":100,\"periodSeconds\":60}]}}}",
                          &history, &now_ms, 0, 5, 10),
                      1);
+    hpa_history_fini(&history);
 }
 
 static void full_history_never_scales_in_early(void **state)
@@ -117,6 +123,19 @@ static void full_history_never_scales_in_early(void **state)
         assert_true(current >= (second < 300 ? 900 : 1199 - second));
     }
     assert_in_range(current, 600, 620);
+    hpa_history_fini(&history);
+}
+
+static void steady_history_is_small(void **state)
+{
+    (void)state; /* no fixture */
+    struct hpa_history history = {0};
+    size_t before = heap_size();
+    for (uint64_t second = 0; second < 100; second++) {
+        hpa_history_recommend(&history, 3, second * SECOND);
+    }
+    assert_true(heap_size() + sizeof history < before + 1024);
+    hpa_history_fini(&history);
 }
 
 int main(void)
@@ -127,6 +146,7 @@ int main(void)
         cmocka_unit_test(new_leader_waits_a_full_window_but_scales_out_at_once),
         cmocka_unit_test(frequent_evaluation_keeps_the_default_rate),
         cmocka_unit_test(percent_policy_leaves_zero),
+        cmocka_unit_test(steady_history_is_small),
         cmocka_unit_test(full_history_never_scales_in_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
