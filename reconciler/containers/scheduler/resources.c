@@ -1,5 +1,5 @@
 /* Extended resources and ports are counted in maps. An entry is removed when it returns to zero.
- * A map takes five times the memory of the JSON, so a pod keeps its extended resources in an array. */
+ * A map takes five times the memory of the JSON, so the extended resources of a pod are packed. */
 #include "reconciler/containers/scheduler/resources.h"
 
 #include <stdio.h>
