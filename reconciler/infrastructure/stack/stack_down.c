@@ -13,6 +13,7 @@
  * remain: their former dependencies, and the objects in their namespaces. */
 #include <stdlib.h>
 
+#include "base/digraph.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
@@ -137,117 +138,7 @@ static int keep_held(struct removal *removal)
     return TT_OK;
 }
 
-/* ---- waiting for parent Stacks ---- */
-
-/* Reports whether all of the Stack's resources are Ready or Drifted, which is when it prunes. */
-static bool is_settled(const struct tt_view *stack)
-{
-    yyjson_val *item;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
-    {
-        struct tt_str step = tt_json_get_str(item, "step");
-        if (!tt_str_eq_c(step, stack_step_names[STACK_READY]) &&
-            !tt_str_eq_c(step, stack_step_names[STACK_DRIFTED])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
-static bool is_stale(const struct tt_view *stack, const struct tt_object_ref *nested)
-{
-    yyjson_val *item;
-    size_t i, n;
-    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
-    {
-        struct tt_str step = tt_json_get_str(item, "step"), ns = stack->ref.ns;
-        struct tt_str name = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
-        if (tt_str_find(name, '/') >= 0) {
-            (void)tt_str_cut(&name, '/', &ns); /* it has the separator */
-        }
-        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested->name) &&
-            tt_str_eq(ns, nested->ns) &&
-            (tt_str_eq_c(step, stack_step_names[STACK_WAITING]) ||
-             tt_str_eq_c(step, stack_step_names[STACK_FAILED]))) {
-            return true;
-        }
-    }
-    return yyjson_is_true(tt_json_get(stack->root, "spec.suspend")) ||
-           tt_view_i64(stack, "status.observedGeneration", 0) !=
-               tt_view_i64(stack, "metadata.generation", 0);
-}
-
-/* Reports whether the Stack may still roll back, or is rolling back. */
-static bool may_roll_back(const struct tt_view *stack)
-{
-    int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
-    int64_t last_ready = tt_view_i64(stack, "status.lastReadyGeneration", 0);
-    return last_ready != 0 && last_ready != generation &&
-           tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "Rollback") &&
-           (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
-}
-
-/* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
- * and false if this Stack is itself being deleted. */
-static bool has_undecided_parent(const struct stack_pass *stack)
-{
-    struct tt_view parent = stack->view;
-    if (tt_view_is_deleting(&parent)) {
-        return false;
-    }
-    for (unsigned depth = 0; depth < STACK_NESTING_MAX; depth++) {
-        struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
-                                    .resource = TT_STR(TT_STACK_PLURAL),
-                                    .name = tt_stack_mark(parent.root)};
-        if (ref.name.len == 0 || !tt_str_cut(&ref.name, '/', &ref.ns) || ref.name.len == 0) {
-            return false;
-        }
-        const struct tt_object_ref nested = parent.ref;
-        int r = tt_pass_get(stack->pass, &ref, &parent, NULL);
-        if (r == TT_OK && parent.item == NULL) {
-            return false;
-        }
-        if (r != TT_OK || parent.root == NULL ||
-            (!tt_view_is_deleting(&parent) &&
-             (is_stale(&parent, &nested) || may_roll_back(&parent)))) {
-            return true;
-        }
-    }
-    return true;
-}
-
 /* ---- protection in nested Stacks ---- */
-
-static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
-                          unsigned depth);
-
-/* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
- * Returns true if uncertain. */
-static bool find_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
-                           unsigned depth)
-{
-    const struct tt_stack_id id = {ref->ns, ref->name};
-    struct tt_inventory inventory;
-    bool is_any =
-        depth == STACK_NESTING_MAX ||
-        tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != TT_OK;
-    for (size_t i = 0; !is_any && i < inventory.count; i++) {
-        const struct tt_inventory_entry *entry = &inventory.items[i];
-        bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
-                        tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
-        is_any = entry->is_protected || (is_stack && has_protected(stack, &entry->ref, depth + 1));
-    }
-    return is_any;
-}
-
-static bool has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
-                          unsigned depth)
-{
-    static const struct stack_search search = {"protected", find_protected};
-    return stack_search(stack, &search, ref, depth);
-}
 
 /* Reports whether the entry is a nested Stack with a protected resource. Also checks the failed
  * spec, which may not have reached the nested Stack yet. */
@@ -257,7 +148,7 @@ static bool holds_protected(const struct stack_pass *stack, const struct removal
     const struct tt_object_ref *ref = &removal->entry->ref;
     return stack_is_stack(ref) &&
            (removal->has_protecting_spec || tt_retention_protects(object, false) ||
-            has_protected(stack, ref, 0));
+            stack_has_protected(stack, ref, 0));
 }
 
 /* Sets has_protecting_spec in `count` entries, with one scan of the spec. */
@@ -392,6 +283,8 @@ struct pruning {
     size_t ready_count;
     struct former *formers; /* sorted by resource, then by revision */
     size_t former_count;
+    size_t need_count;     /* dependencies of all entries */
+    unsigned search_count; /* calls of break_cycles */
 };
 
 static int by_resource_and_revision(const void *a, const void *b)
@@ -431,6 +324,9 @@ static size_t upper_bound(const struct pruning *pruning, const struct former *ke
 
 static void change_count(struct pruning *pruning, struct removal *needed, int change)
 {
+    if (change < 0 && needed->dependents == 0) {
+        return; /* break_cycles has queued it */
+    }
     needed->dependents += (uint32_t)change;
     if (change < 0 && needed->dependents == 0) {
         pruning->ready[pruning->ready_count++] = needed;
@@ -625,10 +521,11 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     if (stack->is_rollback) {
         find_protecting_specs(stack, ret->all, ret->count);
     }
-    stack->awaits_parent = ret->count > 0 && has_undecided_parent(stack);
+    stack->awaits_parent = ret->count > 0 && stack_has_undecided_parent(stack);
     bool has_managed = false;
     for (size_t i = 0; i < ret->count; i++) {
         change_dependents(ret, &ret->all[i], 1);
+        ret->need_count += yyjson_arr_size(ret->all[i].entry->needs);
         has_managed |= tt_str_eq_c(ret->all[i].entry->ref.group, TT_MANAGED_GROUP);
     }
     stack->awaits_parent |= has_managed && stack_has_outer_dependents(stack);
@@ -651,11 +548,8 @@ struct dependent {
  * dependency once, because a chain can have thousands of entries. */
 static void find_urgent(const struct stack_pass *stack, struct pruning *pruning)
 {
-    size_t edge_count = 0, queued = 0;
-    for (size_t i = 0; i < pruning->count; i++) {
-        edge_count += yyjson_arr_size(pruning->all[i].entry->needs);
-    }
-    TT_AUTO_FREE struct dependent *edges = tt_xcalloc(edge_count + 1, sizeof *edges);
+    size_t queued = 0;
+    TT_AUTO_FREE struct dependent *edges = tt_xcalloc(pruning->need_count + 1, sizeof *edges);
     TT_AUTO_FREE struct dependent **lists = tt_xcalloc(pruning->count + 1, sizeof *lists);
     TT_AUTO_FREE struct removal **queue = tt_xcalloc(pruning->count + 1, sizeof *queue);
     struct dependent *unused = edges;
@@ -731,6 +625,86 @@ static bool is_reported(const struct stack_pass *stack, const struct removal *re
     return has_begun && (!removal->is_done || removal->is_kept);
 }
 
+/* Adds an edge to a link of the former object `at`, if that belongs to the resource `name`. */
+static void add_link(const struct pruning *pruning, struct tt_digraph *graph, size_t from,
+                     struct tt_str name, size_t at, bool to_older)
+{
+    if (at < pruning->former_count && tt_str_eq(pruning->formers[at].resource, name)) {
+        tt_digraph_add(graph, from, pruning->count + 2 * at + to_older);
+    }
+}
+
+/* Returns the graph of the remaining dependencies. Its nodes are the entries, then the links. */
+static struct tt_digraph *build_graph(const struct pruning *pruning)
+{
+    size_t link_count = 2 * pruning->former_count;
+    struct tt_digraph *graph =
+        tt_digraph_new(pruning->count + link_count, 2 * (pruning->need_count + link_count));
+    for (size_t i = 0; i < pruning->count; i++) {
+        const struct tt_inventory_entry *entry = pruning->all[i].entry;
+        bool to_older = stack_former_of(entry->name).len > 0;
+        yyjson_arr_iter needs = yyjson_arr_iter_with(pruning->all[i].is_done ? NULL : entry->needs);
+        for (yyjson_val *need; (need = yyjson_arr_iter_next(&needs)) != NULL;) {
+            struct tt_str name = tt_json_str_of(need);
+            const struct former key = {.resource = name, .revision = entry->item->mod_revision};
+            const struct removal *needed =
+                bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
+            if (needed != NULL) {
+                tt_digraph_add(graph, i, (size_t)(needed - pruning->all));
+            }
+            add_link(pruning, graph, i, name, upper_bound(pruning, &key) - to_older, to_older);
+        }
+    }
+    for (size_t i = 0; i < link_count; i++) {
+        size_t at = i / 2, node = pruning->count + i;
+        const struct former *former = &pruning->formers[at];
+        bool to_older = i % 2 == 1;
+        if ((to_older ? former->to_older : former->to_newer).holders > 0) {
+            tt_digraph_add(graph, node, (size_t)(former->removal - pruning->all));
+            add_link(pruning, graph, node, former->resource, to_older ? at - 1 : at + 1, to_older);
+        }
+    }
+    return graph;
+}
+
+/* Queues all entries of each dependency cycle on which nothing else depends. Rows from different
+ * specs can form one. An entry that has to remain has the same effect on its whole cycle. */
+static void break_cycles(struct stack_pass *stack, struct pruning *pruning)
+{
+    struct tt_digraph *graph = build_graph(pruning);
+    TT_AUTO_FREE size_t *cycles = tt_digraph_source_cycles(graph);
+    TT_AUTO_FREE struct {
+        bool is_blocked, is_held;
+    } *flags = tt_xcalloc(pruning->count + 2 * pruning->former_count + 1, sizeof *flags);
+    tt_digraph_free(graph);
+    for (size_t i = 0; i < pruning->count; i++) {
+        const struct removal *at = &pruning->all[i];
+        if (cycles[i] != 0) {
+            enum disposition disposition = disposition_of(stack, at, NULL);
+            flags[cycles[i]].is_blocked |= at->is_in_use;
+            flags[cycles[i]].is_held |= at->is_held || disposition == KEPT;
+        }
+    }
+    for (size_t i = 0; i < pruning->count; i++) {
+        struct removal *at = &pruning->all[i];
+        if (cycles[i] != 0 && !flags[cycles[i]].is_blocked) {
+            at->is_held = flags[cycles[i]].is_held;
+            change_count(pruning, at, -(int)at->dependents);
+        }
+    }
+}
+
+/* Reports whether the queue has an entry at `index`, after breaking cycles if necessary. */
+static bool has_ready(struct stack_pass *stack, struct pruning *pruning, size_t index)
+{
+    enum { SEARCHES_MAX = 8 }; /* per pass, because each one reads all dependencies */
+    if (index == pruning->ready_count && index < pruning->count &&
+        pruning->search_count++ < SEARCHES_MAX) {
+        break_cycles(stack, pruning);
+    }
+    return index < pruning->ready_count;
+}
+
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
 {
     struct pruning pruning;
@@ -740,7 +714,7 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
         find_urgent(stack, &pruning);
         stack->awaits_parent = false; /* the parent waits for the replacement */
     }
-    for (size_t i = 0; r == TT_OK && i < pruning.ready_count; i++) {
+    for (size_t i = 0; r == TT_OK && has_ready(stack, &pruning, i); i++) {
         struct removal *removal = pruning.ready[i];
         if (only_urgent ? !removal->is_urgent : removal->is_in_use) {
             continue;

@@ -462,3 +462,109 @@ bool stack_has_outer_dependents(const struct stack_pass *stack)
     }
     return false;
 }
+
+/* ---- waiting for parent Stacks ---- */
+
+/* Reports whether all of the Stack's resources are Ready or Drifted, which is when it prunes. */
+static bool is_settled(const struct tt_view *stack)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
+    {
+        struct tt_str step = tt_json_get_str(item, "step");
+        if (!tt_str_eq_c(step, stack_step_names[STACK_READY]) &&
+            !tt_str_eq_c(step, stack_step_names[STACK_DRIFTED])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reports whether the Stack has not yet applied its current spec to the nested Stack. */
+static bool is_stale(const struct tt_view *stack, const struct tt_object_ref *nested)
+{
+    yyjson_val *item;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(stack->root, "status.resources"), i, n, item)
+    {
+        struct tt_str step = tt_json_get_str(item, "step"), ns = stack->ref.ns;
+        struct tt_str name = tt_json_get_str(item, "object"); /* or "<namespace>/<name>" */
+        if (tt_str_find(name, '/') >= 0) {
+            (void)tt_str_cut(&name, '/', &ns); /* it has the separator */
+        }
+        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Stack") && tt_str_eq(name, nested->name) &&
+            tt_str_eq(ns, nested->ns) &&
+            (tt_str_eq_c(step, stack_step_names[STACK_WAITING]) ||
+             tt_str_eq_c(step, stack_step_names[STACK_FAILED]))) {
+            return true;
+        }
+    }
+    return yyjson_is_true(tt_json_get(stack->root, "spec.suspend")) ||
+           tt_view_i64(stack, "status.observedGeneration", 0) !=
+               tt_view_i64(stack, "metadata.generation", 0);
+}
+
+/* Reports whether the Stack may still roll back, or is rolling back. */
+static bool may_roll_back(const struct tt_view *stack)
+{
+    int64_t generation = tt_view_i64(stack, "metadata.generation", 0);
+    int64_t last_ready = tt_view_i64(stack, "status.lastReadyGeneration", 0);
+    return last_ready != 0 && last_ready != generation &&
+           tt_str_eq_c(tt_view_str(stack, "spec.failurePolicy"), "Rollback") &&
+           (tt_view_i64(stack, "status.failedGeneration", 0) != generation || !is_settled(stack));
+}
+
+bool stack_has_undecided_parent(const struct stack_pass *stack)
+{
+    struct tt_view parent = stack->view;
+    if (tt_view_is_deleting(&parent)) {
+        return false;
+    }
+    for (unsigned depth = 0; depth < STACK_NESTING_MAX; depth++) {
+        struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
+                                    .resource = TT_STR(TT_STACK_PLURAL),
+                                    .name = tt_stack_mark(parent.root)};
+        if (ref.name.len == 0 || !tt_str_cut(&ref.name, '/', &ref.ns) || ref.name.len == 0) {
+            return false;
+        }
+        const struct tt_object_ref nested = parent.ref;
+        int r = tt_pass_get(stack->pass, &ref, &parent, NULL);
+        if (r == TT_OK && parent.item == NULL) {
+            return false;
+        }
+        if (r != TT_OK || parent.root == NULL ||
+            (!tt_view_is_deleting(&parent) &&
+             (is_stale(&parent, &nested) || may_roll_back(&parent)))) {
+            return true;
+        }
+    }
+    return true;
+}
+
+/* Reports whether the Stack's inventory has a protected object, regardless of its current spec.
+ * Returns true if uncertain. */
+static bool find_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                           unsigned depth)
+{
+    const struct tt_stack_id id = {ref->ns, ref->name};
+    struct tt_inventory inventory;
+    bool is_any =
+        depth == STACK_NESTING_MAX ||
+        tt_inventory_read(stack->pass->version, stack->world.arena, &id, &inventory, NULL) != TT_OK;
+    for (size_t i = 0; !is_any && i < inventory.count; i++) {
+        const struct tt_inventory_entry *entry = &inventory.items[i];
+        bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
+                        tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
+        is_any =
+            entry->is_protected || (is_stack && stack_has_protected(stack, &entry->ref, depth + 1));
+    }
+    return is_any;
+}
+
+bool stack_has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                         unsigned depth)
+{
+    static const struct stack_search search = {"protected", find_protected};
+    return stack_search(stack, &search, ref, depth);
+}

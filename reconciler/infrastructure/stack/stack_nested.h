@@ -76,5 +76,12 @@ bool stack_is_from_root(const struct stack_pass *stack, yyjson_val *row);
  * that Stack as not ready, so that its parent waits for it even if its parameters stay the same. */
 int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mut_val *row,
                bool *ret_written, struct tt_err *err) TT_MUST_USE;
+/* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
+ * and false if this Stack is itself being deleted. */
+bool stack_has_undecided_parent(const struct stack_pass *stack);
+/* Reports whether the inventory of the Stack `ref`, or of one nested in it, has a protected object.
+ * Returns true if uncertain. Pass 0 as `depth`. */
+bool stack_has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                         unsigned depth);
 
 #endif
