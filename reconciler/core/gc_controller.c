@@ -44,6 +44,7 @@ enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see ski
  * is therefore indexed as a possible dependent of all objects in its namespace and of all
  * cluster-scoped ones. */
 enum { INDEXED_OWNERS_MAX = 4, SCOPE_TERM_SIZE = 80 };
+enum { CYCLE_OWNERS_MAX = 32, CYCLE_SIZE_MAX = 256 << 10 }; /* read by find_waiting_owners */
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -69,6 +70,9 @@ struct gc_pass {
     bool skips_invalid;         /* see the function of that name */
     int result;                 /* first error while visiting dependents */
     struct tt_err *err;         /* borrowed; describes `result` */
+    /* In a foreground deletion: `object`, and the direct and indirect owners that wait for it. */
+    struct tt_view waiting[1 + CYCLE_OWNERS_MAX];
+    size_t waiting_count;
 };
 
 /* The state of an owner, as one dependent sees it. */
@@ -334,10 +338,23 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
                     : collect(rec, dependent, err);
 }
 
+static bool is_waiting(const struct gc_pass *rec, struct tt_str key)
+{
+    for (size_t i = 0; i < rec->waiting_count; i++) {
+        if (tt_str_eq(rec->waiting[i].item->key, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Reports whether the owner's deletion ignores the possible dependent with this key. */
 static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
 {
     struct tt_object_ref ref;
+    if (is_waiting(rec, key)) {
+        return true;
+    }
     return rec->skips_invalid && rec->object.ref.ns.len > 0 && tt_key_parse(key, &ref) &&
            !tt_str_eq(ref.ns, rec->object.ref.ns);
 }
@@ -353,6 +370,45 @@ static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
     return owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
                                  tt_str_eq(kind->plural, owner->resource) &&
                                  tt_str_eq(tt_json_get_str(reference, "name"), owner->name));
+}
+
+/* Adds the referenced owner to rec->waiting if it waits for its dependent in `ns`. Returns the
+ * number of bytes read. */
+static size_t add_waiting_owner(struct gc_pass *rec, struct tt_str ns, yyjson_val *reference)
+{
+    const struct tt_kind *kind =
+        tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
+                      tt_json_get_str(reference, "kind"));
+    if (kind == NULL || kind->namespaced != (ns.len > 0)) {
+        return 0; /* a cycle cannot leave its scope */
+    }
+    const struct tt_object_ref ref = {tt_kind_stored(kind)->group, kind->plural, ns,
+                                      tt_json_get_str(reference, "name")};
+    struct tt_view owner;
+    if (tt_pass_get(rec->pass, &ref, &owner, NULL) != TT_OK || owner.item == NULL) {
+        return 0;
+    }
+    if (classify_existing(&owner, reference) == OWNER_WAITS && !is_waiting(rec, owner.item->key) &&
+        tt_str_eq(tt_view_uid(&owner), tt_json_get_str(reference, "uid"))) {
+        rec->waiting[rec->waiting_count++] = owner;
+    }
+    return owner.item->value.bytes.len;
+}
+
+/* Fills rec->waiting. A dependent in that list closes an ownership cycle, so it must not block. */
+static void find_waiting_owners(struct gc_pass *rec)
+{
+    size_t count = 0, size = 0;
+    rec->waiting[rec->waiting_count++] = rec->object;
+    for (size_t i = 0; i < rec->waiting_count; i++) {
+        yyjson_arr_iter references =
+            yyjson_arr_iter_with(tt_json_get(rec->waiting[i].root, "metadata.ownerReferences"));
+        for (; count < CYCLE_OWNERS_MAX && size < CYCLE_SIZE_MAX &&
+               yyjson_arr_iter_has_next(&references);
+             count++) {
+            size += add_waiting_owner(rec, rec->object.ref.ns, yyjson_arr_iter_next(&references));
+        }
+    }
 }
 
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
@@ -450,6 +506,9 @@ static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt
     rec->uid = tt_view_uid(&rec->object);
     rec->skips_invalid = skips_invalid(rec);
     rec->round = tt_round_begin(rec->self->rounds, rec->pass, tt_str_hash(rec->uid));
+    if (!rec->orphan) {
+        find_waiting_owners(rec);
+    }
     int r = visit_dependents(rec, err);
     if (r != TT_OK) {
         return r;
