@@ -40,8 +40,13 @@ static int collect_user(void *ctx, const struct tt_view *pod, struct tt_err *err
         tt_str_eq_c(phase, "Failed")) {
         return TT_OK; /* no pod is scheduled with a claim that is being deleted */
     }
+    bool is_shut_down = tt_view_is_deleting(pod) &&
+                        tt_json_get_i64(pod->root, "metadata.deletionGracePeriodSeconds", -1) == 0;
     yyjson_arr_foreach(tt_json_get(pod->root, "spec.volumes"), i, n, volume)
     {
+        if (is_shut_down && yyjson_obj_get(volume, "ephemeral") != NULL) {
+            continue; /* in a foreground deletion, the pod waits for this claim */
+        }
         struct tt_str name = tt_claim_name(pod->ref.name, volume, own);
         uint64_t *oldest =
             name.len > 0 ? tt_map_get(users, user_key(pod->ref.ns, name, key)) : NULL;

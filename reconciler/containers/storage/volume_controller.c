@@ -737,8 +737,9 @@ static bool frees_claims(const struct tt_change *change, const struct tt_object_
     (void)ref; /* the declaration selects the resource */
     const struct tt_item *pod = change->item != NULL ? change->item : change->prev;
     struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
-    bool is_finished =
-        change->item == NULL || tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+    bool is_finished = change->item == NULL || tt_str_eq_c(phase, "Succeeded") ||
+                       tt_str_eq_c(phase, "Failed") ||
+                       tt_observe_contains(observer, pod, "\"deletionGracePeriodSeconds\":0");
     return is_finished && tt_observe_contains(observer, pod, CLAIM_NEEDLE);
 }
 

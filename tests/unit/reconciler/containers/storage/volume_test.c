@@ -675,9 +675,44 @@ static void only_changed_claims_are_parsed(void **state)
     world_free(world);
 }
 
+static void end_grace_period(struct tt_object *pod)
+{
+    assert_true(tt_json_set(pod->doc, pod->root, "metadata.deletionGracePeriodSeconds",
+                            yyjson_mut_sint(pod->doc, 0)));
+}
+
+static void force_deleted_pod_releases_only_its_ephemeral_claim(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref pod = world_ref("", "pods", NS, "p");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    world_create(world, "v1", "PersistentVolumeClaim", NS,
+                 "{\"metadata\":{\"name\":\"p-v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+                 "\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}");
+    world_create(
+        world, "v1", "Pod", NS,
+        "{\"metadata\":{\"name\":\"p\",\"finalizers\":[\"foregroundDeletion\"]},\"spec\":{"
+        "\"nodeName\":\"n1\",\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],\"volumes\":["
+        "{\"name\":\"c\",\"persistentVolumeClaim\":{\"claimName\":\"c\"}},{\"name\":\"v\","
+        "\"ephemeral\":{\"volumeClaimTemplate\":{\"spec\":{\"accessModes\":["
+        "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}}}]}}");
+    world_settle(world);
+    world_delete(world, pod);
+    world_delete(world, claim("c"));
+    world_delete(world, claim("p-v"));
+    world_settle(world);
+    assert_string_equal(text(world, claim("p-v"), "metadata.name"), "p-v");
+    world_edit(world, pod, end_grace_period);
+    world_settle(world);
+    assert_string_equal(text(world, claim("p-v"), "metadata.name"), "-");
+    assert_string_equal(text(world, claim("c"), "metadata.name"), "c");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(force_deleted_pod_releases_only_its_ephemeral_claim, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(deleted_claims_are_held_only_by_their_own_pods, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(the_shared_pass_has_a_cpu_account, setup, teardown),
