@@ -502,7 +502,7 @@ static bool lacks_port(const struct resources *used, const struct resources *req
 enum resources_fit resources_check(const struct resources *all, const struct resources *used,
                                    const struct resources *requests, struct tt_str *ret_extra)
 {
-    if (requests->cpu_milli > all->cpu_milli - used->cpu_milli) {
+    if (requests->cpu_milli > 0 && requests->cpu_milli > all->cpu_milli - used->cpu_milli) {
         return RESOURCES_NO_CPU;
     }
     if (requests->memory > 0 && requests->memory > all->memory - used->memory) {

@@ -158,9 +158,19 @@ static void pod_without_a_memory_request_fits_on_an_overcommitted_node(void **st
     assert_int_equal(resources_check(&all, &used, &pod, &extra), RESOURCES_FIT);
 }
 
+static void pod_without_a_cpu_request_fits_on_an_overcommitted_node(void **state)
+{
+    const struct resources all = {.cpu_milli = 1, .pods = 9}, used = {.cpu_milli = 2};
+    const struct resources pod = {.pods = 1};
+    struct tt_str extra;
+    (void)state;
+    assert_int_equal(resources_check(&all, &used, &pod, &extra), RESOURCES_FIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pod_without_a_cpu_request_fits_on_an_overcommitted_node),
         cmocka_unit_test(pod_without_a_memory_request_fits_on_an_overcommitted_node),
         cmocka_unit_test(shared_ranking_matches_a_fresh_ranking),
         cmocka_unit_test(identical_pods_do_not_reevaluate_every_node),
