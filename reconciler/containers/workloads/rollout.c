@@ -118,6 +118,10 @@ static void scale_in_proportion(const struct rollout_limits *limits, struct roll
     if (first < count) {
         sets[first].next = not_negative(sets[first].next + to_give - given);
     }
+    for (size_t i = 0; i < count; i++) { /* no maxSurge makes a set grow beyond the Deployment */
+        int64_t max = sets[i].replicas > limits->desired ? sets[i].replicas : limits->desired;
+        sets[i].next = least(sets[i].next, max);
+    }
 }
 
 /* Handles a scaling event. A single active set gets the full size; several share it. */
@@ -176,7 +180,7 @@ static bool resolve(const char *text, int64_t desired, bool round_up, int64_t *r
     if (!tt_str_to_i64(s, &number) || number < 0) {
         return false;
     }
-    *ret = number;
+    *ret = least(number, INT32_MAX);
     return true;
 }
 

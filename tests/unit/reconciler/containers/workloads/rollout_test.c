@@ -158,9 +158,21 @@ static void percentages_round_towards_safety(void **state)
     assert_false(rollout_resolve("x%", "1", &limits));
 }
 
+static void a_large_surge_does_not_scale_a_set_beyond_the_deployment(void **state)
+{
+    (void)state;
+    const struct rollout_limits limits = {
+        .desired = 9, .surge_max = INT32_MAX, .max_before = INT64_C(2) + INT32_MAX};
+    struct rollout_set sets[2] = {{2, 0, 0}, {2, 2, 0}};
+    rollout_next(&limits, sets, 2);
+    assert_int_equal(sets[0].next, 9);
+    assert_int_equal(sets[1].next, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_large_surge_does_not_scale_a_set_beyond_the_deployment),
         cmocka_unit_test(every_rollout_ends_within_its_bounds),
         cmocka_unit_test(unavailable_old_pods_are_removed_first),
         cmocka_unit_test(a_rollout_whose_new_pods_never_come_up_stops_in_time),
