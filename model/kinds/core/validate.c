@@ -286,6 +286,34 @@ static void check_port_count(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+/* Requires each numeric targetPort to be a port number, unless the value is already stored. */
+static void check_target_ports(struct rule_check *ctx, yyjson_mut_val *ports,
+                               const struct tt_field_path *path)
+{
+    yyjson_mut_val *old = tt_json_mut_get(ctx->old, "spec.ports"), *port;
+    struct tt_map *stored = tt_map_new(yyjson_mut_arr_size(old) + 1, NULL);
+    struct tt_field_path here = {.parent = path};
+    int64_t number = 0;
+    const struct tt_str key = tt_str((const char *)&number, sizeof number);
+    size_t n;
+    yyjson_mut_arr_foreach(old, here.index, n, port)
+    {
+        if (tt_json_mut_to_i64(yyjson_mut_obj_get(port, "targetPort"), &number)) {
+            TT_IGNORE(tt_map_set(stored, key, port, NULL)); /* all fit */
+        }
+    }
+    yyjson_mut_arr_foreach(ports, here.index, n, port)
+    {
+        if (tt_json_mut_to_i64(yyjson_mut_obj_get(port, "targetPort"), &number) &&
+            (number < 0 || number > UINT16_MAX) && tt_map_get(stored, key) == NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "targetPort",
+                       "Invalid value: %lld: must be between 1 and 65535, inclusive",
+                       (long long)number);
+        }
+    }
+    tt_map_free(stored);
+}
+
 static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
                                   const struct tt_field_path *path)
 {
@@ -304,6 +332,7 @@ static void validate_service_spec(struct rule_check *ctx, yyjson_mut_val *val,
     struct tt_field_path here = {.parent = &list};
     struct name_set names, numbers;
     size_t n;
+    check_target_ports(ctx, ports, &list);
     name_set_init(&names, ctx->arena, yyjson_mut_arr_size(ports));
     name_set_init(&numbers, ctx->arena, yyjson_mut_arr_size(ports));
     yyjson_mut_arr_foreach(ports, here.index, n, port)

@@ -172,9 +172,32 @@ static void locations_of_a_pool_are_limited(void **state)
     assert_null(tt_pool_location(yyjson_doc_get_root(stored), TT_POOL_LOCATIONS_MAX));
 }
 
+static void new_target_port_must_be_in_range(void **state)
+{
+    static const char *const values[] = {"65535", "\"http\"", "65536", "-1"};
+    struct fixture *f = *state;
+    struct tt_object all[4];
+    for (size_t i = 0; i < 4; i++) {
+        all[i] = stored(f, "v1", "Service",
+                        tt_arena_printf(f->arena,
+                                        "\"spec\":{\"ports\":[{\"port\":80,\"targetPort\":%s}]}",
+                                        values[i]));
+        tt_issues_init(&f->issues, f->arena);
+        assert_int_equal(
+            tt_object_validate_update(&all[i], &all[i], TT_PART_MAIN, &f->issues, NULL), TT_OK);
+        assert_int_equal(tt_object_validate(&all[i], &f->issues, NULL),
+                         i < 2 ? TT_OK : TT_EINVALID);
+    }
+    tt_issues_init(&f->issues, f->arena);
+    assert_int_equal(tt_object_validate_update(&all[3], &all[2], TT_PART_MAIN, &f->issues, NULL),
+                     TT_EINVALID);
+    assert_true(tt_str_eq_c(f->issues.items[0].field, "spec.ports[0].targetPort"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(new_target_port_must_be_in_range, setup, teardown),
         cmocka_unit_test_setup_teardown(each_invalid_spec_has_one_issue, setup, teardown),
         cmocka_unit_test_setup_teardown(records_too_large_for_an_update_are_rejected, setup,
                                         teardown),
