@@ -33,7 +33,7 @@ void tt_socket_tune(int fd, uint32_t user_timeout_ms);
 /* Fixes the kernel's send and receive buffers at 128 KiB each, or lets them grow again, as by
  * default, to tens of MiB. Does nothing before Linux 5.14, which cannot undo the limit. */
 void tt_socket_limit_buffers(int fd, bool is_limited);
-/* Returns the bytes that a connected socket's peer has not acknowledged, or 0 if that is unknown. */
+/* Returns the bytes that the peer has not acknowledged, or 0 if the socket is disconnected. */
 size_t tt_socket_unacknowledged(int fd);
 /* Makes close() reset the connection and discard its unsent bytes. */
 void tt_socket_reset_on_close(int fd);
