@@ -32,7 +32,7 @@ enum {
     UNAUTH_READ_SIZE = 512, /* an HTTP/2 request can be as small as 9 bytes */
     READ_BATCH = 32,        /* reads per event, for fairness */
     DRAIN_MS = 1000,        /* timeout without write progress, and again for the peer's EOF */
-    LINGER_MS = 30000,      /* timeout without progress of the bytes in the kernel */
+    LINGER_MS = 300000,     /* timeout without progress of the bytes in the kernel */
     ORPHANED_MAX = 4096,    /* bytes that may outlive the stream, where no limit counts them */
     HANDSHAKE_MS = 10000,
     DISCARD_BATCH = 16

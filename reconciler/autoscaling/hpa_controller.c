@@ -738,7 +738,7 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_hpa_controller_new(const struct tt_domain_env *env)
 {
-    return tt_hpa_controller_new_with_cache(env, CACHE_SIZE_MAX);
+    return tt_hpa_controller_new_with_cache(env, tt_domain_budget(env, CACHE_SIZE_MAX));
 }
 
 size_t tt_hpa_cache_size(const struct tt_controller *controller)

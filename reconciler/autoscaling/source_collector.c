@@ -18,6 +18,7 @@ enum {
 struct collector {
     struct tt_metric_store *store;
     struct tt_webhook_caller *pods;
+    size_t responses_size_max;
     struct tt_loop *loop; /* owned; NULL: not started */
     /* These belong to the loop. */
     struct tt_web_client *client;
@@ -165,7 +166,8 @@ static void web_done(void *ctx, const struct tt_web_result *end)
 static void call_url(struct collection *collection)
 {
     struct collector *collector = collection->collector;
-    const struct tt_web_limits limits = {.calls_max = 2 * SOURCE_COLLECTIONS_MAX};
+    const struct tt_web_limits limits = {.responses_size_max = collector->responses_size_max,
+                                         .calls_max = 2 * SOURCE_COLLECTIONS_MAX};
     struct tt_web_request request = collection->web;
     struct tt_err err;
     tt_err_init(&err);
@@ -281,11 +283,13 @@ static void stopping(void *ctx)
     tt_timer_start(&collector->closer, 0, 1);
 }
 
-struct collector *collector_new(struct tt_metric_store *store, struct tt_webhook_caller *pods)
+struct collector *collector_new(const struct tt_domain_env *env)
 {
     struct collector *collector = TT_NEW(struct collector);
-    collector->store = store;
-    collector->pods = pods;
+    collector->store = env->metrics;
+    collector->pods = env->webhooks;
+    collector->responses_size_max =
+        tt_domain_budget(env, (size_t)SOURCE_COLLECTIONS_MAX * RESPONSE_SIZE_MAX);
     tt_list_init(&collector->calling);
     return collector;
 }

@@ -13,6 +13,7 @@
 #include "api/admission/webhook_call.h"
 #include "lib/curl/client.h"
 #include "reconciler/autoscaling/source_parse.h"
+#include "reconciler/engine/domain.h"
 
 enum { SOURCE_COLLECTIONS_MAX = 64 }; /* at a time */
 
@@ -58,9 +59,9 @@ void collection_unref(struct collection *collection); /* accepts NULL */
 struct collection *collection_copy_counters(const struct collection *done);
 
 struct collector;
-/* Creates a collector, whose thread starts with the first collection. Borrows its arguments. Stop
- * `pods` before freeing the collector. */
-struct collector *collector_new(struct tt_metric_store *store, struct tt_webhook_caller *pods);
+/* Creates a collector, whose thread starts with the first collection. Borrows env->metrics and
+ * env->webhooks. Stop the latter before freeing the collector. */
+struct collector *collector_new(const struct tt_domain_env *env);
 void collector_free(struct collector *collector);
 int collector_start(struct collector *collector, struct collection *collection,
                     struct tt_err *err) TT_MUST_USE;

@@ -502,10 +502,10 @@ struct tt_controller *tt_metric_source_controller_new(const struct tt_domain_env
     tt_controller_init(&self->base, &declaration);
     self->store = env->metrics;
     self->egress_hosts = env->egress_hosts;
-    self->collector = collector_new(env->metrics, env->webhooks);
+    self->collector = collector_new(env);
     self->shares = tt_share_pool_new(SOURCE_COLLECTIONS_MAX);
     self->slots = tt_share_pool_new(SOURCES_MAX);
-    self->counters = tt_share_pool_new(COUNTERS_SIZE_MAX);
+    self->counters = tt_share_pool_new(tt_domain_budget(env, COUNTERS_SIZE_MAX));
     self->sources = tt_map_new(SOURCES_MAX, free_source);
     return &self->base;
 }

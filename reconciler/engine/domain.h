@@ -11,6 +11,7 @@
 #define RECONCILER_ENGINE_DOMAIN_H
 
 #include "base/cidr.h"
+#include "base/intmath.h"
 
 struct tt_cell;
 struct tt_cluster;
@@ -35,6 +36,15 @@ struct tt_domain_env {
     struct tt_webhook_caller *webhooks;       /* reaches pods; may be NULL */
     uint64_t memory;                          /* bytes that the server may use; 0: unknown */
 };
+
+/* Returns the budget of a cache or of buffers that may take `size` bytes on a server with at least
+ * 4 GiB. A smaller server gets proportionally less, but at least an eighth. */
+static inline size_t tt_domain_budget(const struct tt_domain_env *env, size_t size)
+{
+    enum { FULL_MIB = 4096 };
+    uint64_t mebibytes = env->memory > 0 ? tt_u64_min(env->memory >> 20, FULL_MIB) : FULL_MIB;
+    return (size_t)(size * tt_u64_max(mebibytes, FULL_MIB / 8) / FULL_MIB);
+}
 
 /* Each engine has its own thread, so a busy engine does not delay the others. */
 enum tt_engine_id {

@@ -17,6 +17,8 @@ enum {
     SERVICE_REQUESTS_MAX = 96,    /* of the connections that admission webhooks use too */
     RESPONSE_SIZE_MAX = 64 << 10, /* only the status counts, so more is not read */
     HEADERS_SIZE_MAX = 32 << 10,
+    REQUESTS_SIZE_MAX = 128 << 20, /* of all requests in flight; see tt_domain_budget */
+    BODY_SIZE_MAX = 2 * TT_EVENT_SIZE_MAX,
     RETRY_AFTER_S_MAX = 3600,
 };
 
@@ -27,15 +29,16 @@ struct sender {
     struct tt_web_client *client; /* created on first use */
     struct tt_timer closer;       /* closes the client outside of its callbacks */
     size_t call_count;            /* of the client */
-    struct tt_share_pool *url_shares, *service_shares;
+    struct tt_share_pool *url_shares, *service_shares, *byte_shares;
     struct tt_list requests;
     struct tt_list ended; /* of struct sender_owner */
 };
 struct sender_request {
     struct tt_list link; /* in sender->requests */
     struct sender *sender;
-    struct tt_share *share;   /* while it runs */
-    struct tt_web_call *call; /* while it runs, for a URL */
+    struct tt_share *share;      /* while it runs */
+    struct tt_share_claim bytes; /* while it runs */
+    struct tt_web_call *call;    /* while it runs, for a URL */
     struct tt_buf body;
     struct sender_owner *owner; /* NULL once it is released */
     bool is_function, is_cancelled;
@@ -46,6 +49,7 @@ static void request_free(struct sender_request *request)
 {
     tt_list_remove(&request->link);
     tt_share_release(request->share);
+    tt_share_unclaim(&request->bytes);
     tt_buf_fini(&request->body);
     tt_free(request);
 }
@@ -70,6 +74,7 @@ static void end(struct sender_request *request, unsigned status, const char *mes
                        "the target responded with status %u", status);
     }
     tt_share_release(TT_TAKE(request->share));
+    tt_share_unclaim(&request->bytes);
     tt_buf_fini(&request->body);
     if (tt_list_empty(&request->owner->link)) {
         tt_list_push_back(&request->sender->ended, &request->owner->link);
@@ -220,7 +225,14 @@ struct sender_request *sender_start(struct sender *sender, const struct sender_e
     bool is_service = endpoint->service.len > 0;
     struct tt_share_pool *pool = is_service ? sender->service_shares : sender->url_shares;
     struct tt_share *share = sender->loop != NULL ? tt_share_take(pool, endpoint->ns) : NULL;
-    if (share == NULL) {
+    const struct tt_web_request *web = &endpoint->web;
+    size_t credentials_size = web->ca_pem.len + web->user.len + web->secret.len;
+    /* The largest size is claimed first, so that a waiting event is not encoded repeatedly. */
+    struct tt_share_claim bytes = {0};
+    if (share == NULL ||
+        !tt_share_claim(sender->byte_shares, endpoint->ns,
+                        credentials_size + HEADERS_SIZE_MAX + BODY_SIZE_MAX, &bytes)) {
+        tt_share_release(share);
         return NULL;
     }
     struct sender_request *request = TT_NEW(struct sender_request);
@@ -229,10 +241,13 @@ struct sender_request *sender_start(struct sender *sender, const struct sender_e
     request->owner = owner;
     request->is_function = endpoint->is_function;
     tt_list_push_back(&sender->requests, &request->link);
-    tt_buf_init(&request->body, 2 * TT_EVENT_SIZE_MAX);
+    tt_buf_init(&request->body, BODY_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf lines;
     tt_buf_init(&lines, HEADERS_SIZE_MAX);
     write_message(endpoint, candidate, &lines, &request->body);
+    size_t size = credentials_size + lines.len + request->body.len;
+    TT_IGNORE(tt_share_claim(sender->byte_shares, endpoint->ns, size, &bytes)); /* a decrease */
+    request->bytes = bytes;
     struct tt_err err;
     tt_err_init(&err);
     int r = is_service ? send_to_service(request, endpoint, &lines, &err)
@@ -313,6 +328,7 @@ struct sender *sender_new(const struct tt_domain_env *env)
     sender->webhooks = env->webhooks;
     sender->url_shares = tt_share_pool_new(URL_REQUESTS_MAX);
     sender->service_shares = tt_share_pool_new(SERVICE_REQUESTS_MAX);
+    sender->byte_shares = tt_share_pool_new(tt_domain_budget(env, REQUESTS_SIZE_MAX));
     tt_list_init(&sender->requests);
     tt_list_init(&sender->ended);
     return sender;
@@ -325,5 +341,6 @@ void sender_free(struct sender *sender)
     }
     tt_share_pool_free(sender->url_shares);
     tt_share_pool_free(sender->service_shares);
+    tt_share_pool_free(sender->byte_shares);
     tt_free(sender);
 }

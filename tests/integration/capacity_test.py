@@ -6,6 +6,7 @@ Usage: capacity_test.py [--seed N] [unittest arguments]
 import http.server
 import json
 import re
+import socket
 import subprocess
 import threading
 import time
@@ -418,15 +419,47 @@ class Capacity(unittest.TestCase):
             self.cluster.wait_equal()
             self.create(f"{NAMESPACES}/default/configmaps", "fits")
 
-    def test_server_without_headroom_takes_turns_and_reports_it(self):
+    def use_tiny_server(self, *options):
         # The kernel does not enforce this limit, so it can be less than the server uses.
         script = ("mount -t tmpfs none $0 && mkdir $0/memory && echo 4194304 | "
                   'tee $0/memory.max >$0/memory/memory.limit_in_bytes && exec "$@"')
         wrapper = ["unshare", "--mount", "sh", "-c", script, "/sys/fs/cgroup"]
         if subprocess.run([*wrapper, "true"], capture_output=True, check=False).returncode != 0:
             self.skipTest("cannot create a mount namespace")
-        self.cluster = Cluster(count=1, options=["--store-limit", "1Gi"])
+        self.cluster = Cluster(count=1, options=["--store-limit", "1Gi", *options])
         self.cluster.enter = wrapper
+
+    def test_bytes_of_event_deliveries_depend_on_memory(self):
+        target = self.enterContext(socket.create_server(("127.0.0.1", 0)))  # never responds
+        target.settimeout(60)
+        url = f"http://127.0.0.1:{target.getsockname()[1]}"
+        self.use_tiny_server("--egress", url)
+
+        def deliver(namespace, count):
+            base = f"/apis/events.tutti.dev/v1/namespaces/{namespace}"
+            self.create(NAMESPACES, namespace)
+            self.create(f"{base}/topics", "t")
+            spec = {"topic": "t", "target": {"http": {"url": f"{url}/{namespace}"}},
+                    "delivery": {"timeoutSeconds": 300}}
+            for i in range(count):
+                self.create(f"{base}/subscriptions", f"s{i}", spec=spec)
+            event = {"specversion": "1.0", "id": "1", "source": "a", "type": "t",
+                     "data": "x" * 260_000}
+            self.cluster.call("POST", f"{base}/topics/t/publish", event,
+                              {"Content-Type": "application/cloudevents+json"}, (202,))
+
+        def accept():
+            return self.enterContext(target.accept()[0]).recv(7, socket.MSG_WAITALL)
+
+        with self.cluster:
+            deliver("a", 100)
+            requests = [accept() for _ in range(45)]  # nearly three quarters of 16 MiB
+            deliver("b", 1)
+            requests += iter(accept, b"POST /b")
+            self.assertLess(len(requests), 49)
+
+    def test_server_without_headroom_takes_turns_and_reports_it(self):
+        self.use_tiny_server()
         path = "/apis/apps/v1/namespaces/default/replicasets"
         spec = replica_set(2, "")
         spec["template"]["spec"]["containers"][0]["args"] = [""] * 100_000
