@@ -47,6 +47,11 @@ void tt_tls_stream_flush(struct tt_tls_stream *stream)
     stream->queued = 0;
 }
 
+void tt_tls_stream_autotune(struct tt_tls_stream *stream)
+{
+    (void)stream;
+}
+
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused)
 {
     (void)stream;
