@@ -475,7 +475,9 @@ int gitops_write_stack(struct sync *sync, size_t part, struct tt_err *err)
         return r;
     }
     tt_arena_hold_secret(pass->arena);
-    TT_ASSERT(identity.deputy != NULL); /* spec.serviceAccountName is required */
+    if (identity.deputy == NULL) {
+        return TT_FAIL(err, TT_EINVALID, "spec.serviceAccountName is required");
+    }
     struct tt_deputy deputy = *identity.deputy;
     deputy.may_take_over = true;
     pass->deputy = &deputy;
