@@ -35,6 +35,7 @@ enum { MANAGED_KEYS = sizeof managed_keys / sizeof managed_keys[0], KEY_LIST_SIZ
 /* Each field costs a search of the object. A Placement's spec.local and a resource's ignoreChanges
  * have at most 64 each. */
 enum { LOCAL_FIELDS_MAX = 256 };
+enum { SCRATCH_CHUNK = 32 << 10, SCRATCH_MAX = 32 << 20 };
 
 static bool is_data(const struct tt_kind *kind)
 {
@@ -202,15 +203,37 @@ static int keep_autoscaled(const struct deliver_input *input, yyjson_mut_doc *do
                : TT_TOO_LARGE(err, "the object");
 }
 
+/* Returns a copy of the object with defaults, or NULL if the arena is full. */
+static yyjson_mut_val *with_defaults(const struct deliver_input *input, yyjson_mut_doc *doc,
+                                     yyjson_mut_val *object)
+{
+    yyjson_mut_val *copy = tt_json_copy_values(doc, object);
+    bool ok = copy != NULL &&
+              (input->kind == NULL || kinds_fill_defaults(doc, input->kind->type, copy, false));
+    return ok ? copy : NULL;
+}
+
+/* Reports whether the update changes the spec. A list that the merge replaces as a whole lacks the
+ * defaults that the server restores. */
+static bool changes_spec(const struct deliver_input *input, yyjson_mut_val *merged,
+                         yyjson_mut_val *live)
+{
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_mut_doc *doc = tt_json_new(scratch);
+    yyjson_mut_val *before = with_defaults(input, doc, live);
+    yyjson_mut_val *after = with_defaults(input, doc, merged);
+    return before == NULL || after == NULL ||
+           !tt_json_equal(yyjson_mut_obj_get(before, "spec"), yyjson_mut_obj_get(after, "spec"));
+}
+
 /* Returns a copy of the object's spec with defaults, and without the fields that the site owns or
  * that need no permissions. Returns NULL if the arena is full. */
 static yyjson_mut_val *authorized_spec(const struct deliver_input *input, yyjson_mut_doc *doc,
                                        yyjson_mut_val *object)
 {
     static const char *const operational[] = {TT_OPERATIONAL_FIELDS};
-    yyjson_mut_val *copy = tt_json_copy(doc, object);
-    if (copy == NULL ||
-        (input->kind != NULL && !kinds_fill_defaults(doc, input->kind->type, copy, false))) {
+    yyjson_mut_val *copy = with_defaults(input, doc, object);
+    if (copy == NULL) {
         return NULL;
     }
     strip_local_fields(input, copy);
@@ -244,8 +267,7 @@ static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
     bool changes_account =
         account.len > 0 &&
         !tt_str_eq(account, tt_json_mut_get_text(live, "spec.serviceAccountName"));
-    if (!tt_str_ends(group, TT_STR(".tutti.dev")) ||
-        tt_json_equal(yyjson_mut_obj_get(merged, "spec"), yyjson_mut_obj_get(live, "spec"))) {
+    if (!tt_str_ends(group, TT_STR(".tutti.dev")) || !changes_spec(input, merged, live)) {
         return TT_OK;
     }
     if (changes_account && has_added_fields(input, desired, merged)) {

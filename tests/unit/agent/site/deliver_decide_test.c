@@ -314,6 +314,33 @@ static void changed_spec_is_taken_over(void **state)
         yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "u/7"));
 }
 
+static void omitted_defaults_cause_no_takeover(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    TT_AUTO(tt_registry) registry = NULL;
+    yyjson_doc *doc = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    (void)state;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    struct tt_str manifest = TT_STR("{\"spec\":{\"resources\":[{\"name\":\"r\"}]}}");
+    assert_int_equal(tt_json_read(arena, manifest, &doc, NULL), TT_OK);
+    const struct deliver_input input = {
+        .arena = arena,
+        .kind = tt_kinds_kind(kinds, TT_STR("infra.tutti.dev/v1"), TT_STR("Stack")),
+        .owner = TT_STR(OWNER),
+        .desired = yyjson_doc_get_root(doc),
+        .live = TT_STR("{\"apiVersion\":\"infra.tutti.dev/v1\",\"status\":{\"author\":{}},"
+                       "\"spec\":{\"resources\":[{\"name\":\"r\",\"deletionPolicy\":\"Delete\"}]},"
+                       "\"metadata\":{\"uid\":\"u\",\"generation\":7," MARKED "}}")};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    yyjson_mut_val *annotations = tt_json_mut_get(body, "metadata.annotations");
+    assert_non_null(annotations);
+    assert_null(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"));
+    tt_kinds_unref(kinds);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -325,6 +352,7 @@ int main(void)
         cmocka_unit_test(local_fields_remove_nothing_from_a_new_object),
         cmocka_unit_test(local_fields_are_limited),
         cmocka_unit_test(changed_spec_is_taken_over),
+        cmocka_unit_test(omitted_defaults_cause_no_takeover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
