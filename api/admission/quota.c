@@ -12,6 +12,7 @@
  * The controller recomputes usage when resources are released (reconciler/core/quota_controller.c).
  * Failure: 403, with the messages of Kubernetes. */
 #include "api/admission/context.h"
+#include "api/admission/plugins/core/limits.h"
 #include "model/kinds/core/quota_usage.h"
 
 enum { TEXT_SIZE_MAX = 8 << 10 };
@@ -109,13 +110,14 @@ static int check_list(const struct charge *charge, yyjson_val *quota, const char
 {
     struct tt_str text = tt_str_c(name);
     struct tt_str resource = tt_str_skip(text, (size_t)(tt_str_find(text, '.') + 1));
-    const char *of = tt_str_starts(text, TT_STR("limits")) ? "limits" : "requests";
+    bool is_limit = tt_str_starts(text, TT_STR("limits"));
     yyjson_val *container;
     size_t i, n;
     yyjson_arr_foreach(tt_json_get(charge->now.root, list_path), i, n, container)
     {
-        yyjson_val *specified = yyjson_obj_get(yyjson_obj_get(container, "resources"), of);
-        if (yyjson_obj_getn(specified, resource.ptr, resource.len) == NULL) {
+        yyjson_val *requests = tt_json_get(container, "resources.requests");
+        if (is_limit ? !admission_has_limit(container, resource)
+                     : yyjson_obj_getn(requests, resource.ptr, resource.len) == NULL) {
             return TT_FAIL(err, TT_EFORBIDDEN,
                            "%s is forbidden: failed quota: %.*s: must specify %s for: %.*s",
                            admission_title(charge->object, charge->admission->arena),

@@ -82,8 +82,7 @@ bool tt_json_mut_to_i64(yyjson_mut_val *val, int64_t *ret);
  * false for other types and for a number whose text has 512 or more characters. */
 bool tt_json_to_double(yyjson_mut_val *val, double *ret);
 /* Reads an integer into *ret; forms such as 3.0 and 3e2 count up to a magnitude of 2^53. Returns
- * false if `val` is not an integer that fits in int64_t, or if its document was not parsed with raw
- * numbers, as the tt_json_read functions do. */
+ * false if `val` is not an integer that fits in int64_t, or was created as a real. */
 bool tt_json_to_i64(yyjson_val *val, int64_t *ret);
 /* Reports whether `val` is a number, whether parsed or created. */
 bool tt_json_is_number(yyjson_mut_val *val);

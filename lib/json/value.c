@@ -165,6 +165,11 @@ bool tt_json_to_i64(yyjson_val *val, int64_t *ret)
     if (yyjson_is_raw(val)) {
         return raw_to_i64(tt_str(yyjson_get_raw(val), yyjson_get_len(val)), ret);
     }
+    /* A copy of a mutable tree has the integers that were set in it. */
+    if (yyjson_is_sint(val) || (yyjson_is_uint(val) && yyjson_get_uint(val) <= INT64_MAX)) {
+        *ret = yyjson_get_sint(val);
+        return true;
+    }
     return false;
 }
 

@@ -148,6 +148,37 @@ static const struct {
     int (*check)(const struct limits *limits, const struct usage *usage, struct tt_err *err);
 } bounds[] = {{"min", check_min}, {"max", check_max}, {"maxLimitRequestRatio", check_ratio}};
 
+bool admission_has_limit(yyjson_val *container, struct tt_str name)
+{
+    yyjson_val *text =
+        yyjson_obj_getn(tt_json_get(container, "resources.limits"), name.ptr, name.len);
+    struct tt_quantity limit;
+    return tt_quantity_parse(tt_json_str_of(text), &limit) && limit.nano > 0;
+}
+
+static bool all_have_limit(yyjson_val *containers, struct tt_str name)
+{
+    yyjson_val *container;
+    size_t i, n;
+    yyjson_arr_foreach(containers, i, n, container)
+    {
+        if (!admission_has_limit(container, name)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reports whether a node enforces usage->limit, the sum of the limits in `spec`. */
+static bool is_enforced(yyjson_val *spec, const struct usage *usage)
+{
+    if (tt_str_eq_c(usage->name, "cpu") || tt_str_eq_c(usage->name, "memory")) {
+        return all_have_limit(yyjson_obj_get(spec, "containers"), usage->name) &&
+               all_have_limit(yyjson_obj_get(spec, "initContainers"), usage->name);
+    }
+    return usage->limit.nano > 0 || !tt_str_eq_c(usage->name, "ephemeral-storage");
+}
+
 /* `spec` is the pod's spec, or a synthetic spec with a single container. */
 static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val *spec,
                       struct tt_err *err)
@@ -164,7 +195,8 @@ static int check_spec(const struct limits *limits, yyjson_val *limit, yyjson_val
             usage.name = tt_json_str_of(key);
             usage.text = tt_json_str_of(value);
             usage.has_request = tt_pod_amount(spec, "requests", usage.name, &usage.request);
-            usage.has_limit = tt_pod_amount(spec, "limits", usage.name, &usage.limit);
+            usage.has_limit = tt_pod_amount(spec, "limits", usage.name, &usage.limit) &&
+                              is_enforced(spec, &usage);
             if (r == TT_OK && tt_quantity_parse(usage.text, &usage.bound)) {
                 r = bounds[b].check(limits, &usage, err);
             }

@@ -13,5 +13,7 @@
  * request violates a min, and a missing limit violates a max. */
 int admission_check_limits(struct tt_admission *admission, struct tt_object *pod,
                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether the container limits the resource `name`. Nodes treat 0 as no limit. */
+bool admission_has_limit(yyjson_val *container, struct tt_str name);
 
 #endif

@@ -413,38 +413,55 @@ static int allocate_ports(const struct allocated *allocated, struct tt_object *o
 
 /* ---- fields omitted from an update ---- */
 
-/* Returns the identity of a port, such as "80/TCP", or NULL if the arena is full. */
-static const char *port_key(const struct tt_object *object, yyjson_mut_val *port)
+enum { PORT_KEY_SIZE = 96 };
+
+/* Returns the protocol and one field of a port, such as "TCP/80". Invalid ones may be truncated. */
+static struct tt_str port_key(yyjson_mut_val *port, const char *field, char key[PORT_KEY_SIZE])
 {
-    return tt_arena_printf(object->arena, "%lld/%.*s",
-                           (long long)tt_json_mut_get_i64(port, "port", 0),
-                           TT_STR_ARG(tt_json_mut_get_text(port, "protocol")));
+    (void)snprintf(key, PORT_KEY_SIZE, "%.*s/%lld%.*s",
+                   TT_STR_ARG(tt_json_mut_get_text(port, "protocol")),
+                   (long long)tt_json_mut_get_i64(port, field, 0),
+                   TT_STR_ARG(tt_json_mut_get_text(port, field)));
+    return tt_str_c(key);
 }
 
-static bool keep_ports(struct tt_object *object, yyjson_mut_val *old_ports)
+/* Returns a map of the ports that have a node port, by their port_key. */
+static struct tt_map *index_ports(yyjson_mut_val *ports, const char *field)
 {
-    struct tt_map *allocated = tt_map_new(yyjson_mut_arr_size(old_ports) + 1, NULL);
+    struct tt_map *map = tt_map_new(yyjson_mut_arr_size(ports) + 1, NULL);
+    char key[PORT_KEY_SIZE];
     size_t index, count;
     yyjson_mut_val *port;
+    yyjson_mut_arr_foreach(ports, index, count, port)
+    {
+        if (tt_json_mut_get_i64(port, "nodePort", 0) != 0) {
+            TT_IGNORE(tt_map_set(map, port_key(port, field, key), port, NULL)); /* all fit */
+        }
+    }
+    return map;
+}
+
+/* Gives each port without a node port that of the old port with the same `field`, unless another
+ * port now has it. */
+static bool keep_ports(struct tt_object *object, const struct tt_object *old, const char *field)
+{
+    yyjson_mut_val *ports = tt_json_mut_get(object->root, "spec.ports"), *port;
+    struct tt_map *previous = index_ports(tt_json_mut_get(old->root, "spec.ports"), field);
+    struct tt_map *taken = index_ports(ports, "nodePort");
+    char key[PORT_KEY_SIZE];
+    size_t index, count;
     bool ok = true;
-    yyjson_mut_arr_foreach(old_ports, index, count, port)
+    yyjson_mut_arr_foreach(ports, index, count, port)
     {
-        if (ok && tt_json_mut_get_i64(port, "nodePort", 0) != 0) {
-            const char *key = port_key(object, port);
-            ok = key != NULL && tt_map_set(allocated, tt_str_c(key), port, NULL) == TT_OK;
+        yyjson_mut_val *match = tt_map_get(previous, port_key(port, field, key));
+        if (ok && match != NULL && tt_json_mut_get_i64(port, "nodePort", 0) == 0 &&
+            tt_map_get(taken, port_key(match, "nodePort", key)) == NULL) {
+            ok = tt_json_put_i64(object->doc, port, TT_STR("nodePort"),
+                                 tt_json_mut_get_i64(match, "nodePort", 0));
         }
     }
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
-    {
-        if (ok && tt_json_mut_get_i64(port, "nodePort", 0) == 0) {
-            const char *key = port_key(object, port);
-            yyjson_mut_val *old = key != NULL ? tt_map_get(allocated, tt_str_c(key)) : NULL;
-            ok = key != NULL &&
-                 (old == NULL || tt_json_put_i64(object->doc, port, TT_STR("nodePort"),
-                                                 tt_json_mut_get_i64(old, "nodePort", 0)));
-        }
-    }
-    tt_map_free(allocated);
+    tt_map_free(previous);
+    tt_map_free(taken);
     return ok;
 }
 
@@ -485,7 +502,8 @@ static bool keep_allocations(struct tt_object *object, const struct tt_object *o
                          TT_STR("healthCheckNodePort"), health_port)) {
         return false;
     }
-    return is_on_request(object) || keep_ports(object, tt_json_mut_get(old->root, "spec.ports"));
+    return is_on_request(object) ||
+           (keep_ports(object, old, "port") && keep_ports(object, old, "name"));
 }
 
 /* ---- the namespace's share ---- */
