@@ -7,6 +7,7 @@
 #include "model/crd/prune.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
+#include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
@@ -261,7 +262,8 @@ static bool name_successor(const struct tt_stack_world *world, struct tt_stack_c
 static const char *why_not_replace(const struct tt_stack_world *world,
                                    const struct tt_stack_change *change, const char *fields)
 {
-    const char *before = "", *after = NULL;
+    const char *before = "";
+    const char *after = tt_object_replacement_hazard(change->resource->kind, change->stored);
     if (is_plain(world)) {
         after = " cannot be changed: delete the object first";
     } else if (change->is_adoption) {
@@ -270,10 +272,7 @@ static const char *why_not_replace(const struct tt_stack_world *world,
     } else if (change->resource->is_protected) {
         before = "the resource is protected, and changing ";
         after = " would replace it: revert the change, or set protect: false first";
-    } else if (tt_str_eq_c(change->resource->kind->group, "apiextensions.k8s.io")) {
-        after = " cannot be changed, and a replacement would delete the custom resources in all "
-                "namespaces: revert the change, or delete the definition first";
-    } else {
+    } else if (after == NULL) {
         return NULL;
     }
     const char *text = tt_arena_printf(world->arena, "%s%s%s", before, fields, after);

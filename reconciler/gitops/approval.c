@@ -52,7 +52,7 @@ static yyjson_mut_val *approval_spec(const struct sync *sync, yyjson_mut_doc *do
                         fetch->commit.hash, TT_STR_ARG(sync->view->ref.name));
     const char *reason = tt_arena_printf(
         arena, "%s%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
-        rollout->loses_data ? "a replacement deletes a volume or a retained object: " : "",
+        rollout->loses_data ? "a replacement may delete data or a retained object: " : "",
         TT_STR_ARG(rollout->summary));
     char text[TT_DIGEST_TEXT_SIZE];
     tt_digest_format(&rollout->digest, text);

@@ -9,6 +9,7 @@
  * with several namespaces, an existing object in another namespace that has tenants is an
  * exception, because they can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
+#include "model/kinds/storage/stateful.h"
 
 #include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
@@ -171,11 +172,24 @@ static bool may_delete(struct tt_str action, struct tt_str kind)
             tt_str_eq_c(kind, "GitRepository"));
 }
 
-/* Reports whether a line that replaces an object concerns a volume or a preserved object. */
-static bool loses_data(const struct gitops_rendering *rendering, yyjson_mut_val *line)
+/* Reports whether users expect replacements of the kind. A Terraform resource has to allow them,
+ * and they are how an Execution runs again. */
+static bool expects_replacement(const struct tt_kind *kind)
 {
+    return kind != NULL && (tt_str_eq_c(kind->group, "terraform.tutti.dev") ||
+                            (tt_str_eq_c(kind->group, "workflow.tutti.dev") &&
+                             tt_str_eq_c(kind->plural, "executions")));
+}
+
+/* Reports whether a line that replaces an object concerns a stateful or preserved object. */
+static bool loses_data(const struct sync *sync, yyjson_mut_val *line)
+{
+    const struct gitops_rendering *rendering = &sync->repository->rollout->rendering;
+    const struct tt_kind *kind =
+        tt_kinds_kind(sync->pass->kinds, tt_json_mut_get_text(line, "apiVersion"),
+                      tt_json_mut_get_text(line, "kind"));
     struct tt_str name = tt_json_mut_get_text(line, "resource");
-    bool is_found = tt_str_eq_c(tt_json_mut_get_text(line, "kind"), "PersistentVolumeClaim");
+    bool is_found = tt_object_is_stateful(kind, NULL) && !expects_replacement(kind);
     for (size_t i = 0; !is_found && i < rendering->resource_count; i++) {
         const struct gitops_resource *resource = &rendering->resources[i];
         is_found = resource->is_preserved && tt_str_eq(resource->name, name);
@@ -197,7 +211,7 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
     rollout->action_counts[action]++;
     rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
     if (!rollout->loses_data && tt_str_eq_c(texts[0], "replace")) {
-        rollout->loses_data = loses_data(&rollout->rendering, line);
+        rollout->loses_data = loses_data(planner->sync, line);
     }
     if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
         rollout->is_truncated = true;

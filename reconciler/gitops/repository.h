@@ -44,7 +44,7 @@ struct gitops_rollout {
     int64_t planned_generations[GITOPS_PARTS_MAX]; /* of the Stacks; 0: it did not exist */
     bool has_changes;                              /* a spec differs, and not only an author */
     bool deletes;                                  /* the plan may delete or replace an object */
-    bool loses_data;                               /* it replaces a volume or a preserved object */
+    bool loses_data;                               /* it replaces a stateful or preserved object */
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */
     bool is_truncated;                             /* `changes` omits some */

@@ -10,7 +10,7 @@ import unittest
 
 import restore_test
 from cluster import HANG_S, run_tests, wait_for
-from gitops_test import CANARY, MERGE, RBAC, Base, config, manifest, stack
+from gitops_test import CANARY, MERGE, RBAC, Base, config, manifest, ready_of, stack
 
 UNPRUNED = {"annotations": {"delivery.tutti.dev/prune": "Disabled"}}
 
@@ -313,22 +313,77 @@ class FaultTest(Base):
         self.wait_configs({"a": "1", "copy": "1"})
         self.assertEqual(self.get(f"{self.core}/configmaps/a"), original)
 
-    def test_a_definition_and_its_objects_are_removed_together(self):
-        """fluxcd/kustomize-controller#90"""
+    def define_gadgets(self):
+        """Returns the manifest of a definition that the repository may apply, and its path."""
         self.post(f"{RBAC}/clusterrolebindings", self.ns,
                   roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
                   subjects=[{"kind": "ServiceAccount", "name": "deployer", "namespace": self.ns}])
+        group = f"{self.ns}.example.com"
+        self.gadgets = f"/apis/{group}/v1/namespaces/{self.ns}/gadgets"
+        size = {"type": "integer", "x-kubernetes-validations": [{"rule": "self == oldSelf"}]}
+        schema = {"type": "object", "properties": {"size": size}}
         version = {"name": "v1", "served": True, "storage": True,
-                   "schema": {"openAPIV3Schema": {"type": "object"}}}  # fmt: skip
-        definition = manifest("CustomResourceDefinition", "gadgets.example.com",
+                   "schema": {"openAPIV3Schema": schema}}  # fmt: skip
+        definition = manifest("CustomResourceDefinition", f"gadgets.{group}",
                               "apiextensions.k8s.io/v1", spec={
-            "group": "example.com", "scope": "Namespaced", "versions": [version],
+            "group": group, "scope": "Namespaced", "versions": [version],
             "names": {"kind": "Gadget", "plural": "gadgets"}})  # fmt: skip
+        path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/gadgets.{group}"
+        return definition, path
+
+    def gadget(self, name, **members):
+        return manifest("Gadget", name, f"{self.ns}.example.com/v1", **members)
+
+    def test_a_definition_and_its_objects_are_removed_together(self):
+        """fluxcd/kustomize-controller#90"""
+        definition, path = self.define_gadgets()
         self.start({"a.json": config("a"), "crd.json": definition})
-        self.push({"g.json": manifest("Gadget", "g", "example.com/v1")})
+        self.push({"g.json": self.gadget("g")})
         self.push({"g.json": None, "crd.json": None})
-        self.assertIsNone(
-            self.get("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/gadgets.example.com"))
+        self.assertIsNone(self.get(path))
+
+    def test_a_definition_with_other_objects_is_retained(self):
+        """argoproj/argo-cd#22607"""
+        definition, _ = self.define_gadgets()
+        self.start({"a.json": config("a"), "crd.json": definition})
+        self.push({"g.json": self.gadget("g")})
+        self.cluster.call("POST", self.gadgets, self.gadget("other"), codes=(201,))
+        self.push({"g.json": None, "crd.json": None})
+        self.assertIsNone(self.get(f"{self.gadgets}/g"))
+        self.assertTrue(self.get(f"{self.gadgets}/other"))
+
+    def test_a_rollback_keeps_a_definition_with_objects(self):
+        definition, _ = self.define_gadgets()
+        path = f"{self.stacks}/s"
+        self.cluster.call("POST", self.stacks, stack("s", config("a")), codes=(201,))
+        wait_for("the Stack", lambda: self.get(path)["status"].get("lastReadyGeneration"))
+        self.cluster.call("PATCH", path, stack("s", config("a"), definition, deployment(1)), MERGE)
+        wait_for("the kind", lambda: self.get(self.gadgets))
+        self.cluster.call("POST", self.gadgets, self.gadget("other"), codes=(201,))
+        self.cluster.call("PATCH", path, {"spec": {"progressDeadlineSeconds": 1}}, MERGE)
+        wait_for("the rollback", lambda: ready_of(self.get(path))["reason"] == "RolledBack")
+        self.assertIn("it has custom resources", str(self.get(path)["status"]))
+        self.assertTrue(self.get(f"{self.gadgets}/other"))
+
+    def test_replacing_a_custom_resource_requires_approval(self):
+        self.start({"crd.json": self.define_gadgets()[0]})
+        self.push({"g.json": self.gadget("g", size=1)})
+        self.push({"g.json": self.gadget("g", size=2)}, "AwaitingApproval")
+
+    def test_a_replacement_does_not_delete_the_claims_of_a_statefulset(self):
+        def files(size, policy):
+            claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+            return {"s.json": manifest("StatefulSet", "db", "apps/v1", spec={
+                **json.loads(deployment(0))["spec"],
+                "persistentVolumeClaimRetentionPolicy": {"whenDeleted": policy},
+                "volumeClaimTemplates": [{"metadata": {"name": "d"}, "spec": claim}]})}  # fmt: skip
+
+        self.start(files("1Gi", "Delete"))
+        for policy in "Delete", "Retain":
+            status = self.push(files("2Gi", policy), "PlanFailed")
+            self.assertIn("would delete the volume claims", status["message"])
+        self.push(files("1Gi", "Retain"))
+        self.push(files("2Gi", "Retain"))
 
     def test_a_namespace_is_deleted_with_its_repository(self):
         """fluxcd/kustomize-controller#1314"""

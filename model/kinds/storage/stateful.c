@@ -61,6 +61,20 @@ bool tt_object_is_stateful(const struct tt_kind *kind, yyjson_val *object)
            loss_of(kind->group, kind->plural) == LOSS_DATA || may_delete_claims(object);
 }
 
+const char *tt_object_replacement_hazard(const struct tt_kind *kind, yyjson_val *stored)
+{
+    if (tt_str_eq_c(kind->group, "apiextensions.k8s.io")) {
+        return " cannot be changed, and a replacement would delete the custom resources in all "
+               "namespaces: revert the change, or delete the definition first";
+    }
+    if (may_delete_claims(stored) &&
+        yyjson_arr_size(tt_json_get(stored, "spec.volumeClaimTemplates")) > 0) {
+        return " cannot be changed, and a replacement would delete the volume claims: revert the "
+               "change, and set persistentVolumeClaimRetentionPolicy.whenDeleted to Retain first";
+    }
+    return NULL;
+}
+
 bool tt_resource_is_disposable(struct tt_str group, struct tt_str plural)
 {
     return loss_of(group, plural) == LOSS_NONE;

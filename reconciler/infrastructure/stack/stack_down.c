@@ -29,6 +29,7 @@ struct removal {
     bool is_left;             /* its deletion is still pending */
     bool is_kept;             /* not deleted, and blocks nothing */
     bool is_held;             /* a kept entry depends on it */
+    bool has_objects;         /* a definition whose deletion would delete objects that remain */
     bool is_in_use;           /* a resource that is not settled may use it */
     bool is_urgent;           /* it depends on a resource that is being torn down */
     bool has_protecting_spec; /* in a rollback: its failed manifest protects a resource */
@@ -182,7 +183,10 @@ static enum disposition disposition_of(const struct stack_pass *stack,
     if (entry->is_retained || retains_all(stack) || (stack->is_rollback && was_adopted)) {
         return RELEASED;
     }
-    if (!stack->is_rollback || !(entry->is_protected || holds_protected(stack, removal, object))) {
+    if (!stack->is_rollback) {
+        return removal->has_objects ? RELEASED : DELETED;
+    }
+    if (!removal->has_objects && !entry->is_protected && !holds_protected(stack, removal, object)) {
         return DELETED;
     }
     return tt_view_is_deleting(&stack->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
@@ -247,8 +251,10 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
     }
     if (disposition == KEPT) {
         removal->is_kept = true;
-        removal->needed = TT_STR(
-            "kept: the active spec does not list it, but it or a nested resource is protected");
+        removal->needed =
+            stack_printf(stack, "kept: the active spec does not list it, but %s",
+                         removal->has_objects ? "it has custom resources"
+                                              : "it or a nested resource is protected");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
@@ -705,6 +711,36 @@ static bool has_ready(struct stack_pass *stack, struct pruning *pruning, size_t 
     return index < pruning->ready_count;
 }
 
+/* Reports whether `ref` is a CustomResourceDefinition with objects other than those that are
+ * deleted with it (ADR 0703). A rollback may keep any object, so it deletes the definition last. */
+static bool has_remaining_objects(const struct stack_pass *stack, const struct pruning *pruning,
+                                  const struct tt_object_ref *ref)
+{
+    struct tt_object_ref objects = {.group = ref->name};
+    if (!tt_str_eq_c(ref->group, "apiextensions.k8s.io") ||
+        !tt_str_cut(&objects.group, '.', &objects.resource)) {
+        return false;
+    }
+    size_t deleted_count = 0;
+    for (size_t i = 0; !stack->is_rollback && i < pruning->count; i++) {
+        const struct tt_inventory_entry *entry = pruning->all[i].entry;
+        deleted_count += tt_str_eq(entry->ref.resource, objects.resource) &&
+                         tt_str_eq(entry->ref.group, objects.group) && !entry->is_retained &&
+                         !pruning->all[i].is_in_use && !is_managed_elsewhere(stack, entry) &&
+                         tt_world_item(&stack->world, &entry->ref) != NULL;
+    }
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
+    if (tt_key_list_prefix(&from, &objects, NULL) != TT_OK) {
+        return true;
+    }
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    return tt_version_count_range(stack->pass->version, tt_buf_view(&from), tt_buf_view(&to)) >
+           deleted_count;
+}
+
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
 {
     struct pruning pruning;
@@ -719,6 +755,7 @@ static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, s
         if (only_urgent ? !removal->is_urgent : removal->is_in_use) {
             continue;
         }
+        removal->has_objects = has_remaining_objects(stack, &pruning, &removal->entry->ref);
         r = attempt_removal(stack, removal, err);
         if (removal->is_done) {
             change_dependents(&pruning, removal, -1);
