@@ -215,7 +215,7 @@ static void load_for_scan(struct tt_compliance_guard *guard)
                         &scan, NULL);
     TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
-        hash = tt_fnv1a_str(hash, item->key);
+        hash = tt_fnv1a_str(hash + item->mod_revision, item->key);
     }
     if (hash != crashes->scan_hash) {
         crashes->scan_hash = hash;
@@ -225,8 +225,10 @@ static void load_for_scan(struct tt_compliance_guard *guard)
 
 static bool is_quarantined_for_scan(const struct tt_compliance_guard *guard, struct tt_str key)
 {
-    return tt_quarantine_hides(
-        &TT_CONTAINER_OF(guard, const struct server_crashes, scan_guard)->scan_quarantined, key);
+    const struct tt_quarantine_set *set =
+        &TT_CONTAINER_OF(guard, const struct server_crashes, scan_guard)->scan_quarantined;
+    return set->hides_any && (tt_quarantine_hides(set, key) ||
+                              tt_quarantine_hides_namespace(set, tt_key_queue_namespace(key)));
 }
 
 struct tt_scanner *server_crashes_new_scanner(struct server_crashes *crashes)
@@ -318,10 +320,15 @@ void server_crashes_write_metrics(const struct server_crashes *crashes, struct t
 {
     TT_AUTO(tt_version) version = tt_store_version(crashes->config.engine.store);
     tt_buf_printf(buf,
-                  "# HELP tutti_quarantines Objects that a controller skips because they crashed a "
-                  "server.\n# TYPE tutti_quarantines gauge\ntutti_quarantines %" PRIu64 "\n",
+                  "# HELP tutti_quarantines Crashes of controllers whose Quarantine has not been "
+                  "deleted.\n# TYPE tutti_quarantines gauge\ntutti_quarantines %" PRIu64 "\n",
                   tt_version_count_range(version, TT_STR(TT_QUARANTINE_PREFIX),
                                          TT_STR(TT_QUARANTINE_PREFIX_END)));
+    tt_buf_printf(buf,
+                  "# HELP tutti_quarantine_pauses Quarantines that pause a controller in one or "
+                  "all namespaces.\n# TYPE tutti_quarantine_pauses gauge\n"
+                  "tutti_quarantine_pauses %" PRIu64 "\n",
+                  tt_quarantine_count_pauses(version));
 }
 
 /* ---- hung shutdown ---- */

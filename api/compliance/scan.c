@@ -505,7 +505,7 @@ static void evaluate_fairly(struct scan *scan, const struct tt_item *item,
     scan->steps = item->value.bytes.len / BYTES_PER_STEP;
     tt_crash_enter((struct tt_crash_site){.controller = TT_COMPLIANCE_CONTROLLER,
                                           .object = item->key,
-                                          .revision = scan->report->revision});
+                                          .revision = item->mod_revision});
     int evaluated = evaluate(scan, item, ref, NULL);
     tt_crash_leave();
     if (evaluated != TT_OK) {

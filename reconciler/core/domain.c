@@ -18,6 +18,11 @@ static struct tt_controller *create_usage(const struct tt_domain_env *env)
     return tt_usage_controller_new(env->metrics);
 }
 
+static struct tt_controller *create_quarantine(const struct tt_domain_env *env)
+{
+    return tt_quarantine_controller_new(env->cluster);
+}
+
 static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_namespace_controller_new},
     {TT_ENGINE_MAIN, .create = create_gc},
@@ -29,7 +34,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_definition_controller_new},
     {TT_ENGINE_MAIN, .create_with_env = create_usage},
     {TT_ENGINE_MAIN, .create = tt_repair_controller_new},
-    {TT_ENGINE_MAIN, .create = tt_quarantine_controller_new},
+    {TT_ENGINE_MAIN, .create_with_env = create_quarantine},
 };
 
 const struct tt_domain tt_core_domain = {TT_DOMAIN_CONTROLLERS(controllers)};

@@ -68,6 +68,9 @@ struct tt_engine {
     uint64_t resync_after_ms;   /* earliest start of the next listing for resync_due */
     /* For the active_since_ms of passes. */
     struct tt_downtime downtime;
+    /* As of the last listing. */
+    const struct tt_crash_site *unrecorded; /* of the crash guard */
+    uint64_t pause_count;                   /* see tt_quarantine_count_pauses */
 };
 
 static inline uint64_t now_ms(const struct tt_engine *engine)
@@ -89,7 +92,7 @@ void engine_resync(struct tt_engine *engine);
 void engine_list_step(struct tt_engine *engine);
 /* Observes the changes up to the newest version, then calls each controller's `poll`. Starts a
  * listing instead if a queue overflowed (not before resync_after_ms), or
- * a Quarantine or the pause after a restore was created or deleted. Does nothing unless this server
+ * a Quarantine or the pause after a restore has changed. Does nothing unless this server
  * leads. */
 void engine_follow(struct tt_engine *engine);
 /* Calls engine_follow after the commit of `key` at `revision`, or 0 for none, has become visible.

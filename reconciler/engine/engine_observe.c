@@ -1,12 +1,14 @@
 /* Offers the store's rows to the controllers: first all of them in a listing, then each change.
  * If changes were compacted before they were observed, it offers the differences between the two
  * versions instead (ADR 0556). The engine lists again if a queue overflowed, a Quarantine was
- * created or deleted, or the cluster was resumed. */
+ * created, changed or deleted, or the cluster was resumed. */
 #include "reconciler/engine/engine_internal.h"
 
 #include "base/clock_filter.h"
 #include "base/intmath.h"
+#include "base/map.h"
 #include "reconciler/engine/effects/effects.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "store/pause.h"
 
 /* The range of the observed rows: objects, then effects. */
@@ -43,6 +45,14 @@ static void route_effect(struct tt_engine *engine, const struct tt_item *item, u
     tt_arena_reset(engine->scratch);
 }
 
+/* Attributes a crash to the whole controller. */
+static void enter_controller(const struct tt_engine *engine, const struct tt_controller *controller)
+{
+    tt_crash_enter((struct tt_crash_site){.controller = controller->name,
+                                          .key = TT_STR(TT_QUARANTINE_ANY_KEY),
+                                          .revision = tt_version_revision(engine->seen)});
+}
+
 /* Observes a change of a row that is not an object. */
 static void observe_row(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
 {
@@ -54,8 +64,10 @@ static void observe_row(struct tt_engine *engine, const struct tt_change *change
     for (size_t i = 0; change->item != NULL && i < engine->config.controller_count; i++) {
         struct tt_controller *controller = engine->lanes[i].controller;
         struct tt_observer observer = {.queue = engine->lanes[i].queue, .now_ms = now};
-        if (controller->observe_effect != NULL) {
+        if (controller->observe_effect != NULL && !engine->lanes[i].quarantined.is_paused) {
+            enter_controller(engine, controller);
             controller->observe_effect(controller, uid, &observer);
+            tt_crash_leave();
             engine->resync_due = engine->resync_due || observer.overflow;
         }
     }
@@ -64,6 +76,15 @@ static void observe_row(struct tt_engine *engine, const struct tt_change *change
     } else if (engine->config.effects != NULL) {
         tt_effects_offer(engine->config.effects, key); /* cancels it if it is running */
     }
+}
+
+static bool is_hidden(const struct lane *lane, const struct tt_change *change, struct tt_str key,
+                      const struct tt_object_ref *ref, struct tt_observer *observer)
+{
+    const struct tt_controller *controller = lane->controller;
+    return tt_quarantine_hides(&lane->quarantined, key) ||
+           (tt_quarantine_hides_namespace(&lane->quarantined, ref->ns) &&
+            (controller->needs_change == NULL || !controller->needs_change(change, ref, observer)));
 }
 
 static void observe(struct tt_engine *engine, const struct tt_change *change, uint64_t now)
@@ -83,11 +104,11 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
                                    .wall_ms = tt_clock_wall_ms(engine->config.clock)};
     tt_crash_enter((struct tt_crash_site){.object = key, .revision = change->revision});
     for (size_t i = 0; i < engine->config.controller_count; i++) {
-        const struct tt_quarantine_set *quarantined = &engine->lanes[i].quarantined;
-        if (quarantined->objects != NULL && tt_quarantine_hides(quarantined, key)) {
+        tt_crash_set_controller(engine->lanes[i].controller->name);
+        if (engine->lanes[i].quarantined.hides_any &&
+            is_hidden(&engine->lanes[i], change, key, &ref, &observer)) {
             continue;
         }
-        tt_crash_set_controller(engine->lanes[i].controller->name);
         observer.queue = engine->lanes[i].queue;
         tt_controller_observe(engine->lanes[i].controller, change, &ref, &observer);
     }
@@ -96,13 +117,32 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
     tt_change_cache_clear(&engine->change_cache); /* wipes decrypted text now */
 }
 
+/* Loads the lane's Quarantines, and enqueues the namespaces in which it must fail closed. */
+static void load_quarantines(struct lane *lane, const struct tt_crash_site *unrecorded,
+                             uint64_t now)
+{
+    struct tt_engine *engine = lane->engine;
+    struct tt_quarantine_set *set = &lane->quarantined;
+    tt_quarantine_set_load(set, lane->controller, engine->seen, unrecorded);
+    if (lane->controller->fail_closed == NULL || set->namespaces == NULL) {
+        return;
+    }
+    struct tt_observer observer = {.queue = lane->queue, .now_ms = now};
+    struct tt_str ns;
+    void *value;
+    for (size_t at = 0; tt_map_next(set->namespaces, &at, &ns, &value);) {
+        tt_observe_namespace(&observer, ns, 0);
+    }
+    engine->resync_due |= observer.overflow;
+}
+
 static void restart_controllers(struct tt_engine *engine, const struct tt_crash_site *unrecorded,
                                 uint64_t now)
 {
     tt_key_queue_clear(engine->fanouts); /* they borrow the indexes that the reset frees */
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
-        tt_quarantine_set_load(&lane->quarantined, lane->controller, engine->seen, unrecorded);
+        load_quarantines(lane, unrecorded, now);
         tt_controller_reset(lane->controller);
         if (lane->controller->always_key != NULL &&
             !tt_key_queue_add(lane->queue, tt_str_c(lane->controller->always_key), now)) {
@@ -125,12 +165,18 @@ void engine_resync(struct tt_engine *engine)
     struct tt_version *version = tt_store_version(engine->config.store);
     engine_set_seen(engine, version);
     engine->resync_due = false;
+    engine->unrecorded = unrecorded;
     engine->is_paused = tt_version_is_paused(version);
     engine->is_listing = true;
     tt_buf_reset(&engine->listed);
     tt_buf_str(&engine->listed, TT_STR(ROWS_FROM));
     engine->listed_ms = now_ms(engine);
     restart_controllers(engine, unrecorded, now_ms(engine));
+    uint64_t pause_count = tt_quarantine_count_pauses(version);
+    if (pause_count != engine->pause_count) { /* see tt_quarantine_delays */
+        engine->pause_count = pause_count;
+        engine->downtime.end_ms = tt_clock_wall_ms(engine->config.clock);
+    }
 }
 
 void engine_list_step(struct tt_engine *engine)
@@ -168,9 +214,11 @@ static bool is_listed(const struct tt_engine *engine, const struct tt_change *ch
 static bool needs_listing(const struct tt_change *change)
 {
     const struct tt_item *item = change->item != NULL ? change->item : change->prev;
-    return (change->item == NULL || change->prev == NULL) &&
-           (tt_str_starts(item->key, TT_STR(TT_QUARANTINE_PREFIX)) ||
-            tt_str_eq(item->key, TT_STR(TT_PAUSE_KEY)));
+    bool is_update = change->item != NULL && change->prev != NULL;
+    if (tt_str_starts(item->key, TT_STR(TT_QUARANTINE_PREFIX))) {
+        return !is_update || tt_quarantine_has_changed(change->prev, change->item);
+    }
+    return !is_update && tt_str_eq(item->key, TT_STR(TT_PAUSE_KEY));
 }
 
 /* Observes a change of a listed row. Returns false if the change requires a new listing. */
@@ -261,9 +309,11 @@ static void poll_controllers(struct tt_engine *engine, uint64_t now)
 {
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct tt_controller *controller = engine->lanes[i].controller;
-        if (controller->poll != NULL) {
+        if (controller->poll != NULL && !engine->lanes[i].quarantined.is_paused) {
             struct tt_observer observer = {.queue = engine->lanes[i].queue, .now_ms = now};
+            enter_controller(engine, controller);
             controller->poll(controller, engine->seen, &observer);
+            tt_crash_leave();
             engine->resync_due = engine->resync_due || observer.overflow;
         }
     }
@@ -277,6 +327,11 @@ void engine_follow(struct tt_engine *engine)
     if (engine->resync_due && !engine->is_listing && now_ms(engine) >= engine->resync_after_ms) {
         engine->resync_after_ms = now_ms(engine) + OVERFLOW_LISTING_INTERVAL_MS;
         engine_resync(engine);
+        return;
+    }
+    if (engine->unrecorded != NULL &&
+        atomic_load(&engine->config.crash_guard->unrecorded) == NULL) {
+        engine_resync(engine); /* the stored Quarantine may pause less */
         return;
     }
     tt_loop_mark(engine->loop, "reconcile: follow history");

@@ -1,5 +1,11 @@
 /* Creates, reports, releases and loads Quarantines.
  *
+ *   Recovering ──the quorum can survive a crash──▶ Active ──its object changes──▶ Released
+ *
+ * A Quarantine records one crash until an administrator deletes it. Its scope follows from the
+ * earlier ones, and only the scope Object is ever released. One without a status is Recovering, so
+ * that it protects the next leader before any controller has run (ADR 0689).
+ *
  * The controller polls each quarantined object instead of observing it. Quarantines are rare, and
  * an observe callback would cost every write in the cluster. */
 #include "reconciler/engine/quarantine.h"
@@ -23,7 +29,149 @@ enum {
     NAME_DIGEST_SIZE = 12,
     ENTRIES_MAX = 1 << 20,
     LOAD_ARENA_MAX = 32 << 20,
+    RECOVERY_MS_MIN = 6000,     /* longer than a crashed leader can continue to run */
+    CONTROLLER_CRASHES_MAX = 5, /* one bug in two namespaces causes four */
+    NAMESPACE_CRASHES_MAX = 3,
 };
+
+/* Scopes. */
+
+enum scope {
+    SCOPE_OBJECT,
+    SCOPE_CONTROLLER_IN_NAMESPACE,
+    SCOPE_NAMESPACE,
+    SCOPE_CONTROLLER,
+    SCOPE_UNSET
+};
+static const char *const scope_names[] = {"Object", "ControllerInNamespace", "Namespace",
+                                          "Controller"};
+enum phase { PHASE_RECOVERING, PHASE_ACTIVE, PHASE_RELEASED, PHASE_UNSET };
+static const char *const phase_names[] = {"Recovering", "Active", "Released"};
+
+struct record {
+    struct tt_str controller, key;
+    struct tt_str ns;  /* to which the crash is attributed; "": none */
+    uint64_t revision; /* of its creation */
+    enum scope scope;
+    enum phase phase;
+};
+
+/* Returns the index of `name`, or `count` if it is absent. */
+static size_t find_name(const char *const names[], size_t count, struct tt_str name)
+{
+    size_t i = 0;
+    while (i < count && !tt_str_eq_c(name, names[i])) {
+        i++;
+    }
+    return i;
+}
+
+/* Reports whether the controller's work for one namespace reads the objects of other tenants, so
+ * that its crash may be attributed to the wrong namespace. This is not part of its declaration,
+ * because engines that do not run the controller need it too. */
+static bool is_shared(struct tt_str controller)
+{
+    static const char *const names[] = {"ingress",   "isolation",        "node",
+                                        "scheduler", "service-balancer", "volume"};
+    size_t count = sizeof names / sizeof names[0];
+    return find_name(names, count, controller) < count;
+}
+
+/* Reports whether only the controller's own crashes may pause it, because it enforces a limit,
+ * revokes access, deletes namespaces or routes the traffic of running pods. */
+static bool is_essential(struct tt_str controller)
+{
+    static const char *const names[] = {
+        "account",         "activator",  "api-service",     "budget", "compliance",   "cost-ledger",
+        "credentiallease", "disruption", "endpoint",        "event",  "firewallrule", "gc",
+        "namespace",       "quota",      "scaling-arbiter", "tenant", "token"};
+    size_t count = sizeof names / sizeof names[0];
+    return is_shared(controller) || find_name(names, count, controller) < count;
+}
+
+/* Returns the namespace of a work queue key or store key, or "" if it has none. */
+static struct tt_str namespace_of(struct tt_str key)
+{
+    return tt_str_starts(key, TT_STR("*")) ? TT_STR("") : tt_key_queue_namespace(key);
+}
+
+static struct record record_of(const struct tt_item *item, yyjson_val *root)
+{
+    struct tt_str key = tt_json_get_str(root, "spec.key");
+    struct record record = {
+        .controller = tt_json_get_str(root, "spec.controller"),
+        .key = key,
+        .ns = key.len > 0 ? namespace_of(key) : tt_json_get_str(root, "spec.object.namespace"),
+        .revision = item->create_revision,
+        .scope =
+            (enum scope)find_name(scope_names, SCOPE_UNSET, tt_json_get_str(root, "status.scope")),
+        .phase =
+            (enum phase)find_name(phase_names, PHASE_UNSET, tt_json_get_str(root, "status.phase"))};
+    if (record.phase == PHASE_UNSET) {
+        /* An upgrade must not widen a Quarantine that an earlier version has reported. */
+        bool is_legacy = tt_json_get(root, "status.lastReportTime") != NULL;
+        record.phase = is_legacy ? PHASE_ACTIVE : PHASE_RECOVERING;
+        record.scope = is_legacy ? SCOPE_OBJECT : record.scope;
+    }
+    return record;
+}
+
+/* Returns NULL if the Quarantine is unreadable. Its record then names no controller. */
+static yyjson_val *parse_item(struct tt_arena *arena, const struct tt_item *item)
+{
+    yyjson_doc *doc;
+    return tt_json_read(arena, item->value.bytes, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc)
+                                                                       : NULL;
+}
+
+static struct tt_scan *scan_quarantines(struct tt_version *version)
+{
+    struct tt_scan *scan = NULL;
+    int r = tt_scan_new(version, TT_STR(TT_QUARANTINE_PREFIX), TT_STR(TT_QUARANTINE_PREFIX_END), 0,
+                        &scan, NULL);
+    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
+    return scan;
+}
+
+/* Returns the stored scope, or else the one that follows from the earlier crashes. */
+static enum scope scope_of(struct tt_version *version, const struct record *crash)
+{
+    if (crash->scope != SCOPE_UNSET) {
+        return crash->scope;
+    }
+    size_t of_controller = 1, in_namespace = 1, of_both = 1;
+    TT_AUTO(tt_scan) scan = scan_quarantines(version);
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
+        struct record other = record_of(item, parse_item(arena, item));
+        if (other.revision < crash->revision) {
+            bool is_same_controller = tt_str_eq(other.controller, crash->controller);
+            bool is_same_namespace = crash->ns.len > 0 && tt_str_eq(other.ns, crash->ns);
+            of_controller += is_same_controller;
+            in_namespace += is_same_namespace && !is_shared(other.controller);
+            of_both += is_same_controller && is_same_namespace;
+        }
+    }
+    if (of_controller >= CONTROLLER_CRASHES_MAX || tt_str_eq_c(crash->key, TT_QUARANTINE_ANY_KEY)) {
+        return SCOPE_CONTROLLER;
+    }
+    if (in_namespace >= NAMESPACE_CRASHES_MAX && !is_shared(crash->controller)) {
+        return SCOPE_NAMESPACE;
+    }
+    return of_both > 1 ? SCOPE_CONTROLLER_IN_NAMESPACE : SCOPE_OBJECT;
+}
+
+/* Returns the scope that applies in the current phase. */
+static enum scope effective_scope(struct tt_version *version, const struct record *crash)
+{
+    enum scope scope = scope_of(version, crash);
+    if (crash->phase != PHASE_RECOVERING || scope == SCOPE_CONTROLLER) {
+        return scope;
+    }
+    return crash->ns.len == 0 || is_shared(crash->controller) ? SCOPE_CONTROLLER : SCOPE_NAMESPACE;
+}
+
+/* Fingerprints. */
 
 /* Reports whether the object is routinely rewritten without being corrected. Each such write would
  * release it, and crash another server. */
@@ -101,7 +249,7 @@ static bool find_crashed(const struct tt_crash *crash, struct tt_object_ref *ret
     if (tt_key_parse(site->object.len > 0 ? site->object : site->key, ret_ref)) {
         return true;
     }
-    return crash->controller != NULL &&
+    return crash->controller != NULL && !tt_str_eq_c(site->key, TT_QUARANTINE_ANY_KEY) &&
            tt_controller_find_primary(crash->controller, site->key, ret_ref);
 }
 
@@ -112,8 +260,12 @@ static int add_object(struct tt_pass *pass, const struct tt_crash *crash, yyjson
     struct tt_object_ref ref;
     struct tt_view view;
     char fingerprint[FINGERPRINT_SIZE];
-    if (!find_crashed(crash, &ref) || tt_pass_get(pass, &ref, &view, NULL) != TT_OK) {
+    if (!find_crashed(crash, &ref)) {
         return TT_OK;
+    }
+    bool is_readable = tt_pass_get(pass, &ref, &view, NULL) == TT_OK;
+    if (!is_readable) {
+        view = (struct tt_view){.item = NULL}; /* it stays quarantined until it is readable */
     }
     write_fingerprint(&view, fingerprint);
     /* Without a fingerprint, the leader releases the object at once. */
@@ -128,18 +280,22 @@ static int add_object(struct tt_pass *pass, const struct tt_crash *crash, yyjson
         return TT_FAIL(err, TT_ETOOLARGE, "build a Quarantine: memory limit exceeded");
     }
     /* The store of a restarted server may be behind the leader's. */
-    return crash->is_past ? tt_pass_rely(pass, &view, err) : TT_OK;
+    return crash->is_past && is_readable ? tt_pass_rely(pass, &view, err) : TT_OK;
 }
 
 int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash, struct tt_err *err)
 {
     const struct tt_crash_site *site = &crash->site;
-    struct tt_str subject = site->key.len > 0 ? site->key : site->object;
+    /* The revision distinguishes a repeated crash from the repeated report of one. */
+    TT_AUTO_FREE char *subject =
+        tt_xasprintf("%" PRIu64 " %.*s", site->revision,
+                     TT_STR_ARG(site->key.len > 0 ? site->key : site->object));
+    pass->is_essential = true;
     char name[NAME_SIZE];
     /* A cryptographic digest, so that no object can take the name of another's Quarantine. */
     unsigned char digest[SHA256_DIGEST_LENGTH];
     char hex[2 * NAME_DIGEST_SIZE + 1];
-    if (SHA256((const unsigned char *)subject.ptr, subject.len, digest) == NULL) {
+    if (SHA256((const unsigned char *)subject, strlen(subject), digest) == NULL) {
         return TT_FAIL(err, TT_ENOMEM, "compute the name of a Quarantine");
     }
     (void)tt_hex_encode(digest, NAME_DIGEST_SIZE, hex);
@@ -182,25 +338,104 @@ static bool is_report_due(const struct tt_pass *pass, const struct tt_view *view
     return pass->now_ms - reported_ms >= (is_first ? REPEAT_MS : REPORT_MS);
 }
 
-/* Records the Warning Event about `about` if it is due. */
-static int report(struct tt_pass *pass, const struct tt_view *view, const struct tt_view *about,
-                  struct tt_err *err)
+struct quarantine_controller {
+    struct tt_controller base;  /* first member */
+    struct tt_cluster *cluster; /* borrowed */
+    /* The first check of the quorum since the last listing, which follows each crash. */
+    uint64_t first_check_ms;
+    uint64_t first_check_index; /* 0: none yet */
+};
+
+/* Reports whether the quorum would survive the loss of another voter, or no voter is missing. */
+static bool has_recovered(struct quarantine_controller *self, const struct tt_pass *pass)
 {
-    if (!is_report_due(pass, view)) {
-        return TT_OK;
+    struct tt_cluster_status status;
+    size_t voters = 0, healthy = 0;
+    if (self->first_check_index == 0) {
+        self->first_check_ms = pass->monotonic_ms;
+        self->first_check_index = tt_version_index(pass->version);
     }
-    const char *remedy = about == view ? "An administrator can release it with"
+    self->cluster->status(self->cluster, &status);
+    for (size_t i = 0; i < status.member_count; i++) {
+        const struct tt_member *member = &status.members[i];
+        if (member->role == TT_ROLE_VOTER) {
+            voters++;
+            /* A crashed server counts as reachable for a while, but its log does not grow. */
+            healthy += member->reachable && member->last_index >= self->first_check_index;
+        }
+    }
+    return voters == 1 || ((healthy == voters || healthy > voters / 2 + 1) &&
+                           pass->monotonic_ms - self->first_check_ms >= RECOVERY_MS_MIN);
+}
+
+/* Returns the text of status.message, which the caller frees. */
+static char *describe(const struct record *crash, enum scope scope)
+{
+    const char *until = crash->phase == PHASE_RECOVERING
+                            ? "until the crashed server has rejoined"
+                            : "until an administrator deletes the Quarantine";
+    if (scope == SCOPE_CONTROLLER) {
+        return tt_xasprintf("the controller is paused in all namespaces %s", until);
+    }
+    if (scope != SCOPE_OBJECT) {
+        return tt_xasprintf("%s paused in the namespace %.*s %s",
+                            scope == SCOPE_NAMESPACE ? "most controllers are" : "the controller is",
+                            TT_STR_ARG(crash->ns), until);
+    }
+    return tt_xasprintf("%s", crash->phase == PHASE_RELEASED
+                                  ? "the object has changed and is no longer skipped"
+                                  : "the controller skips the object");
+}
+
+/* Records the Warning Events about `about` and, if more than that is paused, its Namespace. */
+static void report(struct tt_pass *pass, const struct tt_view *view, const struct tt_view *about,
+                   const struct record *crash, const char *message)
+{
+    bool is_pause = crash->scope != SCOPE_OBJECT || crash->phase == PHASE_RECOVERING;
+    const char *remedy = about == view || is_pause ? "An administrator can release it with"
                          : tt_view_is_deleting(about)
                              ? "Remove its finalizers to skip the cleanup, "
                                "or have an administrator run"
                              : "Change its spec, delete it, or have an "
                                "administrator run";
-    tt_pass_event(pass, about, TT_EVENT_WARNING, "Quarantined",
-                  "The %.*s controller crashed server %.*s (%.*s) while processing this object and "
-                  "now skips it. %s \"tuttictl delete quarantine %.*s\".",
-                  TT_STR_ARG(tt_view_str(view, "spec.controller")),
-                  TT_STR_ARG(tt_view_str(view, "spec.server")),
-                  TT_STR_ARG(tt_view_str(view, "spec.signal")), remedy, TT_STR_ARG(view->ref.name));
+    TT_AUTO_FREE char *text =
+        tt_xasprintf("The %.*s controller crashed server %.*s (%.*s); %s.",
+                     TT_STR_ARG(crash->controller), TT_STR_ARG(tt_view_str(view, "spec.server")),
+                     TT_STR_ARG(tt_view_str(view, "spec.signal")), message);
+    if (crash->phase == PHASE_RECOVERING) { /* a release would risk the quorum */
+        tt_pass_event(pass, about, TT_EVENT_WARNING, "Quarantined", "%s", text);
+    } else {
+        tt_pass_event(pass, about, TT_EVENT_WARNING, "Quarantined",
+                      "%s %s \"tuttictl delete quarantine %.*s\".", text, remedy,
+                      TT_STR_ARG(view->ref.name));
+    }
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = crash->ns};
+    struct tt_view ns;
+    if (is_pause && crash->ns.len > 0 && tt_pass_get(pass, &ref, &ns, NULL) == TT_OK &&
+        ns.item != NULL) {
+        ns.ref.ns = crash->ns; /* stores the Event where the tenant can read it */
+        tt_pass_event(pass, &ns, TT_EVENT_WARNING, "ControllerPaused", "%s", text);
+    }
+}
+
+/* Writes the status and records the Events, if the state has changed or a report is due. */
+static int update_status(struct tt_pass *pass, const struct tt_view *view,
+                         const struct tt_view *about, const struct record *crash,
+                         struct tt_err *err)
+{
+    enum scope scope = effective_scope(pass->version, crash);
+    TT_AUTO_FREE char *message = describe(crash, scope);
+    if (tt_str_eq_c(tt_view_str(view, "status.message"), message) && !is_report_due(pass, view)) {
+        return TT_OK;
+    }
+    if (crash->phase != PHASE_RELEASED) {
+        report(pass, view, about, crash, message);
+    } else {
+        tt_pass_event(
+            pass, about, TT_EVENT_NORMAL, "QuarantineReleased",
+            "The object has changed, so this Quarantine of the %.*s controller has ended.",
+            TT_STR_ARG(crash->controller));
+    }
     struct tt_object object;
     char now[TT_TIME_TEXT_SIZE];
     int r = tt_pass_edit(pass, view, &object, err);
@@ -208,36 +443,48 @@ static int report(struct tt_pass *pass, const struct tt_view *view, const struct
         return r;
     }
     tt_time_format(pass->now_ms, now);
-    if (!tt_json_set_str(object.doc, object.root, "status.lastReportTime", tt_str_c(now))) {
+    struct tt_str paused = scope == SCOPE_CONTROLLER ? TT_STR("*")
+                           : scope == SCOPE_OBJECT   ? TT_STR("")
+                                                     : crash->ns;
+    yyjson_mut_val *status = TT_JSON_BUILD(
+        object.doc, "{phase: %, scope: %, pausedNamespace: %?, message: %, lastReportTime: %}",
+        TT_IN(tt_str_c(phase_names[crash->phase])), TT_IN(tt_str_c(scope_names[crash->scope])),
+        TT_IN(paused), TT_IN(tt_str_c(message)), TT_IN(tt_str_c(now)));
+    if (status == NULL || !tt_json_set(object.doc, object.root, "status", status)) {
         return TT_FAIL(err, TT_ETOOLARGE, "set the status: memory limit exceeded");
     }
     return tt_pass_update_status(pass, view, &object, err);
 }
 
-static int reconcile_quarantine(struct tt_controller *self, struct tt_pass *pass,
+static int reconcile_quarantine(struct tt_controller *base, struct tt_pass *pass,
                                 const struct tt_view *view, struct tt_err *err)
 {
-    (void)self; /* the controller has no state */
+    struct record crash = record_of(view->item, view->root);
     struct tt_object_ref ref;
-    if (!object_of(view->root, &ref)) {
-        tt_pass_requeue_after(pass, REPEAT_MS);
-        return report(pass, view, view, err);
-    }
     struct tt_view object;
-    int r = tt_pass_get(pass, &ref, &object, err);
-    if (r != TT_OK) {
-        return r;
+    if (crash.phase == PHASE_RELEASED) {
+        return TT_OK;
     }
-    if (is_unchanged(&object, tt_view_str(view, "spec.object.fingerprint"))) {
-        tt_pass_requeue_after(pass, POLL_MS);
-        return report(pass, view, object.item != NULL ? &object : view, err);
+    pass->is_essential = true; /* a full store must not prolong a pause */
+    tt_pass_requeue_after(pass, POLL_MS);
+    crash.scope = scope_of(pass->version, &crash);
+    if (crash.phase == PHASE_RECOVERING &&
+        has_recovered(TT_CONTAINER_OF(base, struct quarantine_controller, base), pass)) {
+        crash.phase = PHASE_ACTIVE;
     }
-    if (object.item != NULL) {
-        tt_pass_event(pass, &object, TT_EVENT_NORMAL, "QuarantineReleased",
-                      "The object has changed, so the %.*s controller processes it again.",
-                      TT_STR_ARG(tt_view_str(view, "spec.controller")));
+    if (!object_of(view->root, &ref) || tt_pass_get(pass, &ref, &object, NULL) != TT_OK) {
+        return update_status(pass, view, view, &crash, err);
     }
-    return tt_pass_remove(pass, view, err);
+    if (crash.phase == PHASE_ACTIVE && crash.scope == SCOPE_OBJECT &&
+        !is_unchanged(&object, tt_view_str(view, "spec.object.fingerprint"))) {
+        crash.phase = PHASE_RELEASED;
+    }
+    return update_status(pass, view, object.item != NULL ? &object : view, &crash, err);
+}
+
+static void reset_quarantine(struct tt_controller *base)
+{
+    TT_CONTAINER_OF(base, struct quarantine_controller, base)->first_check_index = 0;
 }
 
 static const struct tt_controller declaration = {
@@ -248,82 +495,159 @@ static const struct tt_controller declaration = {
     .reconcile_object = reconcile_quarantine,
     .reconciles_deleting = true,
     .skips_webhooks = true,
+    .reset = reset_quarantine,
 };
 
-struct tt_controller *tt_quarantine_controller_new(void)
+struct tt_controller *tt_quarantine_controller_new(struct tt_cluster *cluster)
 {
-    return tt_controller_new(&declaration);
+    struct quarantine_controller *self = TT_NEW(struct quarantine_controller);
+    tt_controller_init(&self->base, &declaration);
+    self->cluster = cluster;
+    return &self->base;
+}
+
+bool tt_quarantine_has_changed(const struct tt_item *before, const struct tt_item *after)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
+    struct record a = record_of(before, parse_item(arena, before));
+    struct record b = record_of(after, parse_item(arena, after));
+    return a.phase != b.phase || a.scope != b.scope;
+}
+
+uint64_t tt_quarantine_count_pauses(struct tt_version *version)
+{
+    uint64_t count = 0;
+    TT_AUTO(tt_scan) scan = scan_quarantines(version);
+    for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
+        struct record crash = record_of(item, parse_item(arena, item));
+        count += crash.phase != PHASE_RELEASED && effective_scope(version, &crash) != SCOPE_OBJECT;
+    }
+    return count;
 }
 
 /* Loading. */
 
-static void add_entry(struct tt_quarantine_set *set, const char *controller, struct tt_str key,
-                      struct tt_str object)
+static void add_entry(struct tt_map **map, struct tt_str entry)
 {
-    struct tt_map **map = key.len > 0 ? &set->keys : &set->objects;
-    struct tt_str entry = key.len > 0 ? key : object;
     if (entry.len == 0) {
         return;
     }
     if (*map == NULL) {
         *map = tt_map_new(ENTRIES_MAX, NULL);
     }
-    TT_IGNORE(tt_map_set(*map, entry, set, NULL)); /* each entry takes a crash */
-    TT_LOG(TT_LOG_ERROR, "reconciler",
-           "skipping a quarantined object that crashed a server; see \"tuttictl get quarantines\"",
-           TT_F_C("controller", controller), TT_F_STR("name", entry));
+    TT_IGNORE(tt_map_set(*map, entry, *map, NULL)); /* each entry takes a crash */
 }
 
-static void load_item(struct tt_quarantine_set *set, const char *controller,
-                      const struct tt_item *item)
+static bool contains(const struct tt_map *map, struct tt_str entry)
 {
-    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
-    yyjson_doc *doc;
-    if (tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
+    return map != NULL && entry.len > 0 && tt_map_get(map, entry) != NULL;
+}
+
+/* Applies a crash of `controller` itself. */
+static void add_own(struct tt_quarantine_set *set, const struct tt_controller *controller,
+                    const struct record *crash, enum scope scope, struct tt_str object)
+{
+    bool has_key = crash->key.len > 0;
+    struct tt_str entry = has_key ? crash->key : object;
+    add_entry(has_key ? &set->keys : &set->objects, entry);
+    set->is_paused |= scope == SCOPE_CONTROLLER;
+    if (scope != SCOPE_OBJECT && !has_key) {
+        add_entry(&set->hidden_namespaces, crash->ns);
+    }
+    /* A pass must not act on a cache that lacks the objects that it needs. */
+    if (controller->fail_closed != NULL ||
+        (scope != SCOPE_OBJECT && (has_key || controller->needs_change == NULL))) {
+        add_entry(&set->namespaces, crash->ns);
+    }
+    TT_LOG(TT_LOG_ERROR, "reconciler",
+           "skipping a quarantined object that crashed a server; see \"tuttictl get quarantines\"",
+           TT_F_C("controller", controller->name), TT_F_STR("name", entry),
+           TT_F_C("scope", scope_names[scope]));
+}
+
+static void add_record(struct tt_quarantine_set *set, const struct tt_controller *controller,
+                       struct tt_version *version, const struct record *crash, struct tt_str object)
+{
+    if (crash->phase == PHASE_RELEASED || crash->controller.len == 0) {
         return;
     }
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    if (!tt_str_eq_c(tt_json_get_str(root, "spec.controller"), controller)) {
-        return;
+    enum scope scope = effective_scope(version, crash);
+    if (scope != SCOPE_OBJECT) {
+        add_entry(&set->delayed_namespaces, scope == SCOPE_CONTROLLER ? TT_STR("*") : crash->ns);
     }
-    TT_AUTO_BUF struct tt_buf object;
-    struct tt_object_ref ref;
-    tt_buf_init(&object, 2 * TT_OBJECT_KEY_SIZE_MAX);
-    bool has_object = object_of(root, &ref) && tt_key_object(&object, &ref, NULL) == TT_OK;
-    add_entry(set, controller, tt_json_get_str(root, "spec.key"),
-              has_object ? tt_buf_view(&object) : TT_STR(""));
+    if (tt_str_eq_c(crash->controller, controller->name)) {
+        add_own(set, controller, crash, scope, object);
+    } else if (scope == SCOPE_NAMESPACE && !is_essential(tt_str_c(controller->name))) {
+        add_entry(&set->namespaces, crash->ns);
+        /* The passes of other controllers may still need the namespace's objects. */
+        if (crash->key.len == 0 && controller->reconcile_object != NULL &&
+            !controller->resource.is_cluster_scoped && !controller->needs_all_objects) {
+            add_entry(&set->hidden_namespaces, crash->ns);
+        }
+    }
 }
 
 void tt_quarantine_set_load(struct tt_quarantine_set *set, const struct tt_controller *controller,
                             struct tt_version *version, const struct tt_crash_site *unrecorded)
 {
     tt_quarantine_set_fini(set);
-    TT_AUTO(tt_scan) scan = NULL;
-    int r = tt_scan_new(version, TT_STR(TT_QUARANTINE_PREFIX), TT_STR(TT_QUARANTINE_PREFIX_END), 0,
-                        &scan, NULL);
-    TT_ASSERT(r == TT_OK); /* a version's own revision is always readable */
+    TT_AUTO(tt_scan) scan = scan_quarantines(version);
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
-        load_item(set, controller->name, item);
+        TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
+        yyjson_val *root = parse_item(arena, item);
+        const struct record crash = record_of(item, root);
+        TT_AUTO_BUF struct tt_buf object;
+        struct tt_object_ref ref;
+        tt_buf_init(&object, 2 * TT_OBJECT_KEY_SIZE_MAX);
+        bool has_object = object_of(root, &ref) && tt_key_object(&object, &ref, NULL) == TT_OK;
+        add_record(set, controller, version, &crash,
+                   has_object ? tt_buf_view(&object) : TT_STR(""));
     }
-    if (unrecorded != NULL && strcmp(unrecorded->controller, controller->name) == 0) {
-        add_entry(set, controller->name, unrecorded->key, unrecorded->object);
+    if (unrecorded != NULL) {
+        const struct record crash = {
+            .controller = tt_str_c(unrecorded->controller),
+            .key = unrecorded->key,
+            .ns = namespace_of(unrecorded->key.len > 0 ? unrecorded->key : unrecorded->object),
+            .revision = UINT64_MAX,
+            .scope = SCOPE_UNSET,
+            .phase = PHASE_RECOVERING};
+        add_record(set, controller, version, &crash, unrecorded->object);
     }
+    set->hides_any = set->is_paused || set->objects != NULL || set->hidden_namespaces != NULL;
 }
 
 void tt_quarantine_set_fini(struct tt_quarantine_set *set)
 {
-    tt_map_free(TT_TAKE(set->keys));
-    tt_map_free(TT_TAKE(set->objects));
+    tt_map_free(set->keys);
+    tt_map_free(set->objects);
+    tt_map_free(set->namespaces);
+    tt_map_free(set->hidden_namespaces);
+    tt_map_free(set->delayed_namespaces);
+    *set = (struct tt_quarantine_set){0};
 }
 
 bool tt_quarantine_blocks(const struct tt_quarantine_set *set,
                           const struct tt_controller *controller, struct tt_str key)
 {
-    return (set->keys != NULL && tt_map_get(set->keys, key) != NULL) ||
-           (set->objects != NULL && controller->needs_all_objects);
+    return set->is_paused || contains(set->keys, key) ||
+           (set->namespaces != NULL && contains(set->namespaces, namespace_of(key))) ||
+           (set->hides_any && controller->needs_all_objects);
 }
 
 bool tt_quarantine_hides(const struct tt_quarantine_set *set, struct tt_str object)
 {
-    return set->objects != NULL && tt_map_get(set->objects, object) != NULL;
+    return set->is_paused || contains(set->objects, object);
+}
+
+bool tt_quarantine_hides_namespace(const struct tt_quarantine_set *set, struct tt_str ns)
+{
+    return contains(set->hidden_namespaces, ns);
+}
+
+bool tt_quarantine_delays(const struct tt_quarantine_set *set, struct tt_str key)
+{
+    return set->delayed_namespaces != NULL &&
+           (contains(set->delayed_namespaces, TT_STR("*")) ||
+            contains(set->delayed_namespaces, namespace_of(key)));
 }

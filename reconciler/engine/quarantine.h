@@ -1,7 +1,8 @@
 /* Quarantines keep a controller away from work that crashed a server (docs/ops/quarantine.md).
  *
  * A Quarantine object with a key blocks the passes for that key. One without a key hides its object
- * from the controller's observe path.
+ * from the controller's observe path. Repeated crashes widen both to a namespace or to the whole
+ * controller.
  *
  * Ownership: a set owns its entries; a struct tt_crash borrows its strings.
  * Thread: a set belongs to one engine.
@@ -16,6 +17,8 @@
 #define TT_QUARANTINE_PLURAL     "quarantines"
 #define TT_QUARANTINE_PREFIX     "o/" TT_QUARANTINE_GROUP "/" TT_QUARANTINE_PLURAL "/"
 #define TT_QUARANTINE_PREFIX_END "o/" TT_QUARANTINE_GROUP "/" TT_QUARANTINE_PLURAL "0"
+/* The key of a crash site outside any pass or object. Its Quarantine pauses the controller. */
+#define TT_QUARANTINE_ANY_KEY "*"
 
 /* Connects the engines to the component that records their crashes. */
 struct tt_crash_guard {
@@ -35,14 +38,23 @@ struct tt_crash {
 /* Adds the creation of the Quarantine for `crash` to the pass, unless it exists. */
 int tt_quarantine_create(struct tt_pass *pass, const struct tt_crash *crash,
                          struct tt_err *err) TT_MUST_USE;
-/* Creates the controller that reports each Quarantine in a warning Event. It deletes the Quarantine
- * when the quarantined object is created, deleted or recreated, or its spec changes. */
-struct tt_controller *tt_quarantine_controller_new(void);
+/* Creates the controller that maintains the status of each Quarantine and reports it in Events.
+ * Keeps `cluster`. */
+struct tt_controller *tt_quarantine_controller_new(struct tt_cluster *cluster);
+/* Reports whether an update of a Quarantine requires loading the sets again. */
+bool tt_quarantine_has_changed(const struct tt_item *before, const struct tt_item *after);
+/* Counts the Quarantines that pause a controller in a namespace or everywhere. */
+uint64_t tt_quarantine_count_pauses(struct tt_version *version);
 
-/* The Quarantines of one controller. A zeroed struct is empty. */
+/* The effect of all Quarantines on one controller. A zeroed struct is empty, as is a NULL map. */
 struct tt_quarantine_set {
-    struct tt_map *keys;    /* work queue keys; NULL: none */
-    struct tt_map *objects; /* store keys; NULL: none */
+    bool is_paused;                    /* it neither observes, polls nor reconciles */
+    bool hides_any;                    /* some object may be hidden */
+    struct tt_map *keys;               /* blocked work queue keys */
+    struct tt_map *objects;            /* hidden store keys */
+    struct tt_map *namespaces;         /* whose keys are blocked */
+    struct tt_map *hidden_namespaces;  /* whose objects are hidden */
+    struct tt_map *delayed_namespaces; /* in which any controller is paused; "*": all */
 };
 /* Replaces the set with the Quarantines of `controller` in `version`, plus `unrecorded`, which may
  * be NULL. Logs each of them. */
@@ -55,5 +67,11 @@ bool tt_quarantine_blocks(const struct tt_quarantine_set *set,
                           const struct tt_controller *controller, struct tt_str key);
 /* Reports whether the controller must not observe the object with this store key. */
 bool tt_quarantine_hides(const struct tt_quarantine_set *set, struct tt_str object);
+/* Reports whether the controller must observe only those changes in `ns` that its needs_change
+ * accepts. */
+bool tt_quarantine_hides_namespace(const struct tt_quarantine_set *set, struct tt_str ns);
+/* Reports whether the work of `key` may be waiting for a paused controller. That time is downtime,
+ * so that no deadline deletes or rolls back anything. */
+bool tt_quarantine_delays(const struct tt_quarantine_set *set, struct tt_str key);
 
 #endif

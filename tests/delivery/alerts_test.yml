@@ -164,6 +164,7 @@ tests:
       - {series: 'tutti_reconcile_contested{job="tutti"}', values: 1x70}
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 121x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 1x70}
+      - {series: 'tutti_quarantine_pauses{job="tutti"}', values: 1x70}
       - {series: 'tutti_cluster_paused{job="tutti"}', values: 1x70}
       - {series: 'tutti_encryption_key_mismatch{job="tutti"}', values: 1x70}
       - {series: 'tutti_controllers_disabled{job="tutti"}', values: 1x70}
@@ -223,6 +224,7 @@ tests:
           - {labels: '{alertname="TuttiNoLeader"}', value: 1}
           - {labels: '{alertname="TuttiObjectContested"}', value: 1}
           - {labels: '{alertname="TuttiObjectQuarantined"}', value: 1}
+          - {labels: '{alertname="TuttiControllerPaused"}', value: 1}
           - {labels: '{alertname="TuttiObjectsNotReady"}', value: 1}
           - {labels: '{alertname="TuttiRequestsFail"}', value: 1}
           - {labels: '{alertname="TuttiServerBehind"}', value: 1}
@@ -244,6 +246,7 @@ tests:
       - {series: 'tutti_reconcile_contested{job="tutti"}', values: 0x70}
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 120x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 0x70}
+      - {series: 'tutti_quarantine_pauses{job="tutti"}', values: 0x70}
       - {series: 'tutti_cluster_paused{job="tutti"}', values: 0x70}
       - {series: 'tutti_encryption_key_mismatch{job="tutti"}', values: 0x70}
       - {series: 'tutti_controllers_disabled{job="tutti"}', values: 0x70}

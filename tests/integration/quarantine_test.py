@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Tests that an object that crashes a controller crashes only one server, and --controllers.
+"""Tests that Quarantines limit the crashes that objects can cause, and --controllers.
 
-tests/support/crash.c crashes the pass of the object default/poison.
+tests/support/crash.c crashes the passes of the objects default/poison*.
 
 Usage: quarantine_test.py [unittest arguments]
 """
@@ -57,6 +57,21 @@ class CrashingCluster(Cluster):
         self.create(name)
         wait_for(f"{name} is reconciled", lambda: self.is_reconciled(name))
 
+    def states(self):
+        statuses = [item.get("status", {}) for item in self.items(QUARANTINES)]
+        return sorted((status.get("scope", ""), status.get("phase")) for status in statuses)
+
+    def check_reconciles_in(self, namespace):
+        self.call("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}}, codes=(201, 409))
+        self.call("POST", DEPLOYMENTS.replace("default", namespace), deployment("web"),
+                  codes=(201, 409))
+        wait_for(namespace, lambda: self.items(REPLICASETS.replace("default", namespace)))
+
+    def quarantine(self, name, **spec):
+        self.call("POST", QUARANTINES, {"metadata": {"name": name}, "spec": spec}, codes=(201,))
+        wait_for("the recovery", lambda: all(
+            phase in ("Active", "Released") for _, phase in self.states()))
+
     def crash(self, mode):
         """Arms the crash and returns the server that exits, and its exit code."""
         servers = self.running()
@@ -100,35 +115,89 @@ class Quarantine(unittest.TestCase):
                     return
         self.fail("no crashing leader committed its Quarantine")
 
-    def test_next_leader_skips_reports_and_releases_the_object(self):
+    def test_many_objects_crash_two_servers_one_at_a_time(self):
         with self.after_leader_crash() as cluster:
-            name = self.check_quarantined(cluster, "SIGSEGV")
-            wait_for("the leader logs the Quarantine",
-                     lambda: "skipping a quarantined object" in cluster.leader().log())
-            wait_for("an Event", lambda: cluster.items(
-                "/api/v1/namespaces/default/events?fieldSelector=reason%3DQuarantined"))
-            with cluster.client() as client:
-                wait_for("the metric",
-                         lambda: "tutti_quarantines 1\n" in client.call("GET", "/metrics").text)
-            findings = cluster.ctl("doctor", code=2)
-            self.assertIn("deployments default/poison is quarantined", findings)
-            self.assertIn(f"delete quarantine {name}",
-                          cluster.ctl("why", "deployment", "poison", code=3))  # fmt: skip
-
-            os.remove(cluster.trigger)
+            for i in range(50):
+                cluster.create(f"poison{i}")
             cluster.call("PATCH", f"{DEPLOYMENTS}/poison", {"spec": {"minReadySeconds": 1}}, MERGE)
-            wait_for("the release", lambda: cluster.is_reconciled("poison"))
-            self.assertEqual(cluster.items(QUARANTINES), [])
+            cluster.check_reconciles_in("first")
+            wait_for("the status", lambda: cluster.states() == [("Object", "Recovering")])
+            self.assertEqual(len(cluster.running()), 2)
+            self.assertIn("skipping a quarantined object", cluster.leader().log())
+            for reason in ("Quarantined", "ControllerPaused"):
+                path = f"/api/v1/namespaces/default/events?fieldSelector=reason%3D{reason}"
+                wait_for(reason, lambda path=path: cluster.items(path))
+            with cluster.leader().client() as client:
+                metrics = client.call("GET", "/metrics").text
+            self.assertIn("tutti_quarantines 1\n", metrics)
+            self.assertIn("tutti_quarantine_pauses 1\n", metrics)
+            self.assertIn("paused in the namespace default",
+                          cluster.ctl("why", "deployment", "poison7", code=3))  # fmt: skip
 
-    def test_single_server_survives_its_restart_and_deletes_the_object(self):
+            next(server for server in cluster.servers.values() if not server.alive()).start()
+            wait_for("the second crash", lambda: len(cluster.running()) == 2, HANG_S)
+            next(server for server in cluster.servers.values() if not server.alive()).start()
+            wait_for("the escalation", lambda: cluster.states()[0][0] == "ControllerInNamespace")
+            cluster.check_reconciles_in("second")
+
+    def test_only_an_administrator_releases_the_second_crash(self):
         with CrashingCluster(1) as cluster:
             server, code = cluster.crash("o")
             self.assertEqual(code, -signal.SIGSEGV)
             server.start(wait=True)
-            self.check_quarantined(cluster, "SIGSEGV")
+            name = self.check_quarantined(cluster, "SIGSEGV")
+            self.assertIn("deployments default/poison is quarantined",
+                          cluster.ctl("doctor", code=2))  # fmt: skip
+            self.assertIn(f"delete quarantine {name}",
+                          cluster.ctl("why", "deployment", "poison", code=3))  # fmt: skip
+            os.remove(cluster.trigger)
             cluster.call("DELETE", f"{DEPLOYMENTS}/poison")
-            wait_for("the Quarantine is deleted", lambda: not cluster.items(QUARANTINES))
-            cluster.check_reconciles("later")
+            wait_for("the release", lambda: cluster.states() == [("Object", "Released")])
+
+            cluster.crash("a")
+            server.start(wait=True)
+            cluster.call("DELETE", f"{DEPLOYMENTS}/poison", codes=(200, 404))
+            cluster.create("poison")
+            cluster.create("poison2")
+            wait_for("the pause", lambda: ("ControllerInNamespace", "Active") in cluster.states())
+            cluster.check_reconciles_in("other")
+            os.remove(cluster.trigger)
+            cluster.call("DELETE", QUARANTINES)
+            cluster.check_reconciles("poison")
+
+    def test_paused_isolation_denies_all_traffic(self):
+        isolations = "/apis/network.tutti.dev/v1/namespaces/default/networkisolations"
+        with CrashingCluster(1) as cluster:
+            cluster.quarantine("q", controller="isolation", key="default/")
+            cluster.call("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies",
+                         {"metadata": {"name": "p"}, "spec": {"podSelector": {}}}, codes=(201,))
+            (isolation,) = wait_for("the isolation", lambda: cluster.items(isolations))
+            self.assertFalse(isolation.get("policies"))
+            cluster.call("DELETE", QUARANTINES)
+            wait_for("the policy", lambda: cluster.items(isolations)[0].get("policies"))
+
+    def test_paused_scheduler_still_counts_bound_pods(self):
+        def create_pod(namespace, name, **spec):
+            spec["containers"] = [{"name": "c", "image": "none"}]
+            path = f"/api/v1/namespaces/{namespace}"
+            wait_for("the account", lambda: cluster.items(f"{path}/serviceaccounts"))
+            cluster.call("POST", f"{path}/pods", {"metadata": {"name": name}, "spec": spec},
+                         codes=(201,))
+            return lambda: cluster.call("GET", f"{path}/pods/{name}")["status"].get("conditions")
+
+        with CrashingCluster(1) as cluster:
+            for name in "ab":
+                cluster.quarantine(name, controller="scheduler", object={
+                    "resource": "pods", "namespace": "default", "name": name})  # fmt: skip
+            cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n"}}, codes=(201,))
+            status = {"allocatable": {"cpu": "1", "memory": "1Gi", "pods": "1"},
+                      "conditions": [{"type": "Ready", "status": "True"}]}  # fmt: skip
+            cluster.call("PATCH", "/api/v1/nodes/n/status", {"status": status}, MERGE)
+            pending = create_pod("default", "pending")
+            create_pod("default", "bound", nodeName="n")
+            other = create_pod("kube-system", "other")
+            wait_for("the node is full", lambda: "too many pods" in str(other()))
+            self.assertFalse(pending())
 
     def test_restart_records_a_crash_that_was_not_committed(self):
         with CrashingCluster(1) as cluster:

@@ -2,8 +2,8 @@
  * contain no such code.
  *
  * A pass splits its key "NAMESPACE/NAME" and searches the name for a slash with memchr when it
- * reads the object; the work queue never does. If the key is "default/poison" and the file
- * $TT_CRASH_FILE exists, the file's first character selects the crash:
+ * reads the object; the work queue never does. If the key is "default/poison", plus at most two
+ * characters, and the file $TT_CRASH_FILE exists, the file's first character selects the crash:
  *   a  abort, as a failed assertion does
  *   s  a write to an invalid address
  *   o  a stack overflow
@@ -64,7 +64,8 @@ static void crash(void)
 void *memchr(const void *bytes, int wanted, size_t size)
 {
     const unsigned char *at = bytes;
-    if (wanted == '/' && size == sizeof NAME - 1 && memcmp(at, NAME, size) == 0) {
+    if (wanted == '/' && size >= sizeof NAME - 1 && size <= sizeof NAME + 1 &&
+        memcmp(at, NAME, sizeof NAME - 1) == 0) {
         const unsigned char *key = at - (sizeof PREFIX - 1);
         /* In a store key, the same text follows a slash. */
         if (at[-1] == '/' && memcmp(key, PREFIX, sizeof PREFIX - 1) == 0 && key[-1] != '/') {

@@ -49,7 +49,13 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Controllers skip {{ $value }} objects that crashed a server."
+          summary: "Controllers have crashed a server {{ $value }} times."
+      - alert: TuttiControllerPaused
+        expr: max by (job) (tutti_quarantine_pauses) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Controllers are paused after a crash."
       - alert: TuttiControllerStuck
         expr: max by (job, controller) (tutti_workqueue_longest_running_seconds) > 120
         for: 1m

@@ -523,13 +523,21 @@ static void check_quarantine(struct findings *findings, yyjson_val *quarantine)
     struct tt_str ns = tt_json_get_str(spec, "object.namespace");
     struct tt_str name = tt_json_get_str(spec, resource.len > 0 ? "object.name" : "key");
     resource = resource.len > 0 ? resource : TT_STR("key");
-    add_finding(
-        findings, "%.*s %.*s%s%.*s is quarantined: the %.*s controller crashed %.*s with %.*s",
-        TT_STR_ARG(resource), TT_STR_ARG(ns), ns.len > 0 ? "/" : "", TT_STR_ARG(name),
-        TT_STR_ARG(tt_json_get_str(spec, "controller")),
-        TT_STR_ARG(tt_json_get_str(spec, "server")), TT_STR_ARG(tt_json_get_str(spec, "signal")));
-    add_hint(findings,
-             "change or delete the object; to retry it unchanged: tuttictl delete quarantine %.*s",
+    struct tt_str phase = tt_json_get_str(quarantine, "status.phase");
+    struct tt_str message = tt_json_get_str(quarantine, "status.message");
+    add_finding(findings,
+                "%.*s %.*s%s%.*s %s quarantined: the %.*s controller crashed %.*s with %.*s%s%.*s",
+                TT_STR_ARG(resource), TT_STR_ARG(ns), ns.len > 0 ? "/" : "", TT_STR_ARG(name),
+                tt_str_eq_c(phase, "Released") ? "was" : "is",
+                TT_STR_ARG(tt_json_get_str(spec, "controller")),
+                TT_STR_ARG(tt_json_get_str(spec, "server")),
+                TT_STR_ARG(tt_json_get_str(spec, "signal")), message.len > 0 ? "; " : "",
+                TT_STR_ARG(message));
+    if (tt_str_eq_c(phase, "Recovering")) {
+        add_hint(findings, "start all stopped servers");
+        return;
+    }
+    add_hint(findings, "correct or delete the cause, then run: tuttictl delete quarantine %.*s",
              TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
 }
 

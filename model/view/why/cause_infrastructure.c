@@ -88,13 +88,12 @@ static void find_in_quarantine(yyjson_val *quarantine, const struct cause_lookup
 {
     struct tt_str resource = tt_json_get_str(quarantine, "spec.object.resource");
     struct tt_str name = tt_json_get_str(quarantine, "spec.object.name");
+    struct tt_str message = tt_json_get_str(quarantine, "status.message");
     (void)lookup;
-    tt_buf_printf(&cause->text,
-                  "%.*s%s%.*s crashed the %.*s controller and is not reconciled; to retry, run "
-                  "\"tuttictl delete quarantine %.*s\"",
+    tt_buf_printf(&cause->text, "%.*s%s%.*s crashed the %.*s controller%s%.*s",
                   TT_STR_ARG(resource), name.len > 0 ? "/" : "an object", TT_STR_ARG(name),
                   TT_STR_ARG(tt_json_get_str(quarantine, "spec.controller")),
-                  TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
+                  message.len > 0 ? "; " : "", TT_STR_ARG(message));
 }
 
 static void find_in_terraform_state(yyjson_val *state, const struct cause_lookup *lookup,

@@ -141,7 +141,8 @@ static bool find_quarantine(struct chain *chain, yyjson_val *object, struct tt_c
     chain->has_quarantines = true;
     yyjson_arr_foreach(chain->quarantines, i, n, quarantine)
     {
-        if (uid.len > 0 &&
+        if (uid.len > 0 && tt_json_get(quarantine, "status.pausedNamespace") == NULL &&
+            !tt_str_eq_c(tt_json_get_str(quarantine, "status.phase"), "Released") &&
             tt_str_ends(tt_json_get_str(quarantine, "spec.object.fingerprint"), uid)) {
             tt_buf_printf(&cause->text,
                           "is quarantined because it crashed the %.*s controller; change its spec, "
@@ -154,6 +155,23 @@ static bool find_quarantine(struct chain *chain, yyjson_val *object, struct tt_c
     return false;
 }
 
+/* Appends the Quarantines that pause a controller in `ns` to the description of a problem. */
+static void append_pauses(const struct chain *chain, struct tt_str ns, struct tt_cause *cause)
+{
+    yyjson_val *quarantine;
+    size_t i, n;
+    yyjson_arr_foreach(chain->quarantines, i, n, quarantine)
+    {
+        struct tt_str paused = tt_json_get_str(quarantine, "status.pausedNamespace");
+        if (tt_str_eq_c(paused, "*") || (ns.len > 0 && tt_str_eq(paused, ns))) {
+            tt_buf_printf(&cause->text, "; the %.*s controller crashed, so %.*s (quarantine/%.*s)",
+                          TT_STR_ARG(tt_json_get_str(quarantine, "spec.controller")),
+                          TT_STR_ARG(tt_json_get_str(quarantine, "status.message")),
+                          TT_STR_ARG(tt_json_get_str(quarantine, "metadata.name")));
+        }
+    }
+}
+
 static int find_cause(struct chain *chain, yyjson_val *object, const struct tt_object_id *id,
                       struct tt_cause *cause, struct tt_err *err)
 {
@@ -163,12 +181,14 @@ static int find_cause(struct chain *chain, yyjson_val *object, const struct tt_o
                                    : TT_FAIL(err, TT_ENOTFOUND, "not found%s",
                                              is_read ? ", and no Stack is about to create it" : "");
     }
-    if (find_quarantine(chain, object, cause)) {
-        return TT_OK;
+    if (!find_quarantine(chain, object, cause)) {
+        tt_cause_find(object, &chain->lookup, cause);
     }
-    tt_cause_find(object, &chain->lookup, cause);
     if (cause->text.len == 0) {
         check_owning_stack(chain, object, id, cause);
+    }
+    if (cause->text.len > 0 && chain->depth == 0) {
+        append_pauses(chain, id->ns, cause);
     }
     return TT_OK;
 }

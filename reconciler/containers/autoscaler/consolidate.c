@@ -158,17 +158,17 @@ static bool has_moved_pod(struct tt_pass *pass, const struct candidate *candidat
     return is_found;
 }
 
-static int stop_search(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int stop_unless_released(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
-    (void)ctx, (void)view, (void)err;
-    return TT_EEXISTS;
+    (void)ctx, (void)err;
+    return tt_str_eq_c(tt_view_str(view, "status.phase"), "Released") ? TT_OK : TT_EEXISTS;
 }
 
 static bool has_quarantines(struct tt_pass *pass)
 {
     const struct tt_object_ref all = {.group = TT_STR(NODE_POOL_GROUP),
                                       .resource = TT_STR("quarantines")};
-    return tt_pass_each(pass, &all, stop_search, NULL, NULL) != TT_OK;
+    return tt_pass_each(pass, &all, stop_unless_released, NULL, NULL) != TT_OK;
 }
 
 /* Continues to match the inter-pod terms of the pods. Returns whether that is complete. */

@@ -711,6 +711,15 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
     }
 }
 
+/* Accepts everything but pending pods. A node would look empty without its bound pods. */
+static bool needs_change(const struct tt_change *change, const struct tt_object_ref *ref,
+                         struct tt_observer *observer)
+{
+    const struct tt_item *item = change->item != NULL ? change->item : change->prev;
+    return ref->group.len > 0 || !tt_str_eq_c(ref->resource, "pods") ||
+           tt_observe_node(observer, item, NULL).len > 0;
+}
+
 static void reset_schedule(struct tt_controller *base)
 {
     struct scheduler *self = TT_CONTAINER_OF(base, struct scheduler, base);
@@ -736,6 +745,7 @@ static const struct tt_controller declaration = {
     .always_key = RESERVATIONS_KEY,
     .observe = observe_schedule,
     .reconcile = reconcile_schedule,
+    .needs_change = needs_change,
     .is_cpu_exempt = true, /* it charges namespaces for their pods itself */
     .reset = reset_schedule,
     .free = free_schedule,

@@ -222,12 +222,16 @@ static void objects_from_before_leadership_are_reconciled(void **state)
     assert_true(wait_for_copy(f, "early", "x"));
 }
 
+/* Stores a Quarantine as a version without scopes leaves it. */
 static void put_quarantine(struct fixture *f, const char *name, const char *spec)
 {
     char key[KEY_SIZE];
     char json[JSON_SIZE];
     (void)snprintf(key, sizeof key, TT_QUARANTINE_PREFIX "/%s", name);
-    (void)snprintf(json, sizeof json, "{\"metadata\":{\"name\":\"%s\"},\"spec\":{%s}}", name, spec);
+    (void)snprintf(json, sizeof json,
+                   "{\"metadata\":{\"name\":\"%s\"},\"spec\":{%s},"
+                   "\"status\":{\"lastReportTime\":\"2027-01-01T00:00:00Z\"}}",
+                   name, spec);
     put_json(f, key, json);
 }
 

@@ -1,12 +1,28 @@
-/* Tests which edits release a quarantined object that has no generation, and its Events. */
+/* Tests the scopes and phases of Quarantines, which edits release an object, and the Events. */
 #include "reconciler/engine/quarantine.h"
 
 #include "tests/unit/reconciler/settle.h"
 
+static uint32_t voter_count, healthy_count;
+
+static void get_status(struct tt_cluster *cluster, struct tt_cluster_status *ret_status)
+{
+    (void)cluster;
+    ret_status->member_count = voter_count;
+    for (uint32_t i = 0; i < voter_count; i++) {
+        ret_status->members[i] =
+            (struct tt_member){.role = TT_ROLE_VOTER,
+                               .reachable = true,
+                               .last_index = i < healthy_count ? UINT64_MAX : 0};
+    }
+}
+
 static int setup(void **state)
 {
     struct world *world = *state = world_new();
-    world_add(world, tt_quarantine_controller_new());
+    static struct tt_cluster cluster = {.status = get_status};
+    voter_count = healthy_count = 1;
+    world_add(world, tt_quarantine_controller_new(&cluster));
     return 0;
 }
 
@@ -16,26 +32,44 @@ static int teardown(void **state)
     return 0;
 }
 
-static void crash_on(struct world *world, const char *key)
+static void crash_in(struct world *world, const char *controller, const char *key,
+                     const char *object)
 {
     const struct tt_crash crash = {
-        .site = {.controller = "gc", .object = tt_str_c(key)}, .server = "s1", .signal = "SIGABRT"};
+        .site = {controller, tt_str_c(key), tt_str_c(object), world->index},
+        .server = "s1",
+        .signal = "SIGABRT"};
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_quarantine_create(pass, &crash, NULL), TT_OK);
     world_commit(world, pass);
     world_run(world);
 }
 
-/* Applies `edit` to the object, lets the controller poll, and returns the number of Quarantines. */
-static uint64_t count_after(struct world *world, struct tt_object_ref ref,
-                            void (*edit)(struct tt_object *object))
+static void crash_on(struct world *world, const char *object)
+{
+    crash_in(world, "gc", "", object);
+}
+
+static bool is_blocked(struct world *world, const char *name, const char *key)
+{
+    const struct tt_controller controller = {.name = name,
+                                             .needs_all_objects = strcmp(name, "gc") == 0};
+    struct tt_quarantine_set set = {0};
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    tt_quarantine_set_load(&set, &controller, version, NULL);
+    bool blocks = tt_quarantine_blocks(&set, &controller, tt_str_c(key));
+    tt_quarantine_set_fini(&set);
+    return blocks;
+}
+
+/* Applies `edit` to the object, lets the controller poll, and reports whether gc is blocked. */
+static bool is_blocked_after(struct world *world, struct tt_object_ref ref,
+                             void (*edit)(struct tt_object *object))
 {
     world_edit(world, ref, edit);
     world->now_ms += WORLD_SOON_MS;
     world_run(world);
-    TT_AUTO(tt_version) version = tt_store_version(world->store);
-    return tt_version_count_range(version, TT_STR(TT_QUARANTINE_PREFIX),
-                                  TT_STR(TT_QUARANTINE_PREFIX_END));
+    return is_blocked(world, "gc", "any");
 }
 
 static void annotate(struct tt_object *object)
@@ -61,8 +95,8 @@ static void only_a_change_of_content_releases_a_config_map(void **state)
     world_create(world, "v1", "ConfigMap", "shop",
                  "{\"metadata\":{\"name\":\"a\"},\"data\":{\"a\":\"bad\"}}");
     crash_on(world, "o/core/configmaps/shop/a");
-    assert_int_equal(count_after(world, ref, annotate), 1);
-    assert_int_equal(count_after(world, ref, correct), 0);
+    assert_true(is_blocked_after(world, ref, annotate));
+    assert_false(is_blocked_after(world, ref, correct));
 }
 
 static void renewal_does_not_release_a_lease(void **state)
@@ -72,7 +106,7 @@ static void renewal_does_not_release_a_lease(void **state)
     world_create(world, "coordination.k8s.io/v1", "Lease", "shop",
                  "{\"metadata\":{\"name\":\"a\"},\"spec\":{}}");
     crash_on(world, "o/coordination.k8s.io/leases/shop/a");
-    assert_int_equal(count_after(world, ref, renew), 1);
+    assert_true(is_blocked_after(world, ref, renew));
 }
 
 static void the_first_event_is_repeated_once(void **state)
@@ -88,11 +122,58 @@ static void the_first_event_is_repeated_once(void **state)
     }
 }
 
+static void crashes_in_a_namespace_widen_the_scope(void **state)
+{
+    struct world *world = *state;
+    crash_in(world, "job", "shop/a", "");
+    assert_false(is_blocked(world, "job", "shop/z"));
+    crash_in(world, "job", "shop/b", "");
+    assert_true(is_blocked(world, "job", "shop/z"));
+    assert_false(is_blocked(world, "stack", "shop/z"));
+    crash_in(world, "cronjob", "shop/a", "");
+    assert_true(is_blocked(world, "stack", "shop/z"));
+    assert_false(is_blocked(world, "job", "other/z"));
+    assert_false(is_blocked(world, "isolation", "shop/") ||
+                 is_blocked(world, "namespace", "shop/"));
+}
+
+static void misattributed_crashes_pause_only_their_controller(void **state)
+{
+    struct world *world = *state;
+    const char *const keys[] = {"a/1", "a/2", "a/3", "b/1", "c/1"};
+    for (size_t i = 0; i < 5; i++) {
+        assert_false(is_blocked(world, "scheduler", "0"));
+        crash_in(world, "scheduler", keys[i], "");
+    }
+    assert_true(is_blocked(world, "scheduler", "0"));
+    assert_false(is_blocked(world, "job", "a/z"));
+    crash_in(world, "topic", TT_QUARANTINE_ANY_KEY, "");
+    assert_true(is_blocked(world, "topic", "a/z"));
+}
+
+static void more_is_paused_until_the_quorum_can_survive_a_crash(void **state)
+{
+    struct world *world = *state;
+    voter_count = 5;
+    crash_in(world, "job", "shop/a", "");
+    crash_in(world, "scheduler", "other/a", "");
+    for (healthy_count = 3; healthy_count <= 4; healthy_count++) {
+        world->now_ms += 60000;
+        world_run(world);
+        assert_int_equal(is_blocked(world, "stack", "shop/z"), healthy_count == 3);
+        assert_int_equal(is_blocked(world, "scheduler", "0"), healthy_count == 3);
+        assert_false(is_blocked(world, "job", "other/z"));
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(only_a_change_of_content_releases_a_config_map),
+        T(crashes_in_a_namespace_widen_the_scope),
+        T(misattributed_crashes_pause_only_their_controller),
+        T(more_is_paused_until_the_quorum_can_survive_a_crash),
         T(the_first_event_is_repeated_once),
         T(renewal_does_not_release_a_lease),
     };
