@@ -351,16 +351,16 @@ static bool has_recovered(struct quarantine_controller *self, const struct tt_pa
 {
     struct tt_cluster_status status;
     size_t voters = 0, healthy = 0;
+    self->cluster->status(self->cluster, &status);
     if (self->first_check_index == 0) {
         self->first_check_ms = pass->monotonic_ms;
-        self->first_check_index = tt_version_index(pass->version);
+        self->first_check_index = status.commit_index;
     }
-    self->cluster->status(self->cluster, &status);
     for (size_t i = 0; i < status.member_count; i++) {
         const struct tt_member *member = &status.members[i];
         if (member->role == TT_ROLE_VOTER) {
             voters++;
-            /* A crashed server counts as reachable for a while, but its log does not grow. */
+            /* A crashed server counts as reachable for a while, but acknowledges nothing. */
             healthy += member->reachable && member->last_index >= self->first_check_index;
         }
     }
