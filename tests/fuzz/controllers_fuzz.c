@@ -8,6 +8,7 @@
  * steps can use its kinds. A GitRepository fetches commits that contain the input's manifests.
  * An item {"controller": NAME, "result": {...}} is the result of that controller's effects.
  * Some inputs also run the readers of readers.h, before a controller can correct a change.
+ * In some runs, passes have so little memory that an allocation fails at a random point.
  * Controllers and readers may return errors, but must not crash. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,8 +36,9 @@ enum {
     WRITES_MAX = 16, /* per pass, so that a large `replicas` stays cheap */
     WORDS_MAX = 4096,
     DEPTH_MAX = 12,
-    READER_RUNS = 4,  /* one run in this many has readers, which double its cost */
-    REPORT_STEPS = 8, /* between reports */
+    READER_RUNS = 4,     /* one run in this many has readers, which double its cost */
+    LOW_MEMORY_RUNS = 3, /* one run in this many exhausts the arenas of passes */
+    REPORT_STEPS = 8,    /* between reports */
 };
 
 struct fuzz {
@@ -47,6 +49,7 @@ struct fuzz {
     size_t word_count;
     yyjson_val *manifests;                      /* the input */
     struct server_state_metrics *state_metrics; /* NULL in a run without readers */
+    bool has_low_memory;
     bool is_dense; /* generated objects have most of their optional fields */
 };
 
@@ -557,6 +560,10 @@ static bool run_pass(struct fuzz *fuzz, size_t i)
         return false;
     }
     struct tt_pass *pass = world_pass_for(world, i, key);
+    if (fuzz->has_low_memory && below(fuzz, 2) == 0) {
+        tt_arena_free(pass->arena);
+        pass->arena = tt_arena_new(4 << 10, below(fuzz, (size_t)2048 << below(fuzz, 8)));
+    }
     int r = tt_controller_reconcile(world->controllers[i], pass, key, &err);
     uint64_t delay_ms = r == TT_OK ? pass->requeue_after_ms : 1;
     TT_IGNORE(delay_ms == 0 ||
@@ -672,6 +679,7 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
                                             .clock = &world->clock};
     fuzz->state_metrics =
         below(fuzz, READER_RUNS) == 0 ? server_state_metrics_new(&config, false) : NULL;
+    fuzz->has_low_memory = below(fuzz, LOW_MEMORY_RUNS) == 0;
     add_controllers(world, &env);
     coverage_start(world);
     world_create_in(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"default\"}}");

@@ -120,7 +120,10 @@ static int reconcile_api_service(struct tt_controller *base, struct tt_pass *pas
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = TT_STR(API_NS)};
     struct tt_cluster_status *status = tt_arena_alloc(pass->arena, sizeof *status);
     struct tt_view ns;
-    TT_ASSERT(tt_str_eq_c(key, API_KEY) && status != NULL);
+    TT_ASSERT(tt_str_eq_c(key, API_KEY));
+    if (status == NULL) {
+        return TT_TOO_LARGE(err, "the cluster status");
+    }
     pass->requeue_after_ms = POLL_MS;
     int r = tt_pass_get(pass, &ref, &ns, err);
     if (r != TT_OK || ns.item == NULL) {

@@ -667,7 +667,9 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct tt_object_ref ref = {.group = TT_STR(TT_STACK_GROUP),
                                 .resource = TT_STR(TT_STACK_PLURAL)};
-    TT_ASSERT(stack != NULL); /* fits in a fresh arena */
+    if (stack == NULL) {
+        return TT_TOO_LARGE(err, "the Stack");
+    }
     *stack = (struct stack_pass){
         .pass = pass, .key = key, .caches = controller->caches, .rbac = &controller->rbac};
     /* Annotations and owner references can name anything. The pass of a missing Stack removes the
