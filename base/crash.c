@@ -3,15 +3,19 @@
 #include "base/crash.h"
 
 #include <signal.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
 
 enum { SIGNAL_STACK_SIZE = 64 << 10 };
+enum { TICK_S = 10, TICKS_MAX = 30 }; /* the slowest passes take seconds (ADR 0690) */
 
 _Thread_local struct tt_crash_site tt_crash_current_site;
 static _Thread_local struct tt_crash_handler *thread_handler;
 static _Thread_local void *signal_stack; /* owned; NULL if a sanitizer provides one */
+static _Thread_local timer_t cpu_timer;
+static _Thread_local bool has_cpu_timer;
 
 static void on_signal(int number, siginfo_t *info, void *context)
 {
@@ -22,6 +26,35 @@ static void on_signal(int number, siginfo_t *info, void *context)
     }
     (void)signal(number, SIG_DFL);
     (void)raise(number); /* delivered when this function returns */
+}
+
+static void on_tick(int number)
+{
+    struct tt_crash_site *site = &tt_crash_current_site;
+    (void)number;
+    if (thread_handler != NULL && site->controller != NULL && ++site->tick_count > TICKS_MAX) {
+        thread_handler->crashed(thread_handler, site, SIGXCPU);
+        (void)signal(SIGXCPU, SIG_DFL);
+        (void)raise(SIGXCPU);
+    }
+}
+
+/* Calls on_tick on this thread after every TICK_S of its CPU time. */
+static void start_cpu_timer(void)
+{
+    const struct sigaction action = {.sa_handler = on_tick, .sa_flags = SA_RESTART | SA_ONSTACK};
+    const struct itimerspec period = {.it_interval.tv_sec = TICK_S, .it_value.tv_sec = TICK_S};
+    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGVTALRM};
+#ifdef sigev_notify_thread_id
+    event.sigev_notify_thread_id = gettid();
+#else
+    event._sigev_un._tid = gettid();
+#endif
+    (void)sigaction(SIGVTALRM, &action, NULL); /* cannot fail for this signal */
+    has_cpu_timer = timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &cpu_timer) == 0;
+    if (has_cpu_timer) {
+        (void)timer_settime(cpu_timer, 0, &period, NULL); /* the arguments are valid */
+    }
 }
 
 void tt_crash_thread_start(struct tt_crash_handler *handler)
@@ -46,11 +79,16 @@ void tt_crash_thread_start(struct tt_crash_handler *handler)
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         (void)sigaction(numbers[i], &action, NULL); /* cannot fail for these signals */
     }
+    start_cpu_timer();
 }
 
 void tt_crash_thread_stop(void)
 {
     thread_handler = NULL;
+    if (has_cpu_timer) {
+        (void)timer_delete(cpu_timer); /* it exists */
+        has_cpu_timer = false;
+    }
     if (signal_stack != NULL) {
         (void)sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL);
         tt_free(TT_TAKE(signal_stack));

@@ -1,7 +1,8 @@
 /* Attributes a crash to the work that a thread was doing. A thread that calls tt_crash_thread_start
  * describes its current work in its tt_crash_site. If it then fails an assertion, faults or
  * overflows its stack, its handler runs before the signal terminates the process. Signals that
- * another process sends do not run the handler.
+ * another process sends do not run the handler. A thread that spends five minutes of CPU time
+ * at one site is assumed to be in an infinite loop, and crashes with SIGXCPU.
  *
  * Ownership: a site borrows its strings until they are replaced.
  * Thread: each thread has its own site; the handler runs on the crashed thread.
@@ -18,6 +19,7 @@ struct tt_crash_site {
     struct tt_str key;      /* the work queue key that is being reconciled, or "" */
     struct tt_str object;   /* the store key of the object that is being processed, or "" */
     uint64_t revision;      /* of the store version that the work reads */
+    unsigned tick_count;    /* private; ticks of the CPU timer at this site */
 };
 
 struct tt_crash_handler {

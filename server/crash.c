@@ -59,6 +59,8 @@ static const char *signal_name(int number)
         return "SIGBUS";
     case SIGFPE:
         return "SIGFPE";
+    case SIGXCPU:
+        return "SIGXCPU";
     case SIGILL:
         return "SIGILL";
     default:

@@ -57,6 +57,12 @@ class CrashingCluster(Cluster):
         self.create(name)
         wait_for(f"{name} is reconciled", lambda: self.is_reconciled(name))
 
+    def restart_crashed(self):
+        for server in self.servers.values():
+            if not server.alive():
+                server.process = None
+                server.start()
+
     def states(self):
         statuses = [item.get("status", {}) for item in self.items(QUARANTINES)]
         return sorted((status.get("scope", ""), status.get("phase")) for status in statuses)
@@ -134,9 +140,9 @@ class Quarantine(unittest.TestCase):
             self.assertIn("paused in the namespace default",
                           cluster.ctl("why", "deployment", "poison7", code=3))  # fmt: skip
 
-            next(server for server in cluster.servers.values() if not server.alive()).start()
+            cluster.restart_crashed()
             wait_for("the second crash", lambda: len(cluster.running()) == 2, HANG_S)
-            next(server for server in cluster.servers.values() if not server.alive()).start()
+            cluster.restart_crashed()
             wait_for("the escalation", lambda: cluster.states()[0][0] == "ControllerInNamespace")
             cluster.check_reconciles_in("second")
 
@@ -164,6 +170,13 @@ class Quarantine(unittest.TestCase):
             os.remove(cluster.trigger)
             cluster.call("DELETE", QUARANTINES)
             cluster.check_reconciles("poison")
+
+    def test_an_infinite_loop_is_a_crash(self):
+        with CrashingCluster(1) as cluster:
+            server, code = cluster.crash("l")
+            self.assertEqual(code, -signal.SIGXCPU)
+            server.start(wait=True)
+            self.check_quarantined(cluster, "SIGXCPU")
 
     def test_paused_isolation_denies_all_traffic(self):
         isolations = "/apis/network.tutti.dev/v1/namespaces/default/networkisolations"

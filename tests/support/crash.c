@@ -8,21 +8,33 @@
  *   s  a write to an invalid address
  *   o  a stack overflow
  *   k  abort, and then SIGKILL as soon as the signal handler has closed its file
+ *   l  an infinite loop, during which the thread's CPU timer ticks every millisecond
  *   h  no crash: the thread deletes the file and hangs
  * The compliance scan crashes in the same way when a policy evaluates "poison".contains("!").
  */
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #define PREFIX "default/"
 #define NAME   "poison"
 
 static _Thread_local bool kills_on_close;
+static _Thread_local timer_t last_timer;
+
+int timer_settime(timer_t timer, int flags, const struct itimerspec *value, struct itimerspec *old)
+{
+    int (*next)(timer_t, int, const struct itimerspec *, struct itimerspec *);
+    *(void **)&next = dlsym(RTLD_NEXT, "timer_settime");
+    last_timer = timer;
+    return next(timer, flags, value, old);
+}
 
 static size_t recurse(volatile char *caller, size_t depth)
 {
@@ -49,6 +61,10 @@ static void crash(void)
         (void)unlink(path);
         for (;;) {
             (void)pause();
+        }
+    } else if (mode == 'l') {
+        (void)timer_settime(last_timer, 0, &(struct itimerspec){{0, 1000000}, {0, 1000000}}, NULL);
+        for (;;) {
         }
     } else if (mode == 's') {
         volatile char *volatile invalid = NULL;

@@ -8,6 +8,7 @@ static uint32_t voter_count, healthy_count;
 static void get_status(struct tt_cluster *cluster, struct tt_cluster_status *ret_status)
 {
     (void)cluster;
+    ret_status->commit_index = 7;
     ret_status->member_count = voter_count;
     for (uint32_t i = 0; i < voter_count; i++) {
         ret_status->members[i] =
@@ -36,7 +37,7 @@ static void crash_in(struct world *world, const char *controller, const char *ke
                      const char *object)
 {
     const struct tt_crash crash = {
-        .site = {controller, tt_str_c(key), tt_str_c(object), world->index},
+        .site = {controller, tt_str_c(key), tt_str_c(object), world->index, 0},
         .server = "s1",
         .signal = "SIGABRT"};
     struct tt_pass *pass = world_pass(world);
