@@ -377,3 +377,12 @@ int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str pr
     }
     return 0;
 }
+
+char *child_name(struct tt_arena *arena, const struct tt_view *owner, struct tt_str suffix,
+                 size_t size_max)
+{
+    TT_ASSERT(suffix.len + 1 < size_max);
+    struct tt_str prefix = tt_str_head(owner->ref.name, size_max - suffix.len - 1);
+    prefix.len -= tt_str_ends(prefix, TT_STR(".")); /* a hyphen cannot follow a dot */
+    return tt_arena_printf(arena, "%.*s-%.*s", TT_STR_ARG(prefix), TT_STR_ARG(suffix));
+}

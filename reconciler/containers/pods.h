@@ -81,5 +81,10 @@ int64_t pod_port(const struct tt_view *pod, struct tt_str name, struct tt_str pr
  * `up` is true and down otherwise. Returns `fallback` if the value is absent, invalid or a
  * percentage outside 0 to 100. */
 int64_t int_or_percent(yyjson_val *value, int64_t whole, bool up, int64_t fallback);
+enum { CHILD_NAME_SIZE_MAX = 253 };
+/* Returns "<owner's name>-<suffix>" in the arena, or NULL if that is full. Truncates the owner's
+ * name so that the result has at most `size_max` characters. */
+char *child_name(struct tt_arena *arena, const struct tt_view *owner, struct tt_str suffix,
+                 size_t size_max);
 
 #endif

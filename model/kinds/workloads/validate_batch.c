@@ -1,6 +1,7 @@
 /* Defaulting and validation of Jobs and CronJobs. Source: Kubernetes 1.32. */
 #include "base/cron.h"
 #include "model/kinds/workloads/hooks.h"
+#include "model/schema/format.h"
 #include "model/schema/validation.h"
 
 enum { BACKOFF_DEFAULT = 6, INDEXES_MAX = 100000, SUCCESS_RULES_MAX = 20 };
@@ -163,6 +164,33 @@ static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
     rule_selects_template(ctx, spec, path);
 }
 
+/* Checks that the name of a new Job is valid in the labels and host names of its pods. */
+static void check_job_name(struct rule_check *ctx, yyjson_mut_val *spec)
+{
+    enum { JOB_NAME_MAX = 63 };
+    const struct tt_field_path metadata = {.name = TT_STR("metadata")};
+    struct tt_str name = tt_str_head(tt_json_mut_get_str(ctx->root, "metadata.name"), 128);
+    int64_t completions = tt_json_mut_get_i64(spec, "completions", 0);
+    if (ctx->old != NULL || name.len == 0) {
+        return;
+    }
+    if (name.len > JOB_NAME_MAX &&
+        !yyjson_mut_is_true(yyjson_mut_obj_get(spec, "manualSelector"))) {
+        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "name",
+                   "Invalid value: \"%.*s\": must be no more than %d characters", TT_STR_ARG(name),
+                   (int)JOB_NAME_MAX);
+    } else if (completions > 0 &&
+               tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed")) {
+        const char *host =
+            tt_arena_printf(ctx->arena, "%.*s-%lld", TT_STR_ARG(name), (long long)completions - 1);
+        if (host != NULL && format_dns1123_label(tt_str_c(host)) != NULL) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "name",
+                       "Invalid value: \"%.*s\": the pod's host name %s would not be a DNS label",
+                       TT_STR_ARG(name), host);
+        }
+    }
+}
+
 static void validate_job(struct rule_check *ctx, yyjson_mut_val *val,
                          const struct tt_field_path *path)
 {
@@ -173,6 +201,7 @@ static void validate_job(struct rule_check *ctx, yyjson_mut_val *val,
     check_success_policy(ctx, spec, &here);
     check_failure_policy(ctx, spec, &here);
     check_selector(ctx, spec, &here);
+    check_job_name(ctx, spec);
     if (yyjson_mut_obj_get(spec, "podFailurePolicy") != NULL &&
         !tt_str_eq_c(tt_json_mut_get_str(spec, "template.spec.restartPolicy"), "Never")) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "podFailurePolicy",

@@ -236,8 +236,7 @@ static yyjson_mut_val *new_set(struct deployment_pass *rec, yyjson_mut_doc *doc,
                                int64_t replicas)
 {
     const struct tt_view *deployment = &rec->deployment;
-    char *name = tt_arena_printf(rec->pass->arena, "%.*s-%.*s", TT_STR_ARG(deployment->ref.name),
-                                 TT_STR_ARG(hash));
+    char *name = child_name(rec->pass->arena, deployment, hash, CHILD_NAME_SIZE_MAX);
     yyjson_mut_val *template = tt_json_copy(doc, yyjson_mut_doc_get_root(rec->template_doc));
     yyjson_mut_val *selector =
         yyjson_val_mut_copy(doc, tt_json_get(deployment->root, "spec.selector"));
@@ -299,7 +298,7 @@ static int name_is_taken(struct deployment_pass *rec, bool *ret_taken, struct tt
     char hash[HASH_SIZE];
     template_hash(rec, hash);
     char *name =
-        tt_arena_printf(rec->pass->arena, "%.*s-%s", TT_STR_ARG(rec->deployment.ref.name), hash);
+        child_name(rec->pass->arena, &rec->deployment, tt_str_c(hash), CHILD_NAME_SIZE_MAX);
     if (name == NULL) {
         return TT_TOO_LARGE(err, "the new ReplicaSet");
     }

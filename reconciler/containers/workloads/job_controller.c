@@ -396,8 +396,11 @@ static int create_pod(struct job_pass *rec, struct tt_err *err)
     }
     if (rec->is_indexed) {
         indexes_add(&rec->busy, index);
-        prefix =
-            tt_arena_printf(rec->pass->arena, "%.*s-%zu-", TT_STR_ARG(rec->job.ref.name), index);
+        enum { GENERATE_NAME_SIZE_MAX = 58 }; /* the API would truncate the index */
+        const char *suffix = tt_arena_printf(rec->pass->arena, "%zu-", index);
+        prefix = suffix != NULL ? child_name(rec->pass->arena, &rec->job, tt_str_c(suffix),
+                                             GENERATE_NAME_SIZE_MAX)
+                                : NULL;
     }
     if (pod == NULL || prefix == NULL ||
         !tt_json_set_str(pod, yyjson_mut_doc_get_root(pod), "metadata.generateName",

@@ -23,6 +23,16 @@ static struct tt_str copy_str(struct tt_pass *pass, struct tt_str text)
     return copy != NULL ? tt_str(copy, text.len) : TT_STR("");
 }
 
+/* Returns the longest name of a revision. The pods of a StatefulSet have that name in a label. */
+static size_t name_size_max(const struct tt_view *owner)
+{
+    enum { LABEL_VALUE_SIZE_MAX = 63 };
+    if (tt_str_eq_c(owner->ref.resource, "statefulsets")) {
+        return LABEL_VALUE_SIZE_MAX;
+    }
+    return CHILD_NAME_SIZE_MAX;
+}
+
 /* Hashes the template in the alphabet of generated names. The owner's resource is included, because
  * a DaemonSet and a StatefulSet may share a name and template. */
 static struct tt_str hash_of(const struct history *history)
@@ -30,6 +40,9 @@ static struct tt_str hash_of(const struct history *history)
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     char out[HASH_SIZE];
     uint64_t hash = tt_str_hash(history->data) ^ tt_str_hash(history->owner->ref.resource);
+    if (history->owner->ref.name.len + 1 + HASH_SIZE > name_size_max(history->owner)) {
+        hash ^= tt_str_hash(history->owner->ref.name); /* truncated names can be equal */
+    }
     for (size_t i = 0; i < HASH_SIZE; i++) {
         out[i] = alphabet[hash % (sizeof alphabet - 1)];
         hash /= sizeof alphabet - 1;
@@ -167,8 +180,7 @@ static int create(struct history *history, int64_t number, struct tt_err *err)
     struct tt_pass *pass = history->pass;
     const struct tt_view *owner = history->owner;
     struct tt_str hash = history->orphan_hash.len > 0 ? history->orphan_hash : hash_of(history);
-    char *name =
-        tt_arena_printf(pass->arena, "%.*s-%.*s", TT_STR_ARG(owner->ref.name), TT_STR_ARG(hash));
+    char *name = child_name(pass->arena, owner, hash, name_size_max(owner));
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     yyjson_mut_val *reference = owner_reference(doc, owner, tt_pass_kind(pass, &owner->ref));
     yyjson_mut_val *root = TT_JSON_BUILD(
