@@ -276,10 +276,15 @@ void sync_resize_pod(struct sync_pod *sp)
 
 enum { GATE_TIMEOUT_MS = 5000 }; /* a leader of an earlier release never removes the gate */
 
+static struct tt_str gate_of(const struct pod *pod)
+{
+    yyjson_val *annotations = pod != NULL ? tt_json_get(pod->root, "metadata.annotations") : NULL;
+    return tt_json_str_of(yyjson_obj_get(annotations, TT_ALLOCATION_GATE_ANNOTATION));
+}
+
 static bool has_gate(const struct pod *pod)
 {
-    return pod != NULL && yyjson_obj_get(tt_json_get(pod->root, "metadata.annotations"),
-                                         TT_ALLOCATION_GATE_ANNOTATION) != NULL;
+    return gate_of(pod).len > 0;
 }
 
 static bool is_resized(const struct pod *pod, const struct pod *old)
@@ -304,9 +309,27 @@ bool sync_awaits_gate(const struct sync_pod *sp)
            sync_observed(sp->sync, sp).sandbox_count == 0;
 }
 
+/* Lets a gated pod end without allocating its requests, which the scheduler does not count. */
+static void end_gated_pod(struct sync_pod *sp)
+{
+    sp->is_admitted = true;
+    if (!sp->pod->is_finished) {
+        (void)snprintf(sp->rejected_message, sizeof sp->rejected_message,
+                       "Pod was deleted before the scheduler approved its requests");
+        sync_reject(sp, "AllocationGated");
+    }
+    sync_requeue(sp, 0);
+}
+
 void sync_open_gate(struct sync_pod *sp)
 {
     if (sp->gate_expiry_ms == 0) {
+        return;
+    }
+    if (has_gate(sp->pod) && !tt_str_eq_c(gate_of(sp->pod), TT_GATE_EXPIRING)) {
+        if (sync_awaits_gate(sp) && (sp->pod->is_deleting || sp->pod->is_finished)) {
+            end_gated_pod(sp);
+        }
         return;
     }
     uint64_t now_ms = sync_mono_ms(sp->sync);

@@ -28,7 +28,6 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create = tt_job_controller_new},
     {TT_ENGINE_MAIN, .create = tt_cronjob_controller_new},
     {TT_ENGINE_MAIN, .create = create_scheduler},
-    {TT_ENGINE_MAIN, .create = allocation_gate_controller_new},
     {TT_ENGINE_MAIN, .create = tt_volume_controller_new},
     {TT_ENGINE_MAIN, .create = tt_ephemeral_controller_new},
     {TT_ENGINE_MAIN, .create = tt_default_class_controller_new},

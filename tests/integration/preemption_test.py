@@ -33,6 +33,7 @@ class PreemptionTest(unittest.TestCase):
         )
         cpu = wait_for("the Node", lambda: cls.status("/api/v1/nodes/n1", "allocatable"))["cpu"]
         millicores = int(cpu[:-1]) if cpu.endswith("m") else int(cpu) * 1000
+        cls.whole = {"requests": {"cpu": cpu}}
         cls.large = {"requests": {"cpu": f"{millicores * 2 // 3}m"}}
 
     @classmethod
@@ -116,6 +117,41 @@ class PreemptionTest(unittest.TestCase):
             container = {"name": "main", "resources": {"requests": {"cpu": cpu}}}
             patch = {"spec": {"containers": [container]}}
             self.assertEqual(is_gated("PATCH", TENANT + "/gated/resize", patch, strategic), grows)
+
+    def test_headroom(self):
+        def set_default_quota(value):
+            patch = {"metadata": {"annotations": {"tutti.dev/default-quota": value}}}
+            self.cluster.call("PATCH", namespace, patch, MERGE)
+
+        def wait_event(text):
+            wait_for(text, lambda: text in self.api.call("GET", namespace + "/events").text)
+
+        def allocated():
+            return self.status(TENANT + "/small", "containerStatuses")[0]["allocatedResources"]
+
+        namespace = os.path.dirname(TENANT)
+        spec = {"taints": [{"key": "a", "effect": "NoSchedule"}]}  # the node only raises the quota
+        self.post("/api/v1/nodes", {"metadata": {"name": "tainted"}, "spec": spec})
+        status = {"status": {"allocatable": {"cpu": "9999"}}}
+        self.cluster.call("PATCH", "/api/v1/nodes/tainted/status", status, MERGE)
+        set_default_quota("enabled")
+        quota = namespace + "/resourcequotas/tutti-default"
+        wait_for("the quota", lambda: self.status(quota, "used"))
+        self.start(self.manifest("small", {"requests": {"cpu": "5m"}}))
+        self.post(TENANT, self.manifest("whole", self.whole))
+        patch = {"spec": {"containers": [{"name": "main", "resources": self.whole}]}}
+        strategic = {"Content-Type": "application/strategic-merge-patch+json"}
+        self.cluster.call("PATCH", TENANT + "/small/resize", patch, strategic)
+        wait_event("The pod is waiting")
+        wait_event("The resize is waiting")
+        self.post(PROD, self.manifest("other", nodeName=""))
+        wait_for("the other pod", lambda: self.status(PROD + "/other") == "Running")
+        self.cluster.call("DELETE", TENANT + "/whole")
+        wait_for("the deletion", lambda: self.status(TENANT + "/whole") is None)
+        self.cluster.call("DELETE", PROD + "/other?gracePeriodSeconds=0")
+        self.assertEqual(allocated(), {"cpu": "5m"})
+        set_default_quota("disabled")
+        wait_for("the resize", lambda: allocated() != {"cpu": "5m"})
 
     def test_continual_updates(self):
         def update(client, i):

@@ -52,7 +52,7 @@ bool simulation_place(struct sched_cache *cache, const struct movable *pod,
         topology = topology_new(cache, &pod->view, &info->counted);
         topology_count(topology);
     }
-    const struct demand demand = {&pod->view, &info->requests, TT_STR(""), info, topology};
+    const struct demand demand = {&pod->view, &info->requests, TT_STR(""), info, topology, NULL};
     for (size_t i = 0; info->node == NULL && i < count; i++) {
         struct node_info *node = nodes[i];
         if (resources_check(&node->allocatable, &node->requested, &info->requests, &extra) ==

@@ -257,6 +257,9 @@ bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
     const struct node_pool *pool = samples->pool;
     struct tenant *tenant = tenant_of(growth, pod->ns);
     int64_t share = share_of(pool, added);
+    if (pod->lacks_headroom && pod->node->capacity.of[BASIC_CPU] > 0) {
+        return false; /* the headroom already includes the new node */
+    }
     if (pool->size + added < share || tenant->is_trusted || tt_str_eq(pod->ns, pool->view.ref.ns)) {
         return true;
     }

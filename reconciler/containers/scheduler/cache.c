@@ -6,12 +6,14 @@
 
 #include "base/log.h"
 #include "base/map.h"
-#include "model/kinds/core/pod_slots.h"
 #include "model/kinds/workloads/node_pressure.h"
 #include "model/object/condition.h"
 #include "model/object/keys.h"
 #include "reconciler/containers/pods.h"
 #include "reconciler/containers/scheduler/deadlines.h"
+#include "reconciler/containers/scheduler/gate.h"
+#include "reconciler/containers/scheduler/headroom.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/engine/cost/resize.h"
@@ -43,7 +45,7 @@ static void free_node(void *value)
     tt_arena_free(node->arena);
     resources_fini(&node->allocatable);
     resources_fini(&node->requested);
-    tt_map_free(node->pod_counts);
+    tt_map_free(node->namespaces);
     tt_free(node->name);
     tt_free(node);
 }
@@ -186,7 +188,7 @@ static struct node_info *node_of(struct sched_cache *cache, struct tt_str name)
     if (node == NULL) {
         node = TT_NEW(struct node_info);
         node->name = tt_str_xdup(name);
-        node->pod_counts = tt_map_new(PODS_MAX, NULL);
+        node->namespaces = tt_map_new(PODS_MAX, tt_free);
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
         if (tt_map_set(cache->nodes_by_name, name, node, NULL) != TT_OK) {
@@ -207,42 +209,6 @@ static struct node_info *named_node(struct sched_cache *cache, struct tt_str nam
                                        : tt_map_get(cache->nodes_by_name, name);
 }
 
-static int64_t namespace_slots(const struct node_info *node)
-{
-    return tt_pod_slots_per_namespace(
-        node->allocatable.pods < INT32_MAX ? (int64_t)node->allocatable.pods : INT32_MAX);
-}
-
-static int64_t pod_count_of(const struct node_info *node, struct tt_str ns)
-{
-    return (int64_t)(uintptr_t)tt_map_get(node->pod_counts, ns);
-}
-
-/* Adds `change` to the number of pods that `ns` has on the node. */
-static void count_pods(struct node_info *node, struct tt_str ns, int change)
-{
-    int64_t count = pod_count_of(node, ns) + change;
-    if (count == 0) {
-        (void)tt_map_remove(node->pod_counts, ns); /* always present */
-    } else {
-        /* There are no more namespaces than pods. */
-        TT_IGNORE(tt_map_set(node->pod_counts, ns, (void *)(uintptr_t)count, NULL));
-    }
-}
-
-/* Recomputes requested.pods after the node's allocatable pods have changed. */
-static void recount_slots(struct node_info *node)
-{
-    int64_t slots = namespace_slots(node);
-    struct tt_str ns;
-    void *value;
-    node->requested.pods = 0;
-    for (size_t at = 0; tt_map_next(node->pod_counts, &at, &ns, &value);) {
-        int64_t count = (int64_t)(uintptr_t)value;
-        node->requested.pods += count < slots ? count : slots;
-    }
-}
-
 /* Drops the cached Node object, if there is one. */
 static void clear_node(struct sched_cache *cache, struct node_info *node)
 {
@@ -253,7 +219,7 @@ static void clear_node(struct sched_cache *cache, struct node_info *node)
         tt_arena_free(node->arena);
         node->arena = NULL;
         resources_fini(&node->allocatable);
-        recount_slots(node);
+        node_usage_recount_slots(node);
     }
 }
 
@@ -287,7 +253,8 @@ static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
     node->backoff = tt_json_get_str(
         tt_condition_with_status(node->view.root, TT_NODE_NAMESPACE_BACKOFF, "True"), "message");
     resources_of_node(&node->view, &node->allocatable);
-    recount_slots(node);
+    node->capacity = headroom_capacity_of(node);
+    node_usage_recount_slots(node);
     return true;
 }
 
@@ -319,6 +286,9 @@ bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *obse
         *node = fresh;
         cache->nodes = tt_xrealloc(cache->nodes, cache->node_count * sizeof *cache->nodes);
         cache->nodes[node->index] = node;
+        if (differs) {
+            node_usage_restore_extras(node);
+        }
     } else {
         drop_unused(cache, node);
     }
@@ -352,7 +322,8 @@ static bool keeps_labels(struct tt_observer *observer, const struct tt_change *c
 static bool keeps_charge(const struct pod_info *pod, struct tt_observer *observer,
                          const struct tt_change *change)
 {
-    if (pod == NULL || pod->node == NULL || change->item == NULL || change->prev == NULL) {
+    if (pod == NULL || pod->node == NULL || pod->is_gated || change->item == NULL ||
+        change->prev == NULL) {
         return false;
     }
     struct tt_str node = tt_observe_node(observer, change->item, change->prev);
@@ -369,10 +340,7 @@ static void release(struct sched_cache *cache, struct pod_info *pod)
     struct node_info *node = pod->node;
     pod->node = NULL;
     tt_list_remove(&pod->on_node);
-    node->requested.pods += sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
-    resources_subtract(&node->requested, &pod->requests);
-    count_pods(node, pod->ns, -1);
-    node->pod_count--;
+    node_usage_subtract(node, pod);
     counted_pod_move(&pod->counted, NO_SLOT);
     drop_unused(cache, node);
 }
@@ -381,10 +349,7 @@ static void charge(struct node_info *node, struct pod_info *pod)
 {
     pod->node = node;
     tt_list_push_back(&node->pods, &pod->on_node);
-    count_pods(node, pod->ns, 1);
-    node->pod_count++;
-    resources_add(&node->requested, &pod->requests);
-    node->requested.pods -= sched_cache_slots_left(node, pod->ns) < 0 ? pod->requests.pods : 0;
+    node_usage_add(node, pod);
     counted_pod_move(&pod->counted, node->slot);
 }
 
@@ -455,8 +420,35 @@ static void add_bound_pod(struct sched_cache *cache, struct pod_info *pod, struc
     retry_dependents(cache, pod);
 }
 
+/* Charges a bound pod with its approved requests, if it has any, or queues a pending one. */
+static void charge_or_queue(struct sched_cache *cache, struct pod_info *pod,
+                            const struct tt_view *view)
+{
+    struct tt_str node = tt_view_str(view, "spec.nodeName");
+    struct tt_str nominee = tt_view_str(view, "status.nominatedNodeName");
+    int64_t cpu_milli = 0, memory = 0;
+    if (pod->is_gated && !gate_get_approved(view, &cpu_milli, &memory)) {
+        return;
+    }
+    struct node_info *at =
+        node.len + nominee.len > 0 ? named_node(cache, node.len > 0 ? node : nominee) : NULL;
+    if (at != NULL) {
+        resources_of_pod(view, &pod->requests);
+    }
+    if (pod->is_gated) {
+        pod->requests.cpu_milli = cpu_milli;
+        pod->requests.memory = memory;
+    }
+    if (node.len > 0 && at != NULL) {
+        add_bound_pod(cache, pod, at, view);
+    } else if (node.len == 0) {
+        sched_cache_nominate(pod, at);
+        push(&cache->active, pod);
+    }
+}
+
 static void add_pod(struct sched_cache *cache, const struct tt_view *view,
-                    struct evictions evictions)
+                    struct evictions evictions, bool is_approved)
 {
     struct tt_str node = tt_view_str(view, "spec.nodeName");
     struct tt_str key = view->item->key;
@@ -485,18 +477,8 @@ static void add_pod(struct sched_cache *cache, const struct tt_view *view,
         return;
     }
     counted_pod_add(&pod->counted, cache->counts, view);
-    struct tt_str nominee = tt_view_str(view, "status.nominatedNodeName");
-    struct node_info *at =
-        node.len + nominee.len > 0 ? named_node(cache, node.len > 0 ? node : nominee) : NULL;
-    if (at != NULL) {
-        resources_of_pod(view, &pod->requests);
-    }
-    if (node.len > 0 && at != NULL) {
-        add_bound_pod(cache, pod, at, view);
-    } else if (node.len == 0) {
-        sched_cache_nominate(pod, at);
-        push(&cache->active, pod);
-    }
+    pod->is_gated = !is_approved && gate_needs_approval(view);
+    charge_or_queue(cache, pod, view);
 }
 
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
@@ -526,7 +508,7 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
         remove_pod(cache, pod);
     }
     if (tt_observe_view(observer, change->item, &view)) {
-        add_pod(cache, &view, evictions);
+        add_pod(cache, &view, evictions, false);
     }
     if (was_charged) {
         retry_all(cache);
@@ -535,6 +517,18 @@ bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *obser
         retry_list(cache, &cache->waiting_for_counts);
     }
     return has_work(cache);
+}
+
+void sched_cache_approve(struct sched_cache *cache, struct pod_info *pod,
+                         const struct tt_view *view)
+{
+    const struct evictions evictions = pod->evictions;
+    TT_ASSERT(pod->is_gated);
+    if (pod->node != NULL) {
+        retry_all(cache); /* the resize may also decrease a request */
+    }
+    remove_pod(cache, pod);
+    add_pod(cache, view, evictions, true);
 }
 
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,
@@ -555,13 +549,6 @@ bool sched_cache_retry_all(struct sched_cache *cache)
 }
 
 /* ---- scheduling ---- */
-
-int64_t sched_cache_slots_left(const struct node_info *node, struct tt_str ns)
-{
-    int64_t slots = namespace_slots(node);
-    return slots -
-           (node->requested.pods < slots ? (int64_t)node->requested.pods : pod_count_of(node, ns));
-}
 
 size_t sched_cache_idle_run(const struct sched_cache *cache)
 {

@@ -31,6 +31,10 @@
 
 enum { SCHED_RUNS = 4 };
 
+enum basic_resource { BASIC_CPU, BASIC_MEMORY, BASIC_STORAGE, BASIC_PODS, BASIC_RESOURCES };
+struct basic_amounts {
+    tt_i128 of[BASIC_RESOURCES]; /* in the units of struct resources */
+};
 struct node_info {
     char *name;              /* owned */
     struct tt_arena *arena;  /* owned; holds view.root; NULL: no Node, only pods that name it */
@@ -45,13 +49,15 @@ struct node_info {
     /* By its unfinished bound and assumed pods. A namespace counts with at most its pod slots,
      * because the agent starts no further ones, and may not even reject them. */
     struct resources requested;
-    struct tt_map *pod_counts;  /* owned; namespace to the number (uintptr_t) of its `pods` */
-    size_t pod_count;           /* the length of `pods` */
-    size_t index;               /* in `nodes`, while the Node exists */
-    uint32_t slot;              /* its unique index in the selector counts */
-    struct tt_list pods;        /* by on_node; the pods summed in `requested` */
-    struct tt_list nominees;    /* by nomination; pods that preempted others here */
-    uint64_t reserved_until_ms; /* monotonic; see reservation_renew */
+    struct basic_amounts ordinary; /* requested by its pods without a negative priority */
+    struct basic_amounts capacity; /* see headroom_capacity_of */
+    struct tt_map *namespaces;     /* owned; the sums of each namespace (node_usage.h) */
+    size_t pod_count;              /* the length of `pods` */
+    size_t index;                  /* in `nodes`, while the Node exists */
+    uint32_t slot;                 /* its unique index in the selector counts */
+    struct tt_list pods;           /* by on_node; the pods summed in `requested` */
+    struct tt_list nominees;       /* by nomination; pods that preempted others here */
+    uint64_t reserved_until_ms;    /* monotonic; see reservation_renew */
     int64_t reserved_priority;
     const struct nominated_node *nominated; /* borrowed; see nominations.h; may be NULL */
 };
@@ -79,6 +85,8 @@ struct pod_info {
     bool is_daemon;       /* a DaemonSet pod, bound by its controller */
     bool is_counted;      /* it holds the selector counts of its required terms */
     bool is_conflicted;   /* the commit of its last attempt failed */
+    bool is_gated;        /* some of its requests await approval, and are not charged (gate.h) */
+    bool lacks_headroom;  /* only headroom_allows kept it off some node in its last attempt */
     uint64_t growth_note; /* hash of the node autoscaler's last Event about it */
     struct tt_str ns;     /* part of `key` */
     struct tt_str key;    /* the store key, stored after the struct */
@@ -126,6 +134,9 @@ bool sched_cache_update_node(struct sched_cache *cache, struct tt_observer *obse
  * whether any pod is queued for scheduling. */
 bool sched_cache_update_pod(struct sched_cache *cache, struct tt_observer *observer,
                             const struct tt_change *change);
+/* Charges all requests of a gated pod; `view` is the pod's object. Invalidates `pod`. */
+void sched_cache_approve(struct sched_cache *cache, struct pod_info *pod,
+                         const struct tt_view *view);
 /* Applies a change of the labels of the Namespace `name`, which inter-pod affinity terms may
  * select, to the scheduler cache. Returns whether any pod is queued for scheduling. */
 bool sched_cache_update_namespace(struct sched_cache *cache, struct tt_observer *observer,

@@ -17,6 +17,7 @@
 
 #define KEY_SUFFIX  "/*quota" /* no object has this name */
 #define PEAK_PREFIX "tutti.dev/peak-"
+#define USABLE_PEAK PEAK_PREFIX "usable-capacity"
 #define NO_LIMIT    (-1)
 
 enum {
@@ -65,7 +66,8 @@ struct default_quotas {
     struct tt_map *usage; /* owned; namespace → struct namespace_usage; NULL: none yet */
     struct amounts capacity, requested;       /* of the shared nodes */
     struct resource resources[RESOURCES_MAX]; /* the standard ones, then those of shared nodes */
-    size_t resource_count;
+    size_t resource_count;                    /* 0: none yet */
+    int64_t usable_of_nodes, usable_of_pools; /* of empty nodes (headroom.h): present and future */
 };
 struct quota_pass {
     const struct resource *resources; /* borrowed from the measurement */
@@ -74,6 +76,7 @@ struct quota_pass {
     struct tt_view quota;             /* the default quota; item NULL: none */
     bool is_limited[RESOURCES_MAX];   /* by another quota */
     struct amounts hard, peak;        /* desired; NO_LIMIT: omitted */
+    tt_i128 usable_peak;              /* desired; see struct headroom */
 };
 
 struct default_quotas *default_quotas_new(void)
@@ -264,6 +267,7 @@ static void measure_node(struct default_quotas *quotas, const struct node_info *
     bool is_shared = node->dedicated.len == 0;
     add(quotas, is_shared ? &quotas->capacity : &usage_of(quotas, node->dedicated)->dedicated,
         &node->allocatable);
+    quotas->usable_of_nodes += (int64_t)node->capacity.of[BASIC_CPU];
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
         struct namespace_usage *usage = usage_of(quotas, pod->ns);
@@ -285,6 +289,7 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
 {
     const struct pool_scan *scan = ctx;
     struct amounts largest = {0};
+    tt_i128 usable = 0;
     struct node_pool pool;
     (void)err; /* the node autoscaler cannot grow a pool that fails to load either */
     if (tt_view_is_deleting(view) || node_pool_load(scan->scaler, view, &pool, NULL) != TT_OK) {
@@ -300,6 +305,7 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
         if (node != NULL) {
             discover(scan->quotas, node);
             add(scan->quotas, &one, &node->allocatable);
+            usable = larger(usable, node->capacity.of[BASIC_CPU]);
             sched_cache_remove_simulated(scan->scaler->cache, node);
         }
         for (size_t i = 0; i < RESOURCES_MAX; i++) {
@@ -309,6 +315,7 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
     for (size_t i = 0; i < RESOURCES_MAX; i++) {
         scan->quotas->capacity.of[i] += largest.of[i] * missing;
     }
+    scan->quotas->usable_of_pools += (int64_t)usable * missing;
     return TT_OK;
 }
 
@@ -326,6 +333,7 @@ static int measure(struct default_quotas *quotas, const struct autoscaler *scale
     int r = TT_OK;
     tt_map_free(TT_TAKE(quotas->usage));
     quotas->capacity = quotas->requested = (struct amounts){0};
+    quotas->usable_of_nodes = quotas->usable_of_pools = 0;
     quotas->resource_count = STANDARD_RESOURCES;
     for (size_t i = 0; i < scaler->cache->node_count; i++) {
         if (scaler->cache->nodes[i]->dedicated.len == 0) {
@@ -367,6 +375,16 @@ static tt_i128 stored_hard(const struct quota_pass *rec, size_t i)
 static tt_i128 stored_peak(const struct quota_pass *rec, size_t i)
 {
     return parse_amount(rec, i, tt_node_annotation(rec->quota.root, rec->resources[i].peak));
+}
+
+/* Returns the peak for the headroom, which has the unit of CPU, or 0 if there is none. */
+static int64_t stored_usable_peak(const struct tt_view *quota)
+{
+    struct tt_quantity quantity;
+    int64_t peak = 0;
+    bool is_valid = tt_quantity_parse(tt_node_annotation(quota->root, USABLE_PEAK), &quantity) &&
+                    tt_quantity_milli(&quantity, &peak);
+    return is_valid ? peak : 0;
 }
 
 static tt_i128 round_up(const struct quota_pass *rec, size_t i, tt_i128 amount)
@@ -428,8 +446,10 @@ static int fill(const struct quota_pass *rec, struct tt_object *object, struct t
     yyjson_mut_val *hard = yyjson_mut_obj(object->doc);
     yyjson_mut_val *spec = TT_JSON_BUILD(object->doc, "{hard: %}", TT_IN(hard));
     bool ok = spec != NULL && tt_json_put(object->doc, object->root, TT_STR("spec"), spec);
+    char text[TT_QUANTITY_TEXT_SIZE];
+    ok = ok && tt_object_annotate(object, TT_STR(USABLE_PEAK),
+                                  format_amount(rec, 0, rec->usable_peak, text), NULL) == TT_OK;
     for (size_t i = 0; ok && i < rec->resource_count; i++) {
-        char text[TT_QUANTITY_TEXT_SIZE];
         ok = tt_object_annotate(object, tt_str_c(rec->resources[i].peak),
                                 format_amount(rec, i, rec->peak.of[i], text), NULL) == TT_OK &&
              (rec->hard.of[i] == NO_LIMIT ||
@@ -496,7 +516,7 @@ int default_quotas_check_enabled(struct tt_pass *pass, struct tt_str ns, bool *r
     return TT_OK;
 }
 
-/* Sets rec->hard and rec->peak. */
+/* Sets rec->hard and the peaks. */
 static int compute_limits(struct quota_pass *rec, struct default_quotas *quotas,
                           const struct autoscaler *scaler, struct tt_err *err)
 {
@@ -511,6 +531,10 @@ static int compute_limits(struct quota_pass *rec, struct default_quotas *quotas,
     for (size_t i = 0; r == TT_OK && i < rec->resource_count; i++) {
         decide(rec, quotas, i);
     }
+    const struct headroom now =
+        headroom_measure(scaler->cache, rec->pass->ns, tt_json_get(rec->quota.root, "spec.hard"));
+    rec->usable_peak = larger(stored_usable_peak(&rec->quota),
+                              now.consumed < now.available ? now.consumed : now.available);
     return r;
 }
 
@@ -543,6 +567,7 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
                        differs(stored_peak(&rec, i), rec.peak.of[i]);
     }
     has_changed |= limit_count != yyjson_obj_size(tt_json_get(rec.quota.root, "spec.hard"));
+    has_changed |= rec.usable_peak > stored_usable_peak(&rec.quota);
     if (limit_count == 0) {
         return rec.quota.item != NULL ? tt_pass_delete(pass, &rec.quota, -1, err) : TT_OK;
     }
@@ -617,6 +642,35 @@ int default_quotas_check(struct default_quotas *quotas, const struct autoscaler 
     quotas->has_blocked |= !fits;
     *ret_fits = fits;
     return TT_OK;
+}
+
+int default_quotas_load_headroom(struct default_quotas *quotas, const struct autoscaler *scaler,
+                                 struct tt_str ns, struct headroom *ret_headroom,
+                                 struct tt_err *err)
+{
+    const struct tt_object_ref ref = {
+        .resource = TT_STR("resourcequotas"), .ns = ns, .name = TT_STR(TT_DEFAULT_QUOTA_NAME)};
+    struct tt_view quota;
+    int r = tt_pass_peek_object(scaler->pass, &ref, &quota, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    struct headroom headroom =
+        headroom_measure(scaler->cache, ns, tt_json_get(quota.root, "spec.hard"));
+    headroom.peak = stored_usable_peak(&quota);
+    if (quota.item != NULL && quotas->resource_count == 0) {
+        TT_IGNORE(measure(quotas, scaler, NULL)); /* the quota's pass repeats it after a failure */
+    }
+    /* A node that has joined since the measurement must not also count as a future one. */
+    tt_i128 joined = larger(headroom.capacity - quotas->usable_of_nodes, 0);
+    headroom.available += (int64_t)larger(quotas->usable_of_pools - joined, 0);
+    *ret_headroom = headroom;
+    return TT_OK;
+}
+
+void default_quotas_set_blocked(struct default_quotas *quotas)
+{
+    quotas->has_blocked = true;
 }
 
 bool default_quotas_take_blocked(struct default_quotas *quotas)

@@ -9,6 +9,7 @@
 #define RECONCILER_CONTAINERS_SCHEDULER_DEFAULT_QUOTA_H
 
 #include "reconciler/containers/autoscaler/autoscaler.h"
+#include "reconciler/containers/scheduler/headroom.h"
 
 struct default_quotas;
 
@@ -33,7 +34,14 @@ int default_quotas_check(struct default_quotas *quotas, const struct autoscaler 
 /* Sets *ret_is_enabled to whether the namespace `ns` needs a default quota. */
 int default_quotas_check_enabled(struct tt_pass *pass, struct tt_str ns, bool *ret_is_enabled,
                                  struct tt_err *err) TT_MUST_USE;
-/* Reports whether a pod has failed default_quotas_check since the previous call. */
+/* Measures the headroom for `ns`, including the nodes that shared pools can add. The result borrows
+ * `ns`. Does not use the prices of `scaler`. Invalidates the view of the last tt_pass_peek. */
+int default_quotas_load_headroom(struct default_quotas *quotas, const struct autoscaler *scaler,
+                                 struct tt_str ns, struct headroom *ret_headroom,
+                                 struct tt_err *err) TT_MUST_USE;
+/* Records that a pod is pending because of the headroom. */
+void default_quotas_set_blocked(struct default_quotas *quotas);
+/* Reports whether a default quota has kept a pod pending since the previous call. */
 bool default_quotas_take_blocked(struct default_quotas *quotas);
 
 #endif

@@ -240,7 +240,10 @@ void preempt_choose(const struct sched_cache *cache, const struct demand *demand
             continue;
         }
         tried++;
-        if (!try_node(guard->pass, cache->nodes[i], demand, &choice, work)) {
+        if (!try_node(guard->pass, cache->nodes[i], demand, &choice, work) ||
+            (demand->headroom != NULL &&
+             !headroom_allows_preemption(demand->headroom, choice.node, demand->self,
+                                         choice.victims, choice.victim_count))) {
             continue;
         }
         struct cost cost = cost_of(&choice, guard);

@@ -5,6 +5,7 @@
 
 #include "model/kinds/workloads/node_pressure.h"
 #include "reconciler/containers/scheduler/affinity.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/containers/scheduler/nominations.h"
 
 enum {
@@ -55,7 +56,7 @@ static void sum_reserved(const struct ranking *ranking, const struct node_info *
     }
 }
 
-static enum filter_result filter_resources(struct ranking *ranking, const struct node_info *node)
+static enum filter_result filter_capacity(struct ranking *ranking, const struct node_info *node)
 {
     static const enum filter_result lacks[] = {
         [RESOURCES_FIT] = FITS,
@@ -79,6 +80,16 @@ static enum filter_result filter_resources(struct ranking *ranking, const struct
         resources_check(&node->allocatable, &taken, &ranking->requests, &ranking->extra);
     resources_fini(&taken);
     return lacks[lack];
+}
+
+static enum filter_result filter_resources(struct ranking *ranking, const struct node_info *node)
+{
+    enum filter_result result = filter_capacity(ranking, node);
+    if (result != FITS || ranking->headroom == NULL) {
+        return result;
+    }
+    const struct basic_amounts requests = basic_amounts_of(&ranking->requests);
+    return headroom_allows(ranking->headroom, node, &requests) ? FITS : NO_HEADROOM;
 }
 
 static enum filter_result filter_node(const struct node_info *node, const struct tt_view *pod,
@@ -329,6 +340,7 @@ struct node_info *rankings_choose(struct rankings *rankings, const struct sched_
         rank_nodes(ranking, cache, demand->node);
         *work += cache->node_count;
     }
+    ranking->headroom = demand->headroom; /* not for rank_nodes: usually the top node passes */
     *ret_ranking = ranking;
     return ranking->topology != NULL ? best_with_topology(ranking, work) : best_of(ranking, work);
 }

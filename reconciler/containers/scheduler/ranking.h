@@ -13,6 +13,7 @@
 #ifndef RECONCILER_CONTAINERS_SCHEDULER_RANKING_H
 #define RECONCILER_CONTAINERS_SCHEDULER_RANKING_H
 
+#include "reconciler/containers/scheduler/headroom.h"
 #include "reconciler/containers/scheduler/topology.h"
 
 enum filter_result {
@@ -30,6 +31,7 @@ enum filter_result {
     NO_NAMESPACE_SLOT,
     NO_EXTRA,
     PORT_TAKEN,
+    NO_HEADROOM,
     AFFINITY_MISMATCH,
     ANTI_AFFINITY_MISMATCH,
     EXISTING_ANTI_AFFINITY,
@@ -45,6 +47,7 @@ struct demand {
     struct tt_str node;               /* the node of its volumes; "": any */
     const struct pod_info *self;      /* borrowed; its own nomination does not count as usage */
     const struct topology *topology;  /* borrowed from its ranking; may be NULL */
+    const struct headroom *headroom;  /* borrowed; of its namespace; NULL: no limit */
 };
 struct ranked {
     struct node_info *node; /* borrowed */
@@ -53,13 +56,14 @@ struct ranked {
 };
 /* The ranked nodes for pods with the same requirements. */
 struct ranking {
-    struct tt_view pod;          /* the first of those pods */
-    struct resources requests;   /* per pod; the maps are borrowed */
-    int64_t priority;            /* nominations of lower priority are ignored */
-    const struct pod_info *self; /* borrowed; the pod it was built for */
-    bool is_shared;              /* other pods may use it */
-    struct topology *topology;   /* owned; NULL: no inter-pod terms apply */
-    size_t anti_affinity_count;  /* of its cohort when `topology` was built */
+    struct tt_view pod;              /* the first of those pods */
+    struct resources requests;       /* per pod; the maps are borrowed */
+    int64_t priority;                /* nominations of lower priority are ignored */
+    const struct pod_info *self;     /* borrowed; the pod it was built for */
+    const struct headroom *headroom; /* borrowed from the current demand; may be NULL */
+    bool is_shared;                  /* other pods may use it */
+    struct topology *topology;       /* owned; NULL: no inter-pod terms apply */
+    size_t anti_affinity_count;      /* of its cohort when `topology` was built */
     /* Owned heap of feasible nodes; with a topology, an unordered list of nodes with enough
      * resources. */
     struct ranked *heap;

@@ -22,14 +22,20 @@ static int write_row(struct tt_pass *pass, struct tt_str node, int64_t priority,
     return tt_pass_put_row(pass, TT_STR(TT_RESERVATION_TABLE), node, &json, err);
 }
 
+int64_t reservation_get(const struct tt_pass *pass, struct tt_str node)
+{
+    char key[TT_KEY_SIZE_MAX];
+    (void)snprintf(key, sizeof key, ROW_PREFIX "%.*s", TT_STR_ARG(node)); /* a name fits */
+    const struct tt_item *row = tt_version_get(pass->version, tt_str_c(key));
+    return row != NULL ? tt_reservation_priority(row->value.bytes) : TT_NOT_RESERVED;
+}
+
 int reservation_raise(struct tt_pass *pass, struct tt_str node, int64_t priority,
                       struct tt_err *err)
 {
     char key[TT_KEY_SIZE_MAX];
     (void)snprintf(key, sizeof key, ROW_PREFIX "%.*s", TT_STR_ARG(node)); /* a name fits */
-    const struct tt_item *row = tt_version_get(pass->version, tt_str_c(key));
-    if ((row != NULL && tt_reservation_priority(row->value.bytes) >= priority) ||
-        tt_pass_has_written(pass, tt_str_c(key))) {
+    if (reservation_get(pass, node) >= priority || tt_pass_has_written(pass, tt_str_c(key))) {
         return TT_OK;
     }
     return write_row(pass, node, priority, err);

@@ -29,5 +29,7 @@ void reservation_renew(const struct tt_pass *pass, struct node_info *node, int64
  * their priority is positive. The reservation ends with the node's nominations (nominations.h). */
 int reservation_add_joining(struct tt_pass *pass, const struct sched_cache *cache,
                             struct tt_str name, struct tt_err *err) TT_MUST_USE;
+/* Returns the priority for which the node is reserved, or TT_NOT_RESERVED. */
+int64_t reservation_get(const struct tt_pass *pass, struct tt_str node);
 
 #endif

@@ -24,7 +24,7 @@ struct packed_extras {
     size_t count;
     uint32_t *offsets; /* in `names`; count + 1 */
     char *names;
-    int64_t amounts[]; /* 0: dropped */
+    int64_t amounts[]; /* negated while a resource is ignored */
 };
 
 static tt_i128 larger(tt_i128 a, tt_i128 b)
@@ -94,21 +94,28 @@ static size_t extra_count(const struct resources *res)
     return res->extras != NULL ? tt_map_count(res->extras) : 0;
 }
 
+/* Returns the index of `name`, or packed->count if it is absent. */
+static size_t index_of(const struct packed_extras *packed, struct tt_str name)
+{
+    for (size_t low = 0, high = packed->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int order = tt_str_cmp(name_at(packed, middle), name);
+        if (order == 0) {
+            return middle;
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return packed->count;
+}
+
 static tt_i128 extra_of(const struct resources *res, struct tt_str name)
 {
     if (res->packed == NULL) {
         return count_of(res->extras, name);
     }
-    for (size_t low = 0, high = res->packed->count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        int order = tt_str_cmp(name_at(res->packed, middle), name);
-        if (order == 0) {
-            return res->packed->amounts[middle];
-        }
-        low = order < 0 ? middle + 1 : low;
-        high = order < 0 ? high : middle;
-    }
-    return 0;
+    size_t index = index_of(res->packed, name);
+    return index < res->packed->count ? larger(res->packed->amounts[index], 0) : 0;
 }
 
 /* Returns the amount of the next extended resource and stores its name, or returns 0 at the end. */
@@ -117,7 +124,7 @@ static tt_i128 next_extra(const struct resources *res, size_t *cursor, struct tt
     void *amount;
     while (res->packed != NULL && *cursor < res->packed->count) {
         size_t index = (*cursor)++;
-        if (res->packed->amounts[index] != 0) {
+        if (res->packed->amounts[index] > 0) {
             *ret_name = name_at(res->packed, index);
             return res->packed->amounts[index];
         }
@@ -377,10 +384,28 @@ void resources_limit_extras(struct resources *requests, const struct resources *
         struct tt_str name = name_at(packed, i);
         size_t count_max = extra_of(all, name) > 0 ? OFFERED_EXTRAS_MAX + POD_EXTRAS_MIN * pod_count
                                                    : UNOFFERED_EXTRAS_MAX;
-        if (count < count_max) {
+        if (count < count_max || tt_str_eq(name, TT_STR("ephemeral-storage"))) {
             count += extra_of(used, name) == 0;
-        } else {
-            packed->amounts[i] = 0;
+        } else if (packed->amounts[i] > 0) {
+            packed->amounts[i] = -packed->amounts[i];
+        }
+    }
+}
+
+void resources_restore_extras(struct resources *requests, const struct resources *all,
+                              struct resources *used, size_t pod_count)
+{
+    struct packed_extras *packed = requests->packed;
+    struct tt_str name;
+    if (packed == NULL || packed->count <= POD_EXTRAS_MIN) {
+        return;
+    }
+    for (size_t at = 0; extra_count(used) < OFFERED_EXTRAS_MAX + POD_EXTRAS_MIN * pod_count &&
+                        resources_next_extra(all, &at, &name);) {
+        size_t index = index_of(packed, name);
+        if (index < packed->count && packed->amounts[index] < 0) {
+            packed->amounts[index] = -packed->amounts[index];
+            add_extra(used, name, packed->amounts[index]);
         }
     }
 }

@@ -39,10 +39,13 @@ tt_i128 resources_amount(const struct resources *res, struct tt_str name);
 /* Stores the name, borrowed, of the next resource other than CPU, memory and pods, or returns false
  * at the end. Start with *cursor set to 0. */
 bool resources_next_extra(const struct resources *res, size_t *cursor, struct tt_str *ret_name);
-/* Drops those extended resources from a pod's `requests` that would give `used`, the sum of
+/* Ignores those extended resources in a pod's `requests` that would give `used`, the sum of
  * `pod_count` pods on a node with the capacity `all`, too many names (ADR 0684). */
 void resources_limit_extras(struct resources *requests, const struct resources *all,
                             const struct resources *used, size_t pod_count);
+/* Reverts resources_limit_extras for the resources that `all` now has, and adds them to `used`. */
+void resources_restore_extras(struct resources *requests, const struct resources *all,
+                              struct resources *used, size_t pod_count);
 void resources_add(struct resources *sum, const struct resources *part);
 /* Subtracts the amounts in `part` from `sum`, to which they must have been added before. */
 void resources_subtract(struct resources *sum, const struct resources *part);

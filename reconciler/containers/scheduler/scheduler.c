@@ -27,6 +27,8 @@
 #include "reconciler/containers/scheduler/affinity.h"
 #include "reconciler/containers/scheduler/claims.h"
 #include "reconciler/containers/scheduler/default_quota.h"
+#include "reconciler/containers/scheduler/gate.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/pod_terms.h"
 #include "reconciler/containers/scheduler/preempt.h"
@@ -62,6 +64,7 @@ static const char *const filter_messages[FILTER_RESULTS] = {
     "had too many pods of this namespace",
     "had too little free ",
     "had no free host ports",
+    (HEADROOM_MESSAGE),
     "node(s) didn't match pod affinity rules",
     "node(s) didn't match pod anti-affinity rules",
     "node(s) didn't satisfy existing pods anti-affinity rules",
@@ -95,6 +98,7 @@ struct schedule_pass {
     struct pod_info *self;         /* the current pod's cache entry */
     const char *problem;           /* why no node was evaluated; NULL: nodes were */
     const struct ranking *ranking; /* filter results for the current pod */
+    struct headroom headroom;      /* of the namespace of the last ranked pod */
     struct budget *budgets;        /* in the pass's arena */
     size_t budget_count;
     size_t budget_capacity;
@@ -267,6 +271,28 @@ static int check_quota(struct schedule_pass *rec, struct node_info **node, struc
         *node = NULL;
     }
     return r;
+}
+
+/* Sets *ret_node to the best feasible node or NULL, and completes `demand`. */
+static int choose_node(struct schedule_pass *rec, struct demand *demand,
+                       struct node_info **ret_node, struct tt_err *err)
+{
+    const struct autoscaler scaler = {.pass = rec->pass, .cache = rec->cache};
+    struct pod_info *pod = rec->self;
+    if (!tt_str_eq(rec->headroom.ns, pod->ns)) {
+        int r = default_quotas_load_headroom(rec->quotas, &scaler, pod->ns, &rec->headroom, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    demand->headroom = pod->priority >= 0 && rec->headroom.capacity > 0 ? &rec->headroom : NULL;
+    *ret_node = rankings_choose(rec->rankings, rec->cache, demand, &rec->ranking, &rec->work);
+    demand->topology = rec->ranking->topology;
+    pod->lacks_headroom = *ret_node == NULL && rec->ranking->rejections[NO_HEADROOM] > 0;
+    if (pod->lacks_headroom) {
+        default_quotas_set_blocked(rec->quotas);
+    }
+    return TT_OK;
 }
 
 /* ---- preemption ---- */
@@ -465,13 +491,10 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
         return r;
     }
     rec->problem = is_counted ? rec->claims.problem : uncounted_text;
-    struct demand demand = {&rec->pod, rec->requests, rec->claims.node, waiting, NULL};
+    struct demand demand = {&rec->pod, rec->requests, rec->claims.node, waiting, NULL, NULL};
     struct node_info *node = NULL;
-    if (rec->problem == NULL) {
-        node = rankings_choose(rec->rankings, rec->cache, &demand, &rec->ranking, &rec->work);
-        demand.topology = rec->ranking->topology;
-    }
-    r = check_quota(rec, &node, err);
+    r = rec->problem == NULL ? choose_node(rec, &demand, &node, err) : TT_OK;
+    r = r ? r : check_quota(rec, &node, err);
     if (r != TT_OK) {
         return r;
     }
@@ -485,6 +508,10 @@ static int place_pod(struct schedule_pass *rec, struct pod_info *waiting, bool i
     }
     if (r != TT_OK) {
         return r;
+    }
+    if (node != NULL && demand.headroom != NULL) {
+        const struct basic_amounts requests = basic_amounts_of(rec->requests);
+        headroom_charge(&rec->headroom, node, &requests);
     }
     if (rec->pass->write_count > writes) {
         sched_cache_assume(rec->cache, rec->run, waiting, node);
@@ -585,6 +612,9 @@ static int reconcile_other(struct scheduler *self, struct tt_pass *pass, struct 
     }
     const struct autoscaler scaler = {pass, self->cache,
                                       tt_price_cache_get(&self->prices, pass->version)};
+    if (gate_is_key(key)) {
+        return gate_reconcile(self->quotas, &scaler, key, err);
+    }
     return default_quotas_is_key(key) ? default_quotas_reconcile(self->quotas, &scaler, err)
                                       : autoscaler_reconcile(&scaler, key, err);
 }
@@ -695,6 +725,7 @@ static void observe_schedule(struct tt_controller *base, const struct tt_change 
         }
         return;
     } else if (tt_str_eq(ref->resource, TT_STR("pods"))) {
+        gate_observe(change, ref, observer);
         has_work = observe_pod(self, change, ref->ns, observer);
     } else if (tt_str_eq(ref->resource, TT_STR("nodes"))) {
         has_work = observe_node(self, change, ref->name, observer);

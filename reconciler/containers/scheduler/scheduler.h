@@ -12,7 +12,5 @@
  * (shares.h). With a NULL clock, as in tt_scheduler_controller_new, no namespace is throttled, so
  * the order of pods is deterministic. */
 struct tt_controller *scheduler_new_metered(const struct tt_clock *clock);
-/* Creates the controller that removes the allocation gates of pods. */
-struct tt_controller *allocation_gate_controller_new(void);
 
 #endif

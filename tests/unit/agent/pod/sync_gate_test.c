@@ -75,12 +75,39 @@ static void gate_expires(void **state)
     sync_world_run(step_expiry);
 }
 
+/* Keeps a pod gated for 10 seconds, and then deletes it while a scheduled pod arrives. */
+static void step_unapproved(struct test *test)
+{
+    bool is_deleted = test->sim.ahead_ms >= 10000;
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{%s\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u\",\"annotations\":{"
+        "\"" TT_ALLOCATION_GATE_ANNOTATION "\":\"new\"}},\"spec\":{\"containers\":[{\"name\":\"c\","
+        "\"image\":\"i:1\",\"resources\":{\"requests\":{\"cpu\":\"3\"}}}]}}",
+        is_deleted ? "\"deletionTimestamp\":\"2020-01-01T00:00:00Z\"," : "");
+    test->sim.ahead_ms += is_deleted ? 0 : 500;
+    test->sync->pass_due_ms = 0;
+    sync_pod_changed(test->sync, tt_str_c(json));
+    assert_true(is_deleted || !direct_pod(test)->is_admitted);
+    if (running(test, "scheduled") != NULL) {
+        sync_world_end(test);
+    } else if (direct_pod(test)->is_admitted && test->phase++ == 0) {
+        set_pod(test, "scheduled", "");
+    }
+}
+
+static void unapproved_pod_is_never_allocated(void **state)
+{
+    (void)state;
+    sync_world_run(step_unapproved);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gated_pod_yields),
         cmocka_unit_test(gated_resize_yields),
         cmocka_unit_test(gate_expires),
+        cmocka_unit_test(unapproved_pod_is_never_allocated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

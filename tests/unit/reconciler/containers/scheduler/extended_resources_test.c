@@ -87,9 +87,20 @@ static void pod_with_few_resources_is_always_counted(void **state)
     assert_gpu_is_counted(*state);
 }
 
+static void ignored_resource_counts_once_the_node_offers_it(void **state)
+{
+    add_pods(*state, 2, 64);
+    add_pod(*state, "first", NICS GPU, BOUND);
+    world_settle(*state);
+    add_node(*state, "n0", ",\"z.io/gpu\":\"1\"");
+    assert_gpu_is_counted(*state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(ignored_resource_counts_once_the_node_offers_it, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(memory_is_proportional_to_stored_size, setup, teardown),
         cmocka_unit_test_setup_teardown(other_pods_cannot_displace_offered_resources, setup,
                                         teardown),

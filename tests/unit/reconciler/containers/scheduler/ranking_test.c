@@ -21,7 +21,7 @@ struct scene {
     struct tt_arena *arena;                       /* owned */
     struct sched_cache cache;                     /* only its nodes are used */
     struct node_info *nodes;                      /* the scheduler cache's nodes, in the arena */
-    struct tt_map *pod_counts;                    /* owned; empty, and shared by the nodes */
+    struct tt_map *namespaces;                    /* owned; empty, and shared by the nodes */
     struct node_info *order[NODES];               /* the cache's array of node pointers */
     struct tt_view pods[KINDS_OF_PODS];           /* one pod of each kind */
     struct resources pod_requests[KINDS_OF_PODS]; /* resources that each pod requests */
@@ -43,14 +43,14 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
     memset(scene, 0, sizeof *scene);
     scene->arena = tt_arena_new(4 << 10, 16 << 20);
     scene->nodes = tt_arena_alloc(scene->arena, NODES * sizeof *scene->nodes);
-    scene->pod_counts = tt_map_new(1, NULL);
+    scene->namespaces = tt_map_new(1, NULL);
     for (size_t i = 0; i < NODES; i++) {
         struct node_info *node = &scene->nodes[i];
         bool has_taint = tt_rng_below(rng, 4) == 0;
         *node = (struct node_info){.name = (char *)(uintptr_t) "node",
                                    .is_ready = tt_rng_below(rng, 10) > 0,
                                    .is_cordoned = tt_rng_below(rng, 10) == 0,
-                                   .pod_counts = scene->pod_counts,
+                                   .namespaces = scene->namespaces,
                                    .index = i};
         tt_list_init(&node->pods);
         tt_list_init(&node->nominees);
@@ -83,8 +83,8 @@ static void set_up(struct scene *scene, struct tt_rng *rng)
 static bool place(struct scene *scene, struct rankings *shared, size_t kind)
 {
     struct rankings *fresh = rankings_new();
-    const struct demand demand = {&scene->pods[kind], &scene->pod_requests[kind], TT_STR(""),
-                                  &default_pod, NULL};
+    const struct demand demand = {
+        &scene->pods[kind], &scene->pod_requests[kind], TT_STR(""), &default_pod, NULL, NULL};
     const struct ranking *seen;
     const struct ranking *expected;
     size_t evaluated = 0;
@@ -122,7 +122,7 @@ static void shared_ranking_matches_a_fresh_ranking(void **state)
     assert_in_range(placed, 100, STEPS - 100); /* both outcomes occurred */
     rankings_free(shared);
     nominations_free(scene.cache.nominations);
-    tt_map_free(scene.pod_counts);
+    tt_map_free(scene.namespaces);
     tt_arena_free(scene.arena);
 }
 
@@ -134,8 +134,8 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     tt_rng_seed(&rng, 6);
     set_up(&scene, &rng);
     struct rankings *shared = rankings_new();
-    const struct demand demand = {&scene.pods[0], &scene.pod_requests[0], TT_STR(""), &default_pod,
-                                  NULL};
+    const struct demand demand = {
+        &scene.pods[0], &scene.pod_requests[0], TT_STR(""), &default_pod, NULL, NULL};
     const struct ranking *seen;
     size_t evaluated = 0;
     for (int i = 0; i < 20; i++) {
@@ -146,7 +146,7 @@ static void identical_pods_do_not_reevaluate_every_node(void **state)
     assert_in_range(evaluated, NODES, 3 * NODES);
     rankings_free(shared);
     nominations_free(scene.cache.nominations);
-    tt_map_free(scene.pod_counts);
+    tt_map_free(scene.namespaces);
     tt_arena_free(scene.arena);
 }
 
