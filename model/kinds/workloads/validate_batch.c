@@ -164,23 +164,16 @@ static void check_selector(struct rule_check *ctx, yyjson_mut_val *spec,
     rule_selects_template(ctx, spec, path);
 }
 
-/* Checks that the name of a new Job is valid in the labels and host names of its pods. */
+/* Checks that the name of a new Indexed Job is valid in the host names of its pods. */
 static void check_job_name(struct rule_check *ctx, yyjson_mut_val *spec)
 {
-    enum { JOB_NAME_MAX = 63 };
     const struct tt_field_path metadata = {.name = TT_STR("metadata")};
     struct tt_str name = tt_str_head(tt_json_mut_get_str(ctx->root, "metadata.name"), 128);
     int64_t completions = tt_json_mut_get_i64(spec, "completions", 0);
     if (ctx->old != NULL || name.len == 0) {
         return;
     }
-    if (name.len > JOB_NAME_MAX &&
-        !yyjson_mut_is_true(yyjson_mut_obj_get(spec, "manualSelector"))) {
-        rule_cause(ctx, TT_ISSUE_INVALID, &metadata, "name",
-                   "Invalid value: \"%.*s\": must be no more than %d characters", TT_STR_ARG(name),
-                   (int)JOB_NAME_MAX);
-    } else if (completions > 0 &&
-               tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed")) {
+    if (completions > 0 && tt_str_eq_c(tt_json_mut_get_str(spec, "completionMode"), "Indexed")) {
         const char *host =
             tt_arena_printf(ctx->arena, "%.*s-%lld", TT_STR_ARG(name), (long long)completions - 1);
         if (host != NULL && format_dns1123_label(tt_str_c(host)) != NULL) {
