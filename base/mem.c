@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/arena_realloc.h"
 #include "base/headroom.h"
 #include "base/intmath.h"
 #include "base/large.h"
@@ -36,6 +37,7 @@
  * tt_try_malloc, which enforces the caller's limit and supports failure injection. */
 
 enum { ARENA_ALIGN = 16, ARENA_CHUNK_MAX = 1 << 20 /* unless a single allocation is larger */ };
+enum { ARENA_RELEASED_MIN = 128 << 10 }; /* tt_arena_realloc abandons smaller blocks */
 
 /* The nth call from now fails; 0 disables failure injection. */
 static _Atomic uint64_t try_malloc_countdown;
@@ -313,6 +315,45 @@ void *tt_arena_alloc(struct tt_arena *arena, size_t size)
     TT_ASSERT(chunk->used <= chunk->cap);
     ASAN_UNPOISON_MEMORY_REGION(p, size);
     return p;
+}
+
+/* Grows the newest chunk and its only block to `size` bytes, if that needs no copy. */
+static bool grow_in_place(struct tt_arena *arena, size_t size)
+{
+    struct arena_chunk *chunk = arena->chunks;
+    size_t rounded = (size + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
+    if (size > SIZE_MAX / 2 || rounded > arena->size_max - arena->used || !tt_large_owns(chunk) ||
+        !tt_large_resize(chunk, offsetof(struct arena_chunk, bytes) + rounded)) {
+        return false;
+    }
+    tt_headroom_throttle(rounded - chunk->used);
+    chunk->cap = chunk->used = rounded;
+    arena->used += rounded;
+    ASAN_UNPOISON_MEMORY_REGION(chunk->bytes, size);
+    return true;
+}
+
+void *tt_arena_realloc(struct tt_arena *arena, void *p, size_t old_size, size_t size)
+{
+    if (size <= old_size) {
+        return p;
+    }
+    struct arena_chunk *chunk = arena->chunks;
+    bool has_own_chunk =
+        old_size >= ARENA_RELEASED_MIN && p == chunk->bytes && chunk->used - old_size < ARENA_ALIGN;
+    if (has_own_chunk && grow_in_place(arena, size)) {
+        return p;
+    }
+    void *moved = tt_arena_alloc(arena, size);
+    if (moved != NULL && p != NULL) {
+        memcpy(moved, p, old_size);
+    }
+    if (has_own_chunk && arena->chunks != chunk) {
+        explicit_bzero(chunk->bytes, old_size); /* tt_arena_hold_secret may be called later */
+        arena->chunks->next = chunk->next;
+        tt_free(chunk);
+    }
+    return moved;
 }
 
 char *tt_arena_strndup(struct tt_arena *arena, const char *s, size_t size)

@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#include "base/arena_realloc.h"
+
 enum {
     NAIVE_MEMBERS_MAX = 24, /* up to this size, pairwise comparison is fastest */
     BLOCK = 64,
@@ -21,14 +23,7 @@ static void *alc_malloc(void *ctx, size_t size)
 
 static void *alc_realloc(void *ctx, void *ptr, size_t old_size, size_t size)
 {
-    if (size <= old_size) {
-        return ptr;
-    }
-    void *moved = tt_arena_alloc(ctx, size);
-    if (moved != NULL && ptr != NULL) {
-        memcpy(moved, ptr, old_size);
-    }
-    return moved;
+    return tt_arena_realloc(ctx, ptr, old_size, size);
 }
 
 static void alc_free(void *ctx, void *ptr)

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/arena_realloc.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
@@ -187,6 +188,25 @@ static void threads_never_share_a_block(void **state)
     }
 }
 
+static void arena_realloc_does_not_keep_the_old_block(void **state)
+{
+    (void)state; /* no fixture */
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 12 * MIB);
+    char *first = tt_arena_realloc(arena, NULL, 0, MIB);
+    first[MIB - 1] = 'x';
+    assert_ptr_equal(tt_arena_realloc(arena, first, MIB, 2 * MIB), first);
+    TT_AUTO_FREE char *obstacle = tt_xmalloc(MIB);
+    char *moved = tt_arena_realloc(arena, first, 2 * MIB, 3 * MIB);
+    TT_AUTO_FREE char *reused = tt_xmalloc(2 * MIB);
+    assert_true(reused < obstacle);
+    assert_int_equal(tt_arena_used(arena), 6 * MIB);
+    assert_null(tt_arena_realloc(arena, moved, 3 * MIB, 7 * MIB));
+    const char *later = tt_arena_strndup(arena, "y", 1);
+    moved = tt_arena_realloc(arena, moved, 3 * MIB, 4 * MIB);
+    assert_int_equal(moved[MIB - 1], 'x');
+    assert_string_equal(later, "y");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -200,6 +220,7 @@ int main(void)
         cmocka_unit_test(explicit_release_frees_all_pages),
         cmocka_unit_test(freed_pages_are_cached_only_while_busy),
         cmocka_unit_test(threads_never_share_a_block),
+        cmocka_unit_test(arena_realloc_does_not_keep_the_old_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
