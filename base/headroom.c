@@ -91,6 +91,11 @@ uint64_t tt_headroom_measure(const struct tt_headroom *headroom)
     return usable - tt_u64_min(anonymous_size(headroom->statm_fd), usable);
 }
 
+bool tt_headroom_is_measured(const struct tt_headroom *headroom)
+{
+    return anonymous_size(headroom->statm_fd) > 0;
+}
+
 uint64_t tt_headroom_wait_count(const struct tt_headroom *headroom)
 {
     return atomic_load(&headroom->wait_count);

@@ -11,6 +11,7 @@
 #ifndef BASE_HEADROOM_H
 #define BASE_HEADROOM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,6 +27,8 @@ void tt_headroom_free(struct tt_headroom *headroom);
 void tt_headroom_set_limit(struct tt_headroom *headroom, uint64_t limit);
 /* Returns the current headroom in bytes. Makes one system call. */
 uint64_t tt_headroom_measure(const struct tt_headroom *headroom);
+/* Reports whether the resident memory can be read. */
+bool tt_headroom_is_measured(const struct tt_headroom *headroom);
 /* Returns how often a thread has had to wait for its turn. */
 uint64_t tt_headroom_wait_count(const struct tt_headroom *headroom);
 

@@ -16,6 +16,8 @@
 
 #define ROWS_START "t/store-limits/"
 #define ROWS_END   "t/store-limits0"
+#define CGROUP_V1  "/sys/fs/cgroup/memory"
+#define CGROUP_V2  "/sys/fs/cgroup"
 
 enum {
     MIB = 1 << 20,
@@ -36,13 +38,14 @@ enum {
 
 /* ---- memory ---- */
 
-/* Returns the smallest number in `file` of the cgroup `group` and its ancestors below `mount`. In a
- * container, only the last of these directories may exist. */
-static uint64_t smallest_limit(const char *root, const char *mount, struct tt_str group,
-                               const char *file)
+/* Lowers *limit to the smallest number in `file` of the cgroup `group` and its ancestors below
+ * `mount`. In a container, only the last of these directories may exist. Returns false if a file
+ * exists but cannot be read, or if the cgroup is outside the cgroup namespace. */
+static bool read_limits(const char *root, const char *mount, struct tt_str group, const char *file,
+                        uint64_t *limit)
 {
-    uint64_t smallest = UINT64_MAX;
-    for (size_t size = group.len + 1; size-- > 0;) {
+    bool is_complete = !tt_str_starts(group, TT_STR("/../")) && !tt_str_eq_c(group, "/..");
+    for (size_t size = is_complete ? group.len + 1 : 0; size-- > 0;) {
         char path[PATH_MAX];
         TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
         uint64_t bytes;
@@ -50,19 +53,28 @@ static uint64_t smallest_limit(const char *root, const char *mount, struct tt_st
             continue;
         }
         (void)snprintf(path, sizeof path, "%s%s%.*s/%s", root, mount, (int)size, group.ptr, file);
-        if (tt_file_read(path, FILE_SIZE_MAX, &text, NULL) == TT_OK &&
-            tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &bytes)) { /* not "max" */
-            smallest = tt_u64_min(smallest, bytes);
+        int r = tt_file_read(path, FILE_SIZE_MAX, &text, NULL);
+        if (r == TT_OK && tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &bytes)) { /* not "max" */
+            *limit = tt_u64_min(*limit, bytes);
         }
+        is_complete = is_complete && (r == TT_OK || r == TT_ENOTFOUND);
     }
-    return smallest;
+    return is_complete;
 }
 
-uint64_t server_cgroup_memory(const char *root)
+static bool is_readable(const char *root, const char *file)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s%s", root, file);
+    return access(path, R_OK) == 0;
+}
+
+uint64_t server_cgroup_memory(const char *root, bool *ret_is_known)
 {
     char path[PATH_MAX];
     TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
     uint64_t bytes = UINT64_MAX;
+    *ret_is_known = false;
     (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
     if (tt_file_read(path, FILE_SIZE_MAX, &text, NULL) != TT_OK) {
         return bytes;
@@ -74,11 +86,13 @@ uint64_t server_cgroup_memory(const char *root)
             continue;
         }
         if (controllers.len == 0) {
-            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup", group, "memory.max"));
-            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup", group, "memory.high"));
+            /* The root cgroup, and one without the memory controller, have neither file. */
+            *ret_is_known |= read_limits(root, CGROUP_V2, group, "memory.max", &bytes) &&
+                             read_limits(root, CGROUP_V2, group, "memory.high", &bytes) &&
+                             is_readable(root, CGROUP_V2 "/cgroup.controllers");
         } else if (tt_str_find_str(controllers, TT_STR("memory")) >= 0) {
-            bytes = tt_u64_min(bytes, smallest_limit(root, "/sys/fs/cgroup/memory", group,
-                                                     "memory.limit_in_bytes"));
+            *ret_is_known |= read_limits(root, CGROUP_V1, group, "memory.limit_in_bytes", &bytes) &&
+                             is_readable(root, CGROUP_V1 "/memory.limit_in_bytes");
         }
     }
     return bytes;
@@ -97,15 +111,33 @@ struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits
     return limits;
 }
 
+static uint64_t physical_memory(void)
+{
+    return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
 uint64_t server_memory(const char *root)
 {
-    uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    return tt_u64_min(physical, server_cgroup_memory(root));
+    bool is_known; /* measure() reports it */
+    return tt_u64_min(physical_memory(), server_cgroup_memory(root, &is_known));
 }
 
 static void measure(struct server_limits *limits)
 {
-    uint64_t memory = server_memory("");
+    bool is_known;
+    uint64_t memory = tt_u64_min(physical_memory(), server_cgroup_memory("", &is_known));
+    if (!is_known && limits->cgroup_memory > 0) { /* a failed read must not raise the limits */
+        memory = tt_u64_min(memory, limits->cgroup_memory);
+    }
+    limits->cgroup_memory = is_known ? memory : limits->cgroup_memory;
+    bool has_usage = tt_headroom_is_measured(limits->headroom);
+    bool has_error = !is_known || !has_usage;
+    if (!atomic_exchange(&limits->has_memory_error, has_error) && has_error) {
+        TT_LOG(TT_LOG_WARN, "server",
+               "cannot read the memory limit or usage, so the server may run out of memory",
+               TT_F_C("path", has_usage ? CGROUP_V2 : "/proc/self/statm"),
+               TT_F_U64("assumed_limit_bytes", memory));
+    }
     tt_headroom_set_limit(limits->headroom, memory);
     limits->own = server_limits_for(memory, limits->options->store_limits);
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
@@ -278,6 +310,8 @@ void server_limits_write_metrics(const struct server_limits *limits, struct tt_b
 {
     write_gauge(buf, "tutti_memory_headroom_bytes", "Free memory beyond the server's reserve.",
                 tt_headroom_measure(limits->headroom));
+    write_gauge(buf, "tutti_memory_read_error", "1 if the memory limit or usage cannot be read.",
+                atomic_load(&limits->has_memory_error));
     tt_buf_printf(buf,
                   "# HELP tutti_memory_waits_total Requests and passes that waited for memory.\n"
                   "# TYPE tutti_memory_waits_total counter\ntutti_memory_waits_total %" PRIu64 "\n",

@@ -8,6 +8,8 @@
 #ifndef SERVER_LIMITS_H
 #define SERVER_LIMITS_H
 
+#include <stdatomic.h>
+
 #include "raft/replica.h"
 #include "server/server_options.h"
 #include "store/usage.h"
@@ -17,6 +19,8 @@ struct server_limits {
     struct tt_replica *replica;
     struct tt_headroom *headroom; /* owned; follows the memory limit */
     struct tt_store_limits own;   /* what this server can hold */
+    uint64_t cgroup_memory;       /* bytes when the cgroup was last readable; 0: never */
+    atomic_bool has_memory_error; /* the limit or the usage could not be read */
     uint64_t measure_ms;          /* monotonic; when to read the memory limit again */
     struct tt_propose_op op;      /* updates the rows; valid while is_proposing */
     bool is_proposing;
@@ -35,8 +39,9 @@ void server_limits_fini(struct server_limits *limits);
 void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf);
 
 /* Returns the smallest memory limit, in bytes, of this process's cgroup (v1 or v2) and its
- * ancestors, or UINT64_MAX if there is none. `root` is prepended to /proc and /sys. */
-uint64_t server_cgroup_memory(const char *root);
+ * ancestors, or UINT64_MAX if there is none. `root` is prepended to /proc and /sys. *ret_is_known
+ * is false if hidden or unreadable files may hold a smaller limit. */
+uint64_t server_cgroup_memory(const char *root, bool *ret_is_known);
 /* Returns the smaller of the physical memory and server_cgroup_memory(root). */
 uint64_t server_memory(const char *root);
 /* Returns `configured` with defaults for its zero members. The total defaults to a third of the

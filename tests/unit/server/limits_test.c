@@ -45,22 +45,40 @@ static int remove_entry(const char *path, const struct stat *info, int flag, str
     return remove(path);
 }
 
+static void assert_limit(const char *root, uint64_t bytes, bool should_be_known)
+{
+    bool is_known;
+    assert_int_equal(server_cgroup_memory(root, &is_known), bytes);
+    assert_int_equal(is_known, should_be_known);
+}
+
 static void smallest_cgroup_limit_applies(void **state)
 {
     (void)state;
     char root[] = "/tmp/tutti-limits-XXXXXX";
     assert_non_null(mkdtemp(root));
+    assert_limit(root, UINT64_MAX, false);
     put(root, "proc/self/cgroup", "0::/a/b\n");
+    assert_limit(root, UINT64_MAX, false);
+    put(root, "sys/fs/cgroup/cgroup.controllers", "memory\n");
     put(root, "sys/fs/cgroup/a/b/memory.max", "max\n");
-    assert_int_equal(server_cgroup_memory(root), UINT64_MAX);
+    assert_limit(root, UINT64_MAX, true);
     put(root, "sys/fs/cgroup/a/b/memory.high", "9000\n");
-    assert_int_equal(server_cgroup_memory(root), 9000);
+    assert_limit(root, 9000, true);
     put(root, "sys/fs/cgroup/a/memory.max", "7000\n");
-    assert_int_equal(server_cgroup_memory(root), 7000);
+    assert_limit(root, 7000, true);
+    put(root, "sys/fs/cgroup/a/memory.high/unreadable", "");
+    assert_limit(root, 7000, false);
+    /* The root of a cgroup namespace has a limit, which does not apply outside the namespace. */
+    put(root, "proc/self/cgroup", "0::/\n");
+    put(root, "sys/fs/cgroup/memory.max", "8500\n");
+    assert_limit(root, 8500, true);
+    put(root, "proc/self/cgroup", "0::/../c\n");
+    assert_limit(root, UINT64_MAX, false);
     /* With cgroup v1, a container sees the host's path, but only its own directory. */
     put(root, "proc/self/cgroup", "5:cpu:/x\n4:memory:/docker/1\n0::/\n");
     put(root, "sys/fs/cgroup/memory/memory.limit_in_bytes", "8000\n");
-    assert_int_equal(server_cgroup_memory(root), 8000);
+    assert_limit(root, 8000, true);
     assert_int_equal(server_memory(root), 8000);
     assert_int_equal(nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
