@@ -47,7 +47,7 @@ struct tt_controller *tt_api_service_controller_new(struct tt_cluster *cluster);
  * loadBalancerClass: an address of their namespace's AddressPool, or else the nodes' addresses. */
 struct tt_controller *tt_service_balancer_controller_new(void);
 /* Creates the controller that resolves Ingresses to VirtualHosts and sets their addresses. */
-struct tt_controller *tt_ingress_controller_new(void);
+struct tt_controller *tt_ingress_controller_new(const struct tt_domain_env *env);
 /* Creates the controller that resolves NetworkPolicies to addresses in NetworkIsolation objects. */
 struct tt_controller *tt_isolation_controller_new(void);
 /* Creates the controller that writes an Activator for each Service whose workloads start on demand,

@@ -37,7 +37,7 @@ static const struct tt_controller_entry controllers[] = {
     {TT_ENGINE_MAIN, .create_with_env = create_api_service},
     {TT_ENGINE_MAIN, .create = tt_service_balancer_controller_new},
     {TT_ENGINE_MAIN, .create = tt_isolation_controller_new},
-    {TT_ENGINE_MAIN, .create = tt_ingress_controller_new},
+    {TT_ENGINE_MAIN, .create_with_env = tt_ingress_controller_new},
     {TT_ENGINE_MAIN, .create = tt_activator_controller_new},
 };
 

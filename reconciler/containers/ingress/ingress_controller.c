@@ -30,10 +30,12 @@ enum {
     INDEX_MAX = 1 << 22,
     TEXT_SIZE = 640, /* a namespace and two names */
     NAMESPACE_HOSTS_MAX = 1000,
-    NAMESPACE_CLAIMS_MAX = 10000, /* so that one namespace cannot fill the index */
-    USES_MAX = 4,                 /* an index entry takes ten times the memory of its path */
-    REFUSED_SIZE_MAX = 4 << 20,   /* of the Ingresses that one pass parses to report a refusal */
-    ACCEPTED_SIZE_MAX = 8 << 20,  /* of the Ingresses that provide the routes of one host */
+    NAMESPACE_CLAIMS_MAX = 10000,  /* so that one namespace cannot fill the index */
+    NAMESPACE_SIZE_MAX = 64 << 20, /* of a namespace's index entries; see tt_domain_budget */
+    ENTRY_OVERHEAD = 128,          /* bytes of an index entry without its strings, on average */
+    USES_MAX = 4,                  /* an index entry takes ten times the memory of its path */
+    REFUSED_SIZE_MAX = 4 << 20,    /* of the Ingresses that one pass parses to report a refusal */
+    ACCEPTED_SIZE_MAX = 8 << 20,   /* of the Ingresses that provide the routes of one host */
     UNDECIDED_RETRY_MS = 5000
 };
 #define NO_NODES "ingress.tutti.dev/no-class,!ingress.tutti.dev/no-class" /* a label selector */
@@ -42,6 +44,8 @@ struct ingress_controller {
     struct tt_controller base; /* first member */
     struct tt_index *claims;   /* owned */
     struct tt_map *usage;      /* owned; host to the struct ingress_usage of its VirtualHost */
+    struct tt_map *sizes;      /* owned; namespace to the size_t bytes of its index entries */
+    size_t size_max;           /* of each of `sizes` */
 };
 struct claim {
     struct tt_str key; /* borrowed from the index */
@@ -264,10 +268,12 @@ static int resolve_host(struct host_pass *rec, struct ingress_routes *routes, st
     return is_foreign(rec) ? TT_OK : write_virtual_host(rec, owner, routes, err);
 }
 
-static bool is_full(const struct tt_index *claims, struct tt_str ns)
+static bool is_full(const struct ingress_controller *self, struct tt_str ns)
 {
     char term[TEXT_SIZE];
-    return tt_index_count(claims, term_of(term, "in", ns)) >= NAMESPACE_CLAIMS_MAX;
+    const size_t *size = tt_map_get(self->sizes, ns);
+    return tt_index_count(self->claims, term_of(term, "in", ns)) >= NAMESPACE_CLAIMS_MAX ||
+           (size != NULL && *size >= self->size_max);
 }
 
 static int reconcile_ingress(const struct ingress_controller *self, struct tt_pass *pass,
@@ -275,12 +281,11 @@ static int reconcile_ingress(const struct ingress_controller *self, struct tt_pa
 {
     struct tt_object_ref ref = {.group = TT_STR(INGRESS_GROUP), .resource = TT_STR("ingresses")};
     struct tt_view view;
-    if (tt_object_key_split(key, &ref.ns, &ref.name) && is_full(self->claims, ref.ns) &&
+    if (tt_object_key_split(key, &ref.ns, &ref.name) && is_full(self, ref.ns) &&
         tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL) {
         tt_pass_event(pass, &view, TT_EVENT_WARNING, "TooManyHosts",
-                      "The Ingresses of this namespace name hosts %d times, and further ones are "
-                      "ignored; delete Ingresses, then create the ignored ones again",
-                      NAMESPACE_CLAIMS_MAX);
+                      "The Ingresses of this namespace name too many hosts, and further ones are "
+                      "ignored; delete Ingresses, then create the ignored ones again");
     }
     return ingress_reconcile_status(pass, key, err);
 }
@@ -319,6 +324,7 @@ static int reconcile(struct tt_controller *base, struct tt_pass *pass, struct tt
 /* ---- observing ---- */
 
 struct indexer {
+    struct ingress_controller *self;
     struct tt_index *index;
     void (*apply)(struct tt_index *index, struct tt_str term, struct tt_str key);
     struct tt_str ns;
@@ -367,11 +373,35 @@ static void collect_uses(struct indexer *indexer, yyjson_val *ingress)
     }
 }
 
+/* Updates the size of the namespace's index entries after a claim was added or removed. */
+static void charge_claim(const struct indexer *indexer, struct tt_str claim, struct tt_str host)
+{
+    enum { COMMON_TERM_COUNT = 4 };
+    struct tt_map *sizes = indexer->self->sizes;
+    size_t bytes =
+        (COMMON_TERM_COUNT + indexer->use_count) * (claim.len + ENTRY_OVERHEAD) + 2 * host.len;
+    size_t *size = tt_map_get(sizes, indexer->ns);
+    if (size == NULL) {
+        size = TT_NEW(size_t);
+        int r = tt_map_set(sizes, indexer->ns, size, NULL);
+        TT_ASSERT(r == TT_OK); /* each entry has a term in the index, whose limit is the same */
+    }
+    *size = indexer->apply == tt_index_add ? *size + bytes : *size - tt_size_min(*size, bytes);
+    if (*size == 0) {
+        (void)tt_map_remove(sizes, indexer->ns); /* it exists */
+    }
+}
+
 static void index_claim(const struct indexer *indexer, struct tt_str claim, struct tt_str host)
 {
     char term[TEXT_SIZE], wildcard[TT_VIRTUAL_HOST_NAME_SIZE];
     indexer->apply(indexer->index, TT_STR("all"), claim);
-    indexer->apply(indexer->index, term_of(term, "in", indexer->ns), claim);
+    struct tt_str in = term_of(term, "in", indexer->ns);
+    size_t count = tt_index_count(indexer->index, in);
+    indexer->apply(indexer->index, in, claim);
+    if (tt_index_count(indexer->index, in) != count) { /* an ignored claim was not charged */
+        charge_claim(indexer, claim, host);
+    }
     indexer->apply(indexer->index, term_of(term, "host", host), claim);
     indexer->apply(indexer->index, term_of(term, "below", ingress_wildcard_of(host, wildcard)),
                    claim);
@@ -392,7 +422,7 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
     size_t count = ingress_hosts(view.root, hosts);
     collect_uses(indexer, view.root);
     for (size_t i = 0; i < count; i++) {
-        if (indexer->apply == tt_index_add && is_full(indexer->index, indexer->ns)) {
+        if (indexer->apply == tt_index_add && is_full(indexer->self, indexer->ns)) {
             return;
         }
         if (tt_virtual_host_name(hosts[i], name)) {
@@ -407,7 +437,8 @@ static void index_ingress(struct indexer *indexer, const struct tt_item *item,
 static void observe_ingress(struct ingress_controller *self, const struct tt_change *change,
                             const struct tt_object_ref *ref, struct tt_observer *observer)
 {
-    struct indexer indexer = {.index = self->claims, .apply = tt_index_remove, .ns = ref->ns};
+    struct indexer indexer = {
+        .self = self, .index = self->claims, .apply = tt_index_remove, .ns = ref->ns};
     struct tt_view before, after;
     tt_observe_object(observer, ref->ns, ref->name);
     if (tt_observe_view(observer, change->prev, &before) &&
@@ -521,6 +552,8 @@ static void reset(struct tt_controller *base)
     self->claims = tt_index_new("ingress rules", INDEX_MAX);
     tt_map_free(self->usage);
     self->usage = tt_map_new(INDEX_MAX, tt_free);
+    tt_map_free(self->sizes);
+    self->sizes = tt_map_new(INDEX_MAX, tt_free);
 }
 
 static void free_controller(struct tt_controller *base)
@@ -528,6 +561,7 @@ static void free_controller(struct tt_controller *base)
     struct ingress_controller *self = TT_CONTAINER_OF(base, struct ingress_controller, base);
     tt_index_free(self->claims);
     tt_map_free(self->usage);
+    tt_map_free(self->sizes);
     tt_free(self);
 }
 
@@ -542,10 +576,11 @@ static const struct tt_controller declaration = {
     .free = free_controller,
 };
 
-struct tt_controller *tt_ingress_controller_new(void)
+struct tt_controller *tt_ingress_controller_new(const struct tt_domain_env *env)
 {
     struct ingress_controller *self = TT_NEW(struct ingress_controller);
     tt_controller_init(&self->base, &declaration);
+    self->size_max = tt_domain_budget(env, NAMESPACE_SIZE_MAX);
     reset(&self->base);
     return &self->base;
 }

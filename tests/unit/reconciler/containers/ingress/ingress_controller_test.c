@@ -25,7 +25,7 @@ static bool is_served(struct world *world, const char *host)
 static struct world *ingress_world(void)
 {
     struct world *world = world_new();
-    world_add(world, tt_ingress_controller_new());
+    world_add(world, tt_ingress_controller_new(&(struct tt_domain_env){.memory = 512 << 20}));
     world_create(world, "networking.k8s.io/v1", "IngressClass", "",
                  "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"controller\":\"" TT_INGRESS_CONTROLLER
                  "\"}}");
@@ -347,6 +347,30 @@ static void long_host_names_count_toward_the_limit_on_routes(void **state)
     world_free(world);
 }
 
+static void long_claims_are_limited_by_the_memory(void **state)
+{
+    struct world *world = ingress_world();
+    TT_AUTO_BUF struct tt_buf rules;
+    (void)state;
+    tt_buf_init(&rules, 1 << 16);
+    for (int i = 0; i < 100; i++) {
+        tt_buf_printf(&rules, "%s{\"host\":\"h%060d.h%060d.h%060d\"}", i > 0 ? "," : "", i, i, i);
+    }
+    for (int i = 0; i < 60; i++) {
+        add_ingress(world, "a", i, rules.ptr);
+    }
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "a", "i59")); /* ignored */
+    add_ingress(world, "a", 100, "{\"host\":\"excess\"}");
+    add_ingress(world, "b", 0, "{\"host\":\"other\"}");
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "a", "i0"));
+    add_ingress(world, "a", 101, "{\"host\":\"later\"}");
+    world_run(world);
+    assert_false(is_served(world, "excess"));
+    assert_true(is_served(world, "other"));
+    assert_true(is_served(world, "later"));
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -362,6 +386,7 @@ int main(void)
         cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
         cmocka_unit_test(a_refused_namespace_takes_a_released_host),
         cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
+        cmocka_unit_test(long_claims_are_limited_by_the_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
