@@ -249,6 +249,10 @@ class Hostile(Case):
         self.fetch("TT_EINVALID", bearerToken="x\n[core]\nsshCommand = id")
         self.assertEqual(self.server.requests, [])
 
+    def test_can_be_cancelled_while_it_waits_for_a_permit(self):
+        self.assertNotIn("objects", self.fetch("TT_ETIMEOUT", "cancelled", cancel_at_permit=True))
+        self.assertEqual(self.names(), ["a"])
+
     def test_times_out_and_can_be_cancelled(self):
         for turns in (0, 2, 4):
             self.fetch("TT_ETIMEOUT", "cancelled", cancel_after_turns=turns)

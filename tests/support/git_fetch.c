@@ -25,6 +25,7 @@ struct driver {
     struct tt_git_fetcher *fetcher;
     struct tt_git_fetch *fetch; /* NULL: none is running */
     struct tt_arena *arena;
+    bool is_waiting; /* the fetch was denied a permit */
 };
 
 static void add_manifests(yyjson_mut_doc *doc, yyjson_mut_val *root,
@@ -88,6 +89,14 @@ static struct tt_git_ref read_ref(yyjson_val *root)
     return (struct tt_git_ref){.type = TT_GIT_DEFAULT_BRANCH};
 }
 
+static bool deny_permit(void *ctx)
+{
+    struct driver *driver = ctx;
+    driver->is_waiting = true;
+    uv_stop(tt_loop_uv(driver->loop)); /* as in respond */
+    return false;
+}
+
 static void handle(struct driver *driver, yyjson_val *root)
 {
     struct tt_err err;
@@ -105,6 +114,7 @@ static void handle(struct driver *driver, yyjson_val *root)
         .known_commit = tt_json_get_str(root, "known"),
         .ancestor = tt_json_get_str(root, "ancestor"),
         .timeout_ms = (uint32_t)tt_json_get_i64(root, "timeout_ms", TIMEOUT_MS),
+        .may_load = tt_json_get(root, "cancel_at_permit") != NULL ? deny_permit : NULL,
         .done = respond,
         .ctx = driver};
     int64_t turns_until_cancel = tt_json_get_i64(root, "cancel_after_turns", -1);
@@ -119,7 +129,8 @@ static void handle(struct driver *driver, yyjson_val *root)
         respond(driver, &(struct tt_git_outcome){.code = err.code, .message = tt_err_cause(&err)});
     }
     while (driver->fetch != NULL) {
-        if (turns_until_cancel-- == 0) {
+        if (turns_until_cancel-- == 0 || driver->is_waiting) {
+            driver->is_waiting = false;
             tt_git_fetch_cancel(driver->fetch);
         }
         (void)uv_run(tt_loop_uv(driver->loop), UV_RUN_ONCE);

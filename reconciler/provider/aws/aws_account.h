@@ -19,7 +19,7 @@ struct aws_account {
 /* Fills *account from the request's `region` and the Secret that its `secret` names, which must
  * have accessKeyId and secretAccessKey and may have sessionToken, endpoint and ca.crt. Returns
  * TT_EFORBIDDEN if the endpoint is not in the allowlist `hosts`, and TT_EINVALID for a malformed
- * region, an empty required value or an oversized ca.crt. */
+ * region, an empty required value or an oversized one. */
 int aws_account_read(struct tt_effect_call *call, const char *hosts, struct aws_account *account,
                      struct tt_err *err) TT_MUST_USE;
 /* Redacts the session token, the only secret that a request carries, from `text` as tt_redact_text

@@ -1,5 +1,6 @@
 /* Tests that unauthenticated connections have tight limits and evict only each other, never
  * authenticated ones. */
+#include "base/headroom.h"
 #include "lib/http/retained.h"
 #include "tests/unit/lib/http/raw.h"
 
@@ -313,6 +314,29 @@ static void slow_anonymous_requests_take_turns(void **state)
     harness_down(&harness);
 }
 
+static void low_memory_evicts_the_least_active_connection(void **state)
+{
+    (void)state;
+    enum { KEPT = 64 }; /* 128 KiB each of the smallest allowance */
+    struct harness harness;
+    struct raw raws[KEPT + 2]; /* the first is authenticated */
+    struct tt_headroom *headroom = tt_headroom_new(UINT64_C(1) << 40);
+    harness_up(&harness, &(struct tt_http_limits){.headroom = headroom, .retained_max = 32 << 20});
+    for (size_t i = 0; i < KEPT + 2; i++) {
+        raw_connect(&harness.web, &raws[i], i == 0 ? harness.web.h1_tls : harness.anonymous);
+    }
+    raw_text(&raws[1], "GET /echo HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_true(raw_wait(&harness.web, &raws[1], " 200 OK", 1));
+    tt_headroom_set_limit(headroom, 0);
+    assert_true(fixture_turn_until(&harness.web.fixture, raw_is_closed, &raws[2]));
+    for (size_t i = 0; i < KEPT + 2; i++) {
+        assert_int_equal(raws[i].closed, i == 2);
+        raw_end(&harness.web, &raws[i]);
+    }
+    harness_down(&harness);
+    tt_headroom_free(headroom);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +348,7 @@ int main(void)
         cmocka_unit_test(token_lifts_limits_for_its_own_request),
         cmocka_unit_test(slow_body_times_out),
         cmocka_unit_test(slow_anonymous_requests_take_turns),
+        cmocka_unit_test(low_memory_evicts_the_least_active_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

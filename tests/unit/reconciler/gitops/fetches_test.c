@@ -182,10 +182,49 @@ static void large_commits_keep_their_permits(void **state)
     gitops_fetches_fini(fetches);
 }
 
+static void cancelled_fetch_passes_on_its_permit(void **state)
+{
+    static const char *const keys[] = {"a/a", "b/a", "c/a", "d/a", "e/a"};
+    const struct tt_git_outcome cancelled = {.code = TT_ETIMEOUT};
+    struct tt_loop *loop =
+        tt_loop_new(&(struct tt_loop_config){.name = "test", .mailbox_max = 4}, NULL);
+    TT_AUTO_FREE struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
+    struct gitops_fetch_owner owners[5];
+    struct tt_git_request requests[5] = {0};
+    (void)state;
+    gitops_fetches_init(fetches, &(struct tt_domain_env){.data_dir = ".", .memory = 512 << 20});
+    gitops_fetches_attach(fetches, loop, NULL);
+    for (size_t i = 0; i < 5; i++) {
+        owners[i] = (struct gitops_fetch_owner){.key = tt_str_c(keys[i])};
+        tt_list_init(&owners[i].link);
+        assert_true(gitops_fetch_reserve(fetches, &owners[i]));
+        gitops_fetch_start(owners[i].fetch, &requests[i]);
+        assert_int_equal(requests[i].may_load(requests[i].ctx), i < 2);
+    }
+    gitops_fetch_release(fetches, &owners[2]);
+    requests[2].done(requests[2].ctx, &cancelled);
+    assert_int_equal(fetches->free_permit_count, 0);
+    /* This fetch receives a permit between its cancellation and its end. */
+    gitops_fetch_release(fetches, &owners[3]);
+    expect_function_calls(tt_git_fetch_resume, 2);
+    finish_fetch(&owners[0], 100);
+    requests[3].done(requests[3].ctx, &cancelled);
+    assert_true(owners[4].fetch->has_permit);
+    finish_fetch(&owners[1], 100);
+    finish_fetch(&owners[4], 100);
+    assert_int_equal(fetches->free_permit_count, 2);
+    gitops_fetches_attach(fetches, NULL, NULL);
+    tt_loop_free(loop);
+    gitops_fetches_fini(fetches);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(namespace_beyond_its_share_waits),
-                                       cmocka_unit_test(large_commits_keep_their_permits),
-                                       cmocka_unit_test(namespace_slots_depend_on_memory)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(namespace_beyond_its_share_waits),
+        cmocka_unit_test(large_commits_keep_their_permits),
+        cmocka_unit_test(namespace_slots_depend_on_memory),
+        cmocka_unit_test(cancelled_fetch_passes_on_its_permit),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
