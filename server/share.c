@@ -13,6 +13,8 @@ enum {
     TUNNELS_MAX = 1024,          /* connections to agents */
     TUNNELS_MIN = 8,             /* per thread */
     TUNNELS_DIVISOR = 16,        /* at most 1/N of the descriptors */
+    TUNNEL_MEMORY = 4,           /* MiB of memory for each; its buffers can take almost 1 MiB */
+    TUNNELS_SCALED_MIN = 64,     /* per thread, however small the memory */
     CONNECTIONS_MAX = 16384,     /* authenticated connections */
     CONNECTIONS_MIN = 16,        /* per thread */
     UNAUTHENTICATED_MAX = 2048,  /* unauthenticated connections */
@@ -59,6 +61,8 @@ struct server_share server_share(uint64_t descriptors, uint64_t memory, uint64_t
 {
     TT_ASSERT(threads > 0);
     uint64_t tunnels = tt_u64_min(TUNNELS_MAX, descriptors / TUNNELS_DIVISOR);
+    tunnels = tt_u64_min(tunnels,
+                         tt_u64_max((memory >> 20) / TUNNEL_MEMORY, TUNNELS_SCALED_MIN * threads));
     uint64_t reserved = DESCRIPTORS_RESERVED + tunnels;
     uint64_t available = descriptors > reserved ? descriptors - reserved : 0;
     uint64_t unauthenticated = tt_u64_min(UNAUTHENTICATED_MAX, available / UNAUTHENTICATED_DIVISOR);

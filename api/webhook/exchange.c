@@ -307,6 +307,7 @@ static void connect_to(struct webhook_exchange *exchange, struct tt_http_tunnel_
     config->events =
         (struct tt_http_tunnel_events){tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed};
     config->ctx = exchange;
+    config->limits_socket = true;
     int r = !is_path(exchange->call->endpoint.path)
                 ? TT_FAIL(&err, TT_EINVALID, "the path contains spaces or control characters")
             : write_request(exchange) ? TT_OK

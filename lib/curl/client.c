@@ -21,6 +21,7 @@
 #include "base/sm.h"
 #include "lib/curl/loader.h"
 #include "lib/curl/lookups.h"
+#include "lib/curl/sockets.h"
 #include "lib/tls/address.h"
 #include "lib/tls/pem/reader.h"
 
@@ -661,6 +662,9 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_PROXY, ""); /* ignore proxy environment variables */
     SET(call, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     SET(call, CURLOPT_OPENSOCKETDATA, call);
+    SET(call, CURLOPT_SOCKOPTFUNCTION, sockets_limit);
+    SET(call, CURLOPT_SOCKOPTDATA, call->tenant);
+    SET(call, CURLOPT_CLOSESOCKETFUNCTION, sockets_close);
     if (request->networks != NULL) {
         call->networks = tt_xstrdup(request->networks);
         SET(call, CURLOPT_FRESH_CONNECT, 1L); /* a cached connection would skip open_socket */

@@ -12,7 +12,7 @@
 #include "base/json.h"
 #include "lib/http/gateway.h"
 
-enum { ARENA_MAX = 64 * 1024 * 1024, HELD_SIZE_MIN = 64 * 1024 };
+enum { ARENA_MAX = 64 * 1024 * 1024, PARTS_KEPT_MAX = 96, HELD_SIZE_MIN = 64 * 1024 };
 
 static void free_buffers_above(struct tt_http_exchange *ex, size_t size)
 {
@@ -77,15 +77,22 @@ static void exchange_free(struct tt_http_exchange *ex)
     tt_free(ex);
 }
 
-/* Resets an exchange for reuse, keeping small buffers. */
-static void exchange_reset(struct tt_http_exchange *ex)
+/* Shrinks the empty queue of parts to its initial capacity. */
+static void reset_parts(struct tt_http_exchange *ex)
 {
-    free_buffers_above(ex, HTTP_KEEP_MAX);
     if (ex->parts != ex->inline_parts) {
         tt_free(ex->parts);
         ex->parts = ex->inline_parts;
         ex->parts_cap = HTTP_INLINE_PARTS;
     }
+    ex->parts_head = 0;
+}
+
+/* Resets an exchange for reuse, keeping small buffers. */
+static void exchange_reset(struct tt_http_exchange *ex)
+{
+    free_buffers_above(ex, HTTP_KEEP_MAX);
+    reset_parts(ex);
     tt_arena_reset(ex->arena);
     ex->conn = NULL;
     ex->stream_id = 0;
@@ -96,7 +103,6 @@ static void exchange_reset(struct tt_http_exchange *ex)
     ex->header_count = 0;
     ex->header_bytes = 0;
     ex->body_len = 0;
-    ex->parts_head = 0;
     ex->on_drain = NULL;
     ex->on_data = NULL;
     ex->is_paused = false;
@@ -186,6 +192,9 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size)
         if (part->bytes.len == 0) {
             pop_part(ex);
         }
+    }
+    if (ex->parts_cap > PARTS_KEPT_MAX && ex->parts_count == 0) {
+        reset_parts(ex); /* so that an idle stream is not charged for an earlier burst */
     }
     ex->part_size = ex->out_bytes > 0 ? ex->part_size : 0;
     http_exchange_charge(ex);

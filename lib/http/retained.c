@@ -8,6 +8,7 @@
 
 enum {
     EXCHANGE_SIZE = 2048,         /* the struct and the codec's stream */
+    PART_OVERHEAD = 48,           /* of the allocation that holds a copied part */
     CODEC_FREE_SIZE = 64 << 10,   /* an idle HTTP/2 session takes about half of it */
     CODEC_STREAM_SIZE = 1024,     /* included in EXCHANGE_SIZE */
     CODEC_UNAUTH_MAX = 128 << 10, /* fits the largest field that nghttp2 decodes */
@@ -20,6 +21,9 @@ void http_exchange_charge(struct tt_http_exchange *ex)
     size_t size = EXCHANGE_SIZE + tt_size_max(tt_arena_used(ex->arena), HTTP_ARENA_CHUNK) +
                   ex->buffer_size + ex->part_size + ex->out_bytes + (ex->body_cap - ex->body_len) +
                   tt_size_min(ex->copy_cap, HTTP_KEEP_MAX);
+    if (ex->parts != ex->inline_parts) { /* a pod can make each byte a separate part */
+        size += ex->parts_cap * sizeof *ex->parts + (size_t)ex->parts_count * PART_OVERHEAD;
+    }
     http_account_owner(ex->conn->account)->retained_bytes += size - ex->retained_bytes;
     ex->retained_bytes = size;
 }

@@ -118,7 +118,9 @@ static void on_sweep(struct tt_timer *timer)
     while (node != &server->conns) {
         struct http_conn *conn = TT_CONTAINER_OF(node, struct http_conn, link);
         node = node->next;
-        if (cut_all) {
+        if (cut_all && conn->is_closing && !conn->is_aborting) {
+            tt_tls_stream_orphan(conn->stream);
+        } else if (cut_all) {
             http_conn_abort(conn);
         } else {
             http_conn_sweep(conn, now);

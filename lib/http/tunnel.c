@@ -195,6 +195,7 @@ int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
         .alpn = "http/1.1",
         .offer = "http/1.1",
         .write_queue_max = QUEUE_MAX,
+        .limits_socket = config->limits_socket,
         .events = {stream_opened, stream_data, stream_writable, stream_closed},
         .ctx = tunnel};
     int r = config->is_plain ? TT_OK : write_request(tunnel, config, err);
@@ -237,4 +238,10 @@ void tt_http_tunnel_close(struct tt_http_tunnel *tunnel)
         tunnel->is_closing = true;
         tunnel->stream->ops->close(tunnel->stream);
     }
+}
+
+void tt_http_tunnel_abort(struct tt_http_tunnel *tunnel)
+{
+    tunnel->is_closing = true;
+    tunnel->stream->ops->abort(tunnel->stream);
 }

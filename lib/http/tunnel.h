@@ -30,6 +30,7 @@ struct tt_http_tunnel_config {
     const char *host;           /* numeric address, or a name with TLS; all strings are copied */
     uint16_t port;
     const char *server_name; /* TLS: expected SPIFFE URI or name */
+    bool limits_socket;      /* TLS: limits the kernel's buffers; set it for a tenant's traffic */
     bool is_plain;           /* raw connection: the next four members are ignored */
     const char *method;      /* "GET" or "POST" */
     struct tt_str path;      /* encoded, including the query */
@@ -55,5 +56,8 @@ void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused);
 /* Starts closing the tunnel, first sending as many queued bytes as it can. `closed` runs later;
  * until then, further calls of this function have no effect. */
 void tt_http_tunnel_close(struct tt_http_tunnel *tunnel);
+/* Closes the tunnel and discards its queued bytes, even if it is already closing. `closed` runs
+ * later. */
+void tt_http_tunnel_abort(struct tt_http_tunnel *tunnel);
 
 #endif

@@ -160,6 +160,12 @@ void tt_socket_limit_buffers(int fd, bool is_limited)
 #endif
 }
 
+void tt_socket_limit_outbound(int fd)
+{
+    option_set(fd, SOL_SOCKET, SO_RCVBUF, 128 << 10);         /* the kernel doubles it */
+    option_set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 64 << 10); /* a segment can exceed it */
+}
+
 size_t tt_socket_unacknowledged(int fd)
 {
     struct sockaddr_storage peer;
@@ -175,4 +181,11 @@ void tt_socket_reset_on_close(int fd)
 {
     const struct linger reset = {.l_onoff = 1, .l_linger = 0};
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset); /* best effort */
+}
+
+void tt_socket_limit_orphan(int fd)
+{
+    if (tt_socket_unacknowledged(fd) > TT_SOCKET_ORPHANED_MAX) {
+        tt_socket_reset_on_close(fd);
+    }
 }

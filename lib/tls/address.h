@@ -33,9 +33,16 @@ void tt_socket_tune(int fd, uint32_t user_timeout_ms);
 /* Fixes the kernel's send and receive buffers at 128 KiB each, or lets them grow again, as by
  * default, to tens of MiB. Does nothing before Linux 5.14, which cannot undo the limit. */
 void tt_socket_limit_buffers(int fd, bool is_limited);
+/* Limits an outbound socket to 256 KiB of received bytes and about 128 KiB of unsent ones. The
+ * bytes in flight to the peer are not limited. */
+void tt_socket_limit_outbound(int fd);
 /* Returns the bytes that the peer has not acknowledged, or 0 if the socket is disconnected. */
 size_t tt_socket_unacknowledged(int fd);
 /* Makes close() reset the connection and discard its unsent bytes. */
 void tt_socket_reset_on_close(int fd);
+enum { TT_SOCKET_ORPHANED_MAX = 4096 };
+/* Makes close() reset the connection if more than TT_SOCKET_ORPHANED_MAX bytes are unacknowledged.
+ * The kernel would otherwise keep them for minutes, where no limit counts them. */
+void tt_socket_limit_orphan(int fd);
 
 #endif

@@ -33,7 +33,6 @@ enum {
     READ_BATCH = 32,        /* reads per event, for fairness */
     DRAIN_MS = 1000,        /* timeout without write progress, and again for the peer's EOF */
     LINGER_MS = 300000,     /* timeout without progress of the bytes in the kernel */
-    ORPHANED_MAX = 4096,    /* bytes that may outlive the stream, where no limit counts them */
     HANDSHAKE_MS = 10000,
     DISCARD_BATCH = 16
 };
@@ -95,6 +94,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     stream->server_name = config->server_name != NULL ? tt_xstrdup(config->server_name) : NULL;
     stream->alpn = config->alpn;
     stream->unauth = config->unauth;
+    stream->limits_socket = config->limits_socket || config->unauth != NULL;
     stream->may_read = config->may_read;
     stream->user_timeout_ms = config->user_timeout_ms;
     stream->handshake_timeout_ms =
@@ -159,8 +159,8 @@ void tt_stream_finish(struct tt_tls_stream *stream)
         uv_close((uv_handle_t *)&stream->poll, on_poll_closed);
     }
     if (stream->fd >= 0) {
-        if (tt_socket_unacknowledged(stream->fd) > ORPHANED_MAX && stream->unauth != NULL) {
-            tt_socket_reset_on_close(stream->fd);
+        if (stream->limits_socket) {
+            tt_socket_limit_orphan(stream->fd);
         }
         (void)close(stream->fd); /* allowed right after uv_close; errors no longer matter */
         stream->fd = -1;
@@ -356,7 +356,8 @@ static void linger(struct tt_tls_stream *stream)
     size_t size = stream->unauth != NULL ? tt_socket_unacknowledged(stream->fd) : 0;
     stream->lingered_ms = size == stream->lingering_size ? stream->lingered_ms + DRAIN_MS : 0;
     stream->lingering_size = size;
-    if (size <= ORPHANED_MAX || !stream->notified_end || stream->lingered_ms >= LINGER_MS) {
+    if (size <= TT_SOCKET_ORPHANED_MAX || !stream->notified_end ||
+        stream->lingered_ms >= LINGER_MS) {
         tt_stream_finish(stream);
         return;
     }
@@ -754,6 +755,15 @@ void tt_tls_stream_abort(struct tt_tls_stream *stream)
 {
     if (stream->fd >= 0) {
         tt_socket_reset_on_close(stream->fd);
+    }
+    tt_stream_finish(stream);
+}
+
+void tt_tls_stream_orphan(struct tt_tls_stream *stream)
+{
+    if (stream->fd >= 0 && stream->notified_end) {
+        (void)discard(stream); /* unread input would make close() reset the connection */
+        stream->limits_socket = false;
     }
     tt_stream_finish(stream);
 }

@@ -39,6 +39,7 @@ struct tt_tls_stream_config {
     bool (*may_read)(void *ctx);
     uint64_t handshake_timeout_ms;      /* 0 = 10 s */
     uint32_t user_timeout_ms;           /* TCP_USER_TIMEOUT; 0 = kernel default */
+    bool limits_socket;                 /* clients: apply tt_socket_limit_outbound and _orphan */
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };
@@ -69,6 +70,9 @@ void tt_tls_stream_close(struct tt_tls_stream *stream);
 /* Closes the socket immediately with a TCP RST and discards the queued bytes. `closed` runs
  * later. */
 void tt_tls_stream_abort(struct tt_tls_stream *stream);
+/* Ends a graceful close immediately. If the kernel already has all bytes, it delivers them even
+ * after the process exits. `closed` runs later. */
+void tt_tls_stream_orphan(struct tt_tls_stream *stream);
 /* Returns the peer's verified identity, borrowed from the stream. Returns NULL before the handshake
  * is complete, if the peer presented no certificate, or if the context requires no identity of it
  * (client_context.h). It is also set if the stream failed because the identity was not the expected

@@ -46,6 +46,7 @@ struct tt_tls_stream {
     bool is_overdue;       /* one drain timeout passed without progress */
     bool failed;           /* err is set and is passed to `closed` */
     bool refused;          /* every address tried refused the connection */
+    bool limits_socket;    /* as in the config; also set for a server with `unauth` */
     bool has_peer;
     bool is_deferred;              /* reading waits for the timer; see read_some */
     struct tt_ring ring;           /* bytes not yet given to OpenSSL */

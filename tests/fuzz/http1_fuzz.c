@@ -63,6 +63,11 @@ void tt_tls_stream_close(struct tt_tls_stream *stream)
     stream->is_closed = true;
 }
 
+void tt_tls_stream_orphan(struct tt_tls_stream *stream)
+{
+    stream->is_closed = true;
+}
+
 void tt_tls_stream_abort(struct tt_tls_stream *stream)
 {
     stream->is_closed = true;

@@ -5,6 +5,7 @@ Usage: streams_test.py [--seed N] [unittest arguments]
 """
 import contextlib
 import socket
+import ssl
 import struct
 import unittest
 
@@ -32,6 +33,14 @@ def frames(sock):
     with sock.makefile("rb") as file, contextlib.suppress(ConnectionError):
         while len(head := file.read(9)) == 9:
             yield head[3], int.from_bytes(head[5:]), file.read(int.from_bytes(head[:3]))
+
+
+def kernel_bytes(port):
+    """Returns the bytes in the queues of the sockets that are connected to a local port."""
+    with open("/proc/net/tcp", encoding="ascii") as handle:
+        queues = {row[1]: row[4] for row in map(str.split, handle)
+                  if row[2] == f"0100007F:{port:04X}"}  # fmt: skip
+    return sum(int(size, 16) for pair in queues.values() for size in pair.split(":"))
 
 
 class Streams(unittest.TestCase):
@@ -145,8 +154,9 @@ class Streams(unittest.TestCase):
         self.create_large(1)
 
     def create_silent_pod(self):
-        """Creates a pod on a node whose agent never responds."""
-        port = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        """Creates a pod on a node whose agent never responds. Returns the agent's socket."""
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        port = listener.getsockname()[1]
         status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
                   "daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}  # fmt: skip
         node = {"metadata": {"name": "n"}}
@@ -156,6 +166,39 @@ class Streams(unittest.TestCase):
                 "containers": [{"name": "c", "image": "i"}]}  # fmt: skip
         pod = {"metadata": {"name": "p"}, "spec": spec}
         self.cluster.call("POST", f"{NS}/pods", pod, codes=(201,))
+        return listener
+
+    def open_tunnel(self, path, headers, body=b""):
+        """Sends a request for a pod, and returns the connections of the client and the agent."""
+        listener = self.create_silent_pod()
+        listener.settimeout(HANG_S)
+        self.cluster.issue("agent", "n")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(f"{self.cluster.pki}/n.crt", f"{self.cluster.pki}/n.key")
+        context.set_alpn_protocols(["http/1.1"])
+        client = socket.create_connection(("127.0.0.1", self.server.api_port), HANG_S)
+        client = self.cluster.context("mallory").wrap_socket(client, server_hostname="localhost")
+        head = f"POST {NS}/pods/p/{path} HTTP/1.1\r\nHost: a\r\n{headers}\r\n\r\n"
+        self.enterContext(client).sendall(head.encode() + body)
+        agent = self.enterContext(context.wrap_socket(listener.accept()[0], server_side=True))
+        agent.recv(65536)
+        agent.sendall(b"HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n")
+        return client, agent
+
+    def test_a_stalled_session_has_small_socket_buffers(self):
+        client, agent = self.open_tunnel("attach", "Connection: Upgrade\r\nUpgrade: SPDY/3.1")
+        self.assertIn(b" 101 ", client.recv(65536))
+        for sock in (client, agent):
+            sock.settimeout(0.5)
+            self.assertRaises(TimeoutError, sock.sendall, bytes(64 << 20))
+        self.assertLess(kernel_bytes(agent.getsockname()[1]), 512 << 10)
+
+    def test_a_cancelled_proxy_request_leaves_nothing_in_the_kernel(self):
+        client, agent = self.open_tunnel("proxy/", "Content-Length: 2000000", bytes(2000000))
+        port = agent.getsockname()[1]
+        wait_for("the body is queued", lambda: kernel_bytes(port) > 16 << 10)
+        client.close()
+        wait_for("the body is discarded", lambda: kernel_bytes(port) == 0)
 
     def first_error(self, path, bearer, connections):
         """Sends 256 requests on each connection, and returns the first body of the last one."""

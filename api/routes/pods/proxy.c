@@ -57,12 +57,13 @@ static void proxy_free(struct proxy *proxy)
     tt_free(proxy);
 }
 
-/* Detaches the call from its request, and closes or frees it. */
+/* Detaches the call from its request, and aborts or frees it. During a graceful close, the pod
+ * could keep the copies of the body in memory, which no limit counts any longer. */
 static void detach(struct proxy *proxy)
 {
     proxy->rq = NULL;
     if (proxy->tunnel) {
-        tt_http_tunnel_close(proxy->tunnel);
+        tt_http_tunnel_abort(proxy->tunnel);
     } else {
         proxy_free(proxy);
     }
@@ -400,6 +401,7 @@ static int open_tunnel(struct api_request *rq, struct proxy *proxy,
         .host = target->agent.host,
         .port = target->agent.port,
         .server_name = uri,
+        .limits_socket = true,
         .method = "POST",
         .path = tt_str_c(path),
         .upgrade = TT_STR("tcp"),

@@ -107,6 +107,7 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
                                                  .host = endpoint.host,
                                                  .port = endpoint.port,
                                                  .server_name = uri,
+                                                 .limits_socket = true,
                                                  .path = tt_buf_view(&path)};
     struct tt_http_splice *splice = NULL;
     r = tt_http_splice_start(rq->ex, &tunnel, &events, rq, &splice, err);

@@ -42,6 +42,8 @@ static void buffers_fit_the_memory_whatever_the_number_of_cores(void **state)
         assert_in_range(share.response_bytes_max, 24 << 20, memory / 8 / threads);
         assert_in_range(share.connections_per_tenant_max, 256, (memory >> 20) / threads);
         assert_in_range(share.unauth_max, 32, (memory >> 21) / threads);
+        assert_in_range(server_share(1 << 20, memory, threads).tunnels_max, 16,
+                        (memory >> 22) / threads);
         assert_in_range(share.retained_max, 24 << 20, memory / 8 / threads);
     }
     assert_int_equal(server_default_threads(8, UINT64_C(8) << 30), 8);

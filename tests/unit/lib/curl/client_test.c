@@ -1,6 +1,7 @@
 /* Tests requests over TLS to a real web server (web_server.py) that can also misbehave. */
 #include "lib/curl/client.h"
 
+#include <netinet/in.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <signal.h>
@@ -507,6 +508,33 @@ static void response_waits_only_for_its_tenants_share(void **state)
     assert_int_equal(tt_web_responses_size(world->client), 0);
 }
 
+static void ended_call_leaves_no_request_in_the_kernel(void **state)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof address;
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
+    TT_AUTO_FREE char *url = tt_xasprintf("http://127.0.0.1:%u/", ntohs(address.sin_port));
+    TT_AUTO_FREE char *body = tt_xcalloc(1, BUFFER_MAX);
+    const struct tt_web_request request = {.url = tt_str_c(url),
+                                           .allows_plain = true,
+                                           .tenant = TT_STR("a"),
+                                           .body = tt_str(body, BUFFER_MAX),
+                                           .timeout_ms = 1000};
+    assert_int_equal(call(*state, request, ""), TT_ETIMEOUT);
+    int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    ssize_t received;
+    do {
+        received = read(fd, body, BUFFER_MAX);
+    } while (received > 0);
+    assert_int_equal(received, -1);
+    assert_int_equal(errno, ECONNRESET);
+    (void)close(fd);
+    (void)close(listener);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -529,6 +557,7 @@ int main(void)
         cmocka_unit_test(concurrent_calls_are_limited),
         cmocka_unit_test(response_waits_only_for_its_tenants_share),
         cmocka_unit_test(unread_body_does_not_affect_the_next_request),
+        cmocka_unit_test(ended_call_leaves_no_request_in_the_kernel),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -693,6 +693,46 @@ static void failed_connection_leaves_no_response_in_the_kernel(void **state)
     web_down(&web);
 }
 
+static void stopped_server_delivers_a_finished_response(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raw;
+    request_without_reading(&web, &raw, "GET /big HTTP/1.1\r\nHost: a\r\n\r\n");
+    tt_http_server_stop(web.server, 200, web_server_closed, &web);
+    assert_true(fixture_turn_until(&web.fixture, has_no_connection, &web));
+    tt_tls_stream_pause(raw.stream, false);
+    assert_true(fixture_turn_until(&web.fixture, raw_is_closed, &raw));
+    assert_true(raw.in.len > web.big_size);
+    raw_end(&web, &raw);
+    web_down(&web);
+}
+
+static bool has_no_backlog(void *ex)
+{
+    return tt_http_stream_backlog(ex) == 0;
+}
+
+static void tiny_parts_count_against_the_tenant_until_sent(void **state)
+{
+    (void)state;
+    struct web web;
+    struct raw raws[2];
+    web_up(&web, &(struct tt_http_limits){.retained_max = 256 << 10});
+    open_stream(&web, &raws[0]);
+    open_stream(&web, &raws[1]);
+    const struct tt_http_part part = {.bytes = TT_STR("x")};
+    for (int i = 0; i < 10000; i++) {
+        assert_int_equal(tt_http_stream_write(web.held[0], &part, 1), TT_OK);
+    }
+    assert_false(tt_http_may_allocate(web.held[1]));
+    assert_true(fixture_turn_until(&web.fixture, has_no_backlog, web.held[0]));
+    assert_true(tt_http_may_allocate(web.held[1]));
+    raw_end(&web, &raws[0]);
+    raw_end(&web, &raws[1]);
+    web_down(&web);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -716,6 +756,8 @@ int main(void)
         cmocka_unit_test(further_connections_have_small_socket_buffers),
         cmocka_unit_test(closed_connection_counts_until_its_response_is_delivered),
         cmocka_unit_test(failed_connection_leaves_no_response_in_the_kernel),
+        cmocka_unit_test(stopped_server_delivers_a_finished_response),
+        cmocka_unit_test(tiny_parts_count_against_the_tenant_until_sent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,6 +67,11 @@ void tt_http_tunnel_close(struct tt_http_tunnel *tunnel)
     tunnel->is_closing = true;
 }
 
+void tt_http_tunnel_abort(struct tt_http_tunnel *aborted)
+{
+    tt_http_tunnel_close(aborted);
+}
+
 static uint64_t read_clock(void *ctx)
 {
     (void)ctx;
