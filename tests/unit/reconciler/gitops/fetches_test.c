@@ -212,6 +212,9 @@ static void cancelled_fetch_passes_on_its_permit(void **state)
     assert_true(owners[4].fetch->has_permit);
     finish_fetch(&owners[1], 100);
     finish_fetch(&owners[4], 100);
+    for (size_t i = 0; i < 5; i++) {
+        gitops_fetch_release(fetches, &owners[i]);
+    }
     assert_int_equal(fetches->free_permit_count, 2);
     gitops_fetches_attach(fetches, NULL, NULL);
     tt_loop_free(loop);
