@@ -494,6 +494,19 @@ int gitops_write_stack(struct sync *sync, size_t part, struct tt_err *err)
     return r;
 }
 
+/* Tells a Stack that its deletion is part of the rollback that deletes the GitRepository. */
+static bool propagate_rollback(const struct sync *sync, struct tt_object *stack)
+{
+    const char *path = "metadata.annotations";
+    if (!tt_view_is_deleting(sync->view) || !tt_stack_is_rolling_back(sync->view->root)) {
+        return true;
+    }
+    return (tt_json_mut_get(stack->root, path) != NULL ||
+            tt_json_set(stack->doc, stack->root, path, yyjson_mut_obj(stack->doc))) &&
+           tt_json_put_str(stack->doc, tt_json_mut_get(stack->root, path),
+                           TT_STR(TT_STACK_ROLLBACK), TT_STR("true"));
+}
+
 int gitops_delete_stack(struct sync *sync, size_t part, struct tt_err *err)
 {
     const struct tt_delete_options options = {0};
@@ -517,6 +530,9 @@ int gitops_delete_stack(struct sync *sync, size_t part, struct tt_err *err)
         return r;
     }
     sync->pass->deputy = identity.deputy;
+    if (!propagate_rollback(sync, &stack)) {
+        return TT_TOO_LARGE(err, "the Stack");
+    }
     r = deletion == TT_DELETION_REMOVE ? tt_pass_remove(sync->pass, &view, err)
                                        : tt_pass_replace(sync->pass, &view, &stack, err);
     sync->pass->deputy = NULL;

@@ -169,6 +169,15 @@ static int set_observed(struct record_pass *record, struct tt_err *err)
     return ok ? TT_OK : TT_TOO_LARGE(err, "the record set status");
 }
 
+/* Reports whether an object with spec.adopt has just become the owner by creating the records. */
+static bool has_created(const struct record_pass *record)
+{
+    return yyjson_is_true(tt_json_get(record->view.root, "spec.adopt")) &&
+           !yyjson_is_true(tt_json_get(record->view.root, "status.owned")) &&
+           record->write.state == TT_EFFECT_DONE && record->write.code == TT_OK &&
+           yyjson_arr_size(requested(record, "expected")) == 0;
+}
+
 /* Writes the status, including ownership. */
 static int save(struct record_pass *record, struct tt_err *err)
 {
@@ -176,6 +185,7 @@ static int save(struct record_pass *record, struct tt_err *err)
     yyjson_mut_val *root = record->object.root;
     bool ok =
         tt_json_set(doc, root, "status.owned", yyjson_mut_bool(doc, record->state.is_owned)) &&
+        (!has_created(record) || tt_json_set(doc, root, "status.created", yyjson_mut_true(doc))) &&
         (record->applied == NULL ||
          tt_json_set(doc, root, "status.appliedValues", yyjson_val_mut_copy(doc, record->applied)));
     return ok ? tt_pass_update_status(record->pass, &record->view, &record->object, err)
@@ -520,6 +530,67 @@ static int act(struct record_pass *record, struct tt_err *err)
     return execute(record, action, err);
 }
 
+/* ---- records with another owner (ADR 0706) ---- */
+
+static struct tt_str zone_of(const struct tt_view *view)
+{
+    struct tt_str zone = tt_view_str(view, "spec.zone");
+    return tt_str_head(zone, zone.len - tt_str_ends(zone, TT_STR(".")));
+}
+
+/* Returns the record name relative to the zone. */
+static struct tt_str relative_name_of(const struct tt_view *view)
+{
+    struct tt_str name = tt_view_str(view, "spec.name");
+    size_t suffix_size = zone_of(view).len + 2; /* with a dot on each side */
+    return !tt_str_ends(name, TT_STR(".")) ? name
+           : name.len > suffix_size        ? tt_str_head(name, name.len - suffix_size)
+                                           : TT_STR("@");
+}
+
+static bool has_same_records(const struct tt_view *a, const struct tt_view *b)
+{
+    static const char *const fields[] = {"spec.type", "spec.server", "spec.aws.hostedZoneId"};
+    bool is_same = tt_str_eq_nocase(zone_of(a), zone_of(b)) &&
+                   tt_str_eq_nocase(relative_name_of(a), relative_name_of(b));
+    for (size_t i = 0; is_same && i < sizeof fields / sizeof fields[0]; i++) {
+        is_same = tt_str_eq_nocase(tt_view_str(a, fields[i]), tt_view_str(b, fields[i]));
+    }
+    return is_same;
+}
+
+struct owner_search {
+    const struct record_pass *record; /* borrowed; of the deleted object */
+    bool is_found;                    /* another object owns the records */
+    bool is_pending;                  /* another object has yet to attempt their adoption */
+};
+
+static int visit_owner(void *ctx, const struct tt_view *other, struct tt_err *err)
+{
+    struct owner_search *search = ctx;
+    const struct tt_view *own = &search->record->view;
+    bool adopts = yyjson_is_true(tt_json_get(other->root, "spec.adopt"));
+    (void)err;
+    if ((adopts || yyjson_is_true(tt_json_get(own->root, "spec.adopt"))) &&
+        !tt_view_is_deleting(other) && has_same_records(own, other)) {
+        search->is_found |= yyjson_is_true(tt_json_get(other->root, "status.owned"));
+        search->is_pending |= adopts && tt_view_i64(other, "status.observedGeneration", 0) == 0;
+    }
+    return TT_OK;
+}
+
+/* Searches the namespace for other owners of a deleted object's records. */
+static int find_owners(struct owner_search *owners, struct tt_err *err)
+{
+    const struct tt_view *own = &owners->record->view;
+    const struct tt_object_ref prefix = {own->ref.group, own->ref.resource, own->ref.ns,
+                                         TT_STR("")};
+    bool adopts = yyjson_is_true(tt_json_get(own->root, "spec.adopt"));
+    const struct tt_pass_search search = {&prefix, adopts ? TT_STR("") : TT_STR("\"adopt\""),
+                                          visit_owner, owners};
+    return tt_pass_search(owners->record->pass, &search, err);
+}
+
 /* ---- reconciling ---- */
 
 /* Reports whether a deleted object has no records to remove. Such an object must not wait for a
@@ -564,6 +635,20 @@ static int reconcile_records(struct record_pass *record, struct tt_err *err)
     load_ownership(record);
     if (can_release(record)) {
         return release(record, err);
+    }
+    struct owner_search owners = {.record = record};
+    int r = tt_view_is_deleting(&record->view) ? find_owners(&owners, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    if (owners.is_found) {
+        tt_pass_event(record->pass, &record->view, TT_EVENT_NORMAL, "Retained",
+                      "the records remain in the zone because another DNSRecordSet owns them");
+        return release(record, err);
+    }
+    if (owners.is_pending) {
+        tt_pass_requeue_after(record->pass, RETRY_MS);
+        return TT_OK;
     }
     return reconcile_response(record, err);
 }

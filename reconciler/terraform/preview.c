@@ -103,11 +103,11 @@ static bool add_state(const struct resource_pass *res, struct tt_str state, yyjs
            (!is_tainted || tt_json_set_str(res->object.doc, request, "flaw", taint));
 }
 
-/* Reports whether the Provider allows the namespace and the type, and has selected its version. */
+/* Reports whether the Provider allows the namespace, type and import, and has a version. */
 static bool is_usable(const struct resource_pass *res, struct tt_str type)
 {
     return resource_is_allowed(res) && resource_is_exposed(res, type) &&
-           !tf_provider_needs_lock(res->provider.root);
+           !resource_is_import_denied(res) && !tf_provider_needs_lock(res->provider.root);
 }
 
 int resource_preview(struct tt_effector *self, const struct tt_preview_subject *subject,

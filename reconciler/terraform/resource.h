@@ -36,6 +36,9 @@ struct resource_pass {
 /* Reports whether the Provider's spec.namespaces lists the object's namespace or "*". Returns false
  * if the list is empty or the Provider does not exist. */
 bool resource_is_allowed(const struct resource_pass *res);
+/* Reports whether the next run would import a resource although the Provider does not allow imports
+ * in the object's namespace (ADR 0705). */
+bool resource_is_import_denied(const struct resource_pass *res);
 /* Reports whether the Provider's spec.resources lists `type`, such as "time_static", or is empty.
  * A kind exists as soon as any Provider lists its type. */
 bool resource_is_exposed(const struct resource_pass *res, struct tt_str type);
@@ -81,6 +84,12 @@ bool resource_keeps_attributes(const struct resource_pass *res);
 bool resource_record_read(struct resource_pass *res) TT_MUST_USE;
 /* Returns the explanation for res->is_provider_changed. */
 struct tt_str resource_provider_message(const struct resource_pass *res);
+
+/* Searches the namespace of a deleted object for another object that manages the same resource
+ * through an import (ADR 0706). Sets res->state.is_shared if there is one. Otherwise, if an import
+ * of the resource is pending, reports that in the status and sets *ret_waits. */
+int resource_check_shared(struct resource_pass *res, bool *ret_waits,
+                          struct tt_err *err) TT_MUST_USE;
 
 /* Returns the parsed annotation TT_PLAN_REQUEST, in which a Stack requests a provider's plan.
  * Returns NULL if it is absent or malformed, the annotation TT_PLAN_RESPONSE has the same ID, or

@@ -534,8 +534,10 @@ static int report_no_provider(struct resource_pass *res, const struct tt_view *c
                       "Provider, or import it into another object"
         : tf_provider_needs_lock(res->provider.root) ? "the Provider %.*s is not installed yet"
         : !exists                                    ? "the Provider %.*s does not exist"
-        : resource_is_allowed(res) ? "the Provider %.*s does not list this type in spec.resources"
-                                   : "the Provider %.*s does not allow this namespace",
+        : !resource_is_allowed(res) ? "the Provider %.*s does not allow this namespace"
+        : resource_is_import_denied(res)
+            ? "the Provider %.*s does not list this namespace in spec.importNamespaces"
+            : "the Provider %.*s does not list this type in spec.resources",
         TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",
@@ -621,8 +623,8 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
-    bool is_allowed =
-        resource_is_allowed(res) && resource_is_exposed(res, tt_view_str(&res->view, "spec.type"));
+    bool is_allowed = resource_is_allowed(res) && !resource_is_import_denied(res) &&
+                      resource_is_exposed(res, tt_view_str(&res->view, "spec.type"));
     /* A namespace that has lost access may delete its resources, but not import one to delete. */
     bool is_cleanup = res->state.is_deleting && resource_decide(&res->state) != RESOURCE_REFRESH;
     if (provider == NULL || creator.item != NULL || (!is_cleanup && !is_allowed)) {
@@ -651,6 +653,11 @@ static int sync_resource(struct resource_pass *res, struct tt_err *err)
     }
     if (!has_finalizer) {
         return tt_pass_add_finalizer(res->pass, &res->view, &res->object, FINALIZER, err);
+    }
+    bool waits = false;
+    int r = res->state.is_deleting ? resource_check_shared(res, &waits, err) : TT_OK;
+    if (r != TT_OK || waits) {
+        return r;
     }
     return resource_decide(&res->state) == RESOURCE_RELEASE ? release(res, err)
                                                             : act_with_provider(res, err);

@@ -9,7 +9,7 @@ static bool has_delete_failed(const struct resource_state *state)
 static enum resource_action decide_deletion(const struct resource_state *state)
 {
     bool is_refreshed = state->last == RUN_REFRESH && state->is_recent && state->is_same_request;
-    if (state->is_retained) {
+    if (state->is_retained || state->is_shared) {
         return RESOURCE_RELEASE;
     }
     if (state->must_find) {

@@ -15,6 +15,7 @@ enum resource_pending { PENDING_NOTHING, PENDING_CREATE, PENDING_UPDATE, PENDING
 struct resource_state {
     bool is_deleting;
     bool is_retained;              /* a data source, or deletionPolicy is Retain */
+    bool is_shared;                /* another object manages the resource */
     bool exists;                   /* the provider has returned a state */
     bool existed;                  /* it existed until a refresh, which may be wrong */
     bool must_find;                /* its Provider changed, so a deletion waits for a refresh */

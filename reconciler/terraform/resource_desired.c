@@ -6,11 +6,11 @@
 #include "model/stack/provider/plan.h"
 #include "reconciler/terraform/definition.h"
 
-bool resource_is_allowed(const struct resource_pass *res)
+static bool lists_namespace(const struct resource_pass *res, const char *field)
 {
     size_t i, count;
     yyjson_val *item;
-    yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.namespaces"), i, count, item)
+    yyjson_arr_foreach(tt_json_get(res->provider.root, field), i, count, item)
     {
         if (tt_str_eq_c(tt_json_str_of(item), "*") ||
             tt_str_eq(tt_json_str_of(item), res->view.ref.ns)) {
@@ -18,6 +18,26 @@ bool resource_is_allowed(const struct resource_pass *res)
         }
     }
     return false;
+}
+
+bool resource_is_allowed(const struct resource_pass *res)
+{
+    return lists_namespace(res, "spec.namespaces");
+}
+
+bool resource_is_import_denied(const struct resource_pass *res)
+{
+    /* An object that has a state keeps its resource, whatever spec.import names. */
+    if (resource_state(&res->run).len > 0 ||
+        (resource_import(res, "spec.import").len == 0 && resource_import_secret(res).len == 0)) {
+        return false;
+    }
+    if (yyjson_arr_size(tt_json_get(res->provider.root, "spec.importNamespaces")) > 0) {
+        return !lists_namespace(res, "spec.importNamespaces");
+    }
+    yyjson_val *namespaces = tt_json_get(res->provider.root, "spec.namespaces");
+    return yyjson_arr_size(namespaces) != 1 ||
+           !tt_str_eq(tt_json_str_of(yyjson_arr_get_first(namespaces)), res->view.ref.ns);
 }
 
 bool resource_is_exposed(const struct resource_pass *res, struct tt_str type)

@@ -15,6 +15,7 @@ import unittest
 
 from bind import PATH, ZONE, RecordTest
 from cluster import HANG_S, ROOT, SKIP, programs, run_tests, wait_for
+from deputy import MERGE, config_map, stack
 
 EXAMPLE = f"{ROOT}/docs/examples/dns"
 
@@ -85,6 +86,34 @@ class RecordSets(RecordTest):
         self.call("DELETE", f"{PATH}/taken")
         self.wait_deleted("taken")
         self.assertEqual(self.bind.query(f"taken.{ZONE}"), ["10.0.0.7"])
+
+    def test_a_rollback_and_a_rename_keep_adopted_records(self):
+        def record(resource, name, adopt=True):
+            spec = {"zone": ZONE, "name": name, "type": "A", "values": ["10.0.0.8"], "adopt": adopt,
+                    "server": self.server, "tsigSecretRef": {"name": "zone-key"}}  # fmt: skip
+            return {"name": resource, "object": {
+                "apiVersion": "dns.tutti.dev/v1", "kind": "DNSRecordSet",
+                "metadata": {"name": resource}, "spec": spec}}  # fmt: skip
+
+        def update(text, *resources):
+            self.call("PATCH", f"{stacks}/s", {"spec": {"resources": resources}}, MERGE)
+            wait_for(text, lambda: text in str(self.call("GET", f"{stacks}/s")["status"]))
+
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+        old, new = record("old", "renamed", False), record("new", f"renamed.{ZONE}.")
+        invalid = config_map("invalid", dependsOn=["legacy", "fresh"])
+        invalid["object"]["metadata"]["labels"] = {"a": "${fresh.metadata.uid} is invalid"}
+        self.bind.update(f"update add legacy.{ZONE} 300 A 10.0.0.9")
+        self.call("POST", stacks, stack("s", old), code=201)
+        update("'lastReadyGeneration': 1", old)
+        update("'lastReadyGeneration': 2", new)
+        update("RolledBack", new, record("legacy", "legacy"), record("fresh", "fresh"), invalid)
+        for name in "old", "legacy", "fresh":
+            self.wait_deleted(name)
+        found = [self.bind.query(f"{name}.{ZONE}") for name in ("renamed", "legacy", "fresh")]
+        self.assertEqual(found, [["10.0.0.8"], ["10.0.0.8"], []])
+        self.call("DELETE", f"{stacks}/s")
+        self.wait_values("renamed")
 
     def test_only_a_name_server_receives_arbitrary_bytes(self):
         server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), EmptyZone))

@@ -40,12 +40,14 @@ def processes(prefix=None):
 class ProvidersTest(unittest.TestCase):
     dir = None  # directory of the provider executables
     files = None  # directory of the fixture's files
+    options = ()  # additional options of the server
 
     @classmethod
     def setUpClass(cls):
         cls.files = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="tutti-files-"))
         write_profile(f"{cls.dir}/terraform-provider-fixture", f"write = {cls.files}")
-        cls.cluster = cls.enterClassContext(Cluster(count=1, options=["--providers", cls.dir]))
+        options = ["--providers", cls.dir, *cls.options]
+        cls.cluster = cls.enterClassContext(Cluster(count=1, options=options))
         cls.cluster.call("POST", "/api/v1/namespaces/default/secrets", {
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "hidden"},
             "stringData": {"word": SECRET, "token": "open sesame"}}, codes=(201,))  # fmt: skip

@@ -28,6 +28,7 @@
 #include "reconciler/engine/pass_convert.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
+#include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -97,20 +98,6 @@ static enum tt_propagation propagation_of(const struct tt_object *object)
 {
     return tt_object_propagation(object, object->kind->has_generation ? TT_PROPAGATE_FOREGROUND
                                                                       : TT_PROPAGATE_BACKGROUND);
-}
-
-/* Annotates a nested Stack that is about to be deleted with whether this is a rollback, and with
- * the latest retention settings of its resources. */
-static int annotate_nested(const struct stack_pass *stack, struct tt_object *nested,
-                           struct tt_err *err)
-{
-    yyjson_mut_val *annotations = tt_json_mut_get(nested->root, "metadata.annotations");
-    (void)tt_json_remove(annotations, TT_STR(TT_STACK_ROLLBACK)); /* may be absent */
-    if (stack->is_rollback &&
-        !tt_json_put_str(nested->doc, annotations, TT_STR(TT_STACK_ROLLBACK), TT_STR("true"))) {
-        return TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
-    }
-    return tt_retention_record_deletion(stack->pass->version, stack->pass->kinds, nested, err);
 }
 
 /* Reports whether the manifest that was last applied to a nested Stack protects a resource. Returns
@@ -195,8 +182,8 @@ int stack_delete_object(struct stack_pass *stack, struct tt_str name, const stru
     if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
         return r;
     }
-    if (deletion == TT_DELETION_MARK && tt_kind_is_stack(object.kind)) {
-        r = annotate_nested(stack, &object, err);
+    if (deletion == TT_DELETION_MARK) {
+        r = stack_prepare_deletion(stack, &view, &object, err);
         if (r != TT_OK) {
             return r;
         }

@@ -5,6 +5,7 @@
  *
  * A rollback is not a request to delete anything: objects that the failed spec adopted are
  * released, and protected objects remain in the Stack until the next spec lists or removes them.
+ * Imported external resources are retained (stack_import.h).
  *
  * A nested Stack defers pruning until its parent has applied the new spec or has rolled back,
  * because the earlier spec may list the objects again.
@@ -18,6 +19,7 @@
 #include "model/stack/expired.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
+#include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
@@ -186,7 +188,8 @@ static enum disposition disposition_of(const struct stack_pass *stack,
     if (!stack->is_rollback) {
         return removal->has_objects ? RELEASED : DELETED;
     }
-    if (!removal->has_objects && !entry->is_protected && !holds_protected(stack, removal, object)) {
+    if (!removal->has_objects && !entry->is_protected && !holds_protected(stack, removal, object) &&
+        !stack_is_counted_import(stack, &entry->ref)) {
         return DELETED;
     }
     return tt_view_is_deleting(&stack->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
@@ -254,7 +257,7 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         removal->needed =
             stack_printf(stack, "kept: the active spec does not list it, but %s",
                          removal->has_objects ? "it has custom resources"
-                                              : "it or a nested resource is protected");
+                                              : "it or a nested resource is protected or imported");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;

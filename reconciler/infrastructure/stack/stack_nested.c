@@ -3,6 +3,7 @@
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
+#include "reconciler/infrastructure/stack/stack_import.h"
 
 enum { ROW_SIZE_MAX = 1 << 20 };
 
@@ -556,8 +557,8 @@ static bool find_protected(const struct stack_pass *stack, const struct tt_objec
         const struct tt_inventory_entry *entry = &inventory.items[i];
         bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
                         tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
-        is_any =
-            entry->is_protected || (is_stack && stack_has_protected(stack, &entry->ref, depth + 1));
+        is_any = entry->is_protected || stack_is_counted_import(stack, &entry->ref) ||
+                 (is_stack && stack_has_protected(stack, &entry->ref, depth + 1));
     }
     return is_any;
 }

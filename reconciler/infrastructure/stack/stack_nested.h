@@ -79,8 +79,8 @@ int stack_hold(struct stack_pass *stack, const struct tt_stack_id *id, yyjson_mu
 /* Reports whether any ancestor Stack may need the pruned objects again. Returns true if uncertain,
  * and false if this Stack is itself being deleted. */
 bool stack_has_undecided_parent(const struct stack_pass *stack);
-/* Reports whether the inventory of the Stack `ref`, or of one nested in it, has a protected object.
- * Returns true if uncertain. Pass 0 as `depth`. */
+/* Reports whether the inventory of the Stack `ref`, or of one nested in it, has a protected object
+ * or a counted import (stack_import.h). Returns true if uncertain. Pass 0 as `depth`. */
 bool stack_has_protected(const struct stack_pass *stack, const struct tt_object_ref *ref,
                          unsigned depth);
 

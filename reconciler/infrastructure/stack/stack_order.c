@@ -6,6 +6,7 @@
 #include "reconciler/infrastructure/stack/stack_order.h"
 
 #include "lib/json/build.h"
+#include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 #include <stdlib.h>
@@ -88,7 +89,8 @@ static int order_removed(struct search *search, const struct node *node, struct 
         return TT_OK;
     }
     int r = tt_world_get(world, &node->entry->ref, &item, &object, err);
-    if (r == TT_OK && item != NULL && tt_is_marked_by(object, &search->plan->id)) {
+    if (r == TT_OK && item != NULL && tt_is_marked_by(object, &search->plan->id) &&
+        !(world->is_rollback && stack_is_import(&node->entry->ref, object))) {
         search->ordering->has_removed = true;
         r = add_deletion(search, node, item, err);
     }

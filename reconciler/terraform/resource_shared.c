@@ -1,0 +1,155 @@
+/* Keeps the deletion of an object from destroying a resource that another object manages, as after
+ * a rename with spec.import. Only objects of the same namespace, kind and Provider count. Objects
+ * that are being deleted do not, so the last deletion destroys the resource (ADR 0706). */
+#include "reconciler/terraform/resource.h"
+
+#include "reconciler/engine/condition.h"
+
+enum { RECHECK_MS = 2000 };
+
+struct sharing {
+    struct resource_pass *res;      /* borrowed; of the deleted object */
+    yyjson_val *attributes;         /* of its resource */
+    struct tt_str imported;         /* its status.imported */
+    const struct tt_item *importer; /* an object whose import of the resource is pending, or NULL */
+};
+
+static bool is_comparable(yyjson_val *value)
+{
+    return yyjson_is_num(value) || tt_json_str_of(value).len > 0;
+}
+
+/* Reports whether the attribute identifies a resource, or the scope in which its ID is unique. */
+static bool is_identifying(struct tt_str name)
+{
+    static const char *const names[] = {"id",   "arn",      "region",   "project",
+                                        "zone", "location", "namespace"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (tt_str_eq_c(name, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether `other` has the same resource. An ID may be a content hash or relative to a
+ * parent, so all common strings and numbers must be equal, unless the resource has an ARN or an
+ * import has found it by that ID. */
+static bool has_same_resource(const struct sharing *sharing, const struct tt_view *other)
+{
+    yyjson_val *theirs = tt_json_get(other->root, "status.attributes"), *key, *own;
+    struct tt_str id = tt_json_get_str(theirs, "id");
+    bool is_unique = tt_json_get_str(theirs, "arn").len > 0 ||
+                     (id.len > 0 && (tt_str_eq(id, sharing->imported) ||
+                                     tt_str_eq(id, tt_view_str(other, "status.imported"))));
+    bool has_common = false;
+    size_t i, count;
+    if (!tt_str_eq(id, tt_json_get_str(sharing->attributes, "id"))) {
+        return false;
+    }
+    yyjson_obj_foreach(sharing->attributes, i, count, key, own)
+    {
+        yyjson_val *value = yyjson_obj_get(theirs, yyjson_get_str(key));
+        if (!is_comparable(own) || !is_comparable(value) ||
+            (is_unique && !is_identifying(tt_json_str_of(key)))) {
+            continue;
+        }
+        if (!tt_json_iequal(own, value)) {
+            return false;
+        }
+        has_common = true;
+    }
+    return has_common;
+}
+
+/* Reports whether `other` may be importing the resource and has no attributes to compare yet. An
+ * import that has failed counts only if it names the resource's ID. */
+static bool is_importing(const struct sharing *sharing, const struct tt_view *other)
+{
+    const struct resource_pass importer = {.view = *other};
+    struct tt_str id = resource_import(&importer, "spec.import");
+    if (tt_json_get(other->root, "status.attributes") != NULL) {
+        return false;
+    }
+    bool has_imported = tt_view_str(other, "status.imported").len > 0;
+    bool is_new = tt_view_condition(other, "Ready") == NULL;
+    bool is_named =
+        tt_str_eq(tt_view_str(other, "spec.import"), tt_json_get_str(sharing->attributes, "id"));
+    bool is_missing = tt_str_eq_c(tt_view_str(other, "status.pending"), "Create");
+    return (id.len > 0 || (has_imported && !is_missing))
+               ? is_new || is_named
+               : is_new && resource_import_secret(&importer).len > 0;
+}
+
+static int visit(void *ctx, const struct tt_view *other, struct tt_err *err)
+{
+    struct sharing *sharing = ctx;
+    struct resource_pass *res = sharing->res;
+    struct tt_str provider = resource_provider_name(res);
+    if (res->state.is_shared || tt_view_is_deleting(other) ||
+        !tt_str_eq(tt_view_str(other, "spec.provider"), provider)) {
+        return TT_OK;
+    }
+    if (is_importing(sharing, other)) {
+        sharing->importer = other->item;
+    }
+    if ((sharing->imported.len == 0 && tt_view_str(other, "status.imported").len == 0) ||
+        !has_same_resource(sharing, other)) {
+        return TT_OK;
+    }
+    struct tt_effect_row run;
+    int r = tt_effect_get(res->pass, other, TF_RUN, &run, err);
+    /* spec.provider may have changed since the attributes were read. */
+    if (r == TT_OK && resource_state(&run).len > 0 &&
+        tt_str_eq(tt_json_get_str(run.request, "by"), provider)) {
+        res->state.is_shared = true;
+        tt_pass_event(res->pass, &res->view, TT_EVENT_NORMAL, "Retained",
+                      "the resource is not destroyed, because the object %.*s also manages it",
+                      TT_STR_ARG(other->ref.name));
+    }
+    return r;
+}
+
+static int report_importer(struct resource_pass *res, const struct tt_item *item,
+                           struct tt_err *err)
+{
+    struct tt_view importer;
+    int r = tt_pass_peek(res->pass, item, &importer, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const char *message = tt_arena_printf(
+        res->pass->arena,
+        "the object %.*s may import this resource: waiting until it has finished or is deleted",
+        TT_STR_ARG(importer.ref.name));
+    const struct tt_condition ready = {"Ready", "False", "ImportPending", tt_str_c(message)};
+    tt_pass_requeue_after(res->pass, RECHECK_MS);
+    return message != NULL && tt_pass_set_condition(res->pass, &res->view, &res->object, &ready)
+               ? tt_pass_update_status(res->pass, &res->view, &res->object, err)
+               : TT_TOO_LARGE(err, "the resource status");
+}
+
+int resource_check_shared(struct resource_pass *res, bool *ret_waits, struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &res->view.ref;
+    const struct tt_object_ref prefix = {ref->group, ref->resource, ref->ns, TT_STR("")};
+    struct sharing sharing = {.res = res,
+                              .attributes = yyjson_obj_get(res->run.result, "attributes"),
+                              .imported = tt_view_str(&res->view, "status.imported")};
+    *ret_waits = false;
+    if (!res->state.exists || res->state.is_retained) {
+        return TT_OK;
+    }
+    if (sharing.attributes == NULL) {
+        sharing.attributes = tt_json_get(res->view.root, "status.attributes");
+    }
+    if (res->state.has_import) { /* the deletion began before the status recorded the import */
+        struct tt_str secret = resource_import_secret(res);
+        sharing.imported = secret.len > 0 ? secret : resource_import(res, "spec.import");
+    }
+    const struct tt_pass_search search = {
+        &prefix, sharing.imported.len > 0 ? TT_STR("") : TT_STR("\"import"), visit, &sharing};
+    int r = tt_pass_search(res->pass, &search, err);
+    *ret_waits = r == TT_OK && !res->state.is_shared && sharing.importer != NULL;
+    return *ret_waits ? report_importer(res, sharing.importer, err) : r;
+}
