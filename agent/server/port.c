@@ -86,6 +86,7 @@ int port_new(const struct port_config *config, struct port **ret_port, struct tt
         .limits = {.connections_max = CONNECTIONS_MAX,
                    .connections_per_client_max = CONNECTIONS_MAX,
                    .unauth_max = UNAUTHENTICATED_MAX,
+                   .is_relay = true,
                    .body_size_max = BODY_SIZE_MAX,
                    .response_backlog_max = BACKLOG_MAX,
                    .response_bytes_per_client_max = RESPONSE_BYTES_MAX},

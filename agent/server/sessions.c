@@ -172,6 +172,7 @@ static int connect_runtime(struct session *session, struct tt_err *err)
         NULL};
     struct tt_http_splice_events events = {.accepted = runtime_accepted, .ended = runtime_ended};
     struct tt_http_tunnel_config tunnel = {.loop = session->sessions->config.loop,
+                                           .limits_socket = true,
                                            .method = "POST",
                                            .upgrade = TT_STR("SPDY/3.1"),
                                            .handshake = &version};
@@ -246,6 +247,7 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
     const struct tt_http_tunnel_config tunnel = {.loop = sessions->config.loop,
                                                  .host = session->target.address,
                                                  .port = (uint16_t)port,
+                                                 .limits_socket = true,
                                                  .is_plain = true};
     return r != TT_OK ? r
                       : tt_http_splice_start(session->ex, &tunnel, &events, session,

@@ -8,7 +8,7 @@ int sockets_limit(void *tenant, curl_socket_t fd, curlsocktype purpose)
 {
     (void)purpose;
     if (*(const char *)tenant != '\0') {
-        tt_socket_limit_outbound(fd);
+        tt_socket_limit_relay(fd);
     }
     return CURL_SOCKOPT_OK;
 }

@@ -5,7 +5,9 @@
  * handle, and `closed` runs once both the handle and the timer are closed. */
 #include "lib/http/byte_stream.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
@@ -152,6 +154,7 @@ struct plain_bytes {
     char where[WHERE_SIZE]; /* path or host, for messages; may be truncated */
     uint32_t handles;       /* handles still open */
     bool is_open;           /* set once connected; never cleared */
+    bool limits_socket;     /* as in the config */
     bool is_paused;         /* reading is paused */
     bool is_writing;        /* the single uv_write is in flight */
     bool is_closing;        /* only the closed event remains */
@@ -190,6 +193,10 @@ static void plain_shut(struct plain_bytes *p)
         return;
     }
     p->is_closing = true;
+    int fd;
+    if (p->limits_socket && uv_fileno((uv_handle_t *)&p->socket, &fd) == 0) {
+        tt_socket_limit_orphan(fd);
+    }
     uv_close((uv_handle_t *)&p->socket, on_pipe_closed);
     tt_timer_close(&p->timer, on_timer_closed);
 }
@@ -360,6 +367,23 @@ static int init_socket(struct plain_bytes *p, const struct tt_byte_stream_config
     return r;
 }
 
+/* Creates the TCP socket before libuv would, because the handshake announces the segment size. */
+static int open_limited(struct plain_bytes *p, int family)
+{
+    int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return uv_translate_sys_error(errno);
+    }
+    tt_socket_limit_relay(fd);
+    tt_socket_limit_segments(fd);
+    int r = uv_tcp_open(&p->socket.tcp, fd);
+    p->limits_socket = r == 0;
+    if (r < 0) {
+        (void)close(fd); /* it was never used */
+    }
+    return r;
+}
+
 static int connect_socket(struct plain_bytes *p, const struct tt_byte_stream_config *config)
 {
     struct sockaddr_storage address;
@@ -369,6 +393,10 @@ static int connect_socket(struct plain_bytes *p, const struct tt_byte_stream_con
     }
     if (!tt_address_parse(config->host, config->port, &address)) {
         return UV_EINVAL;
+    }
+    int r = config->limits_socket ? open_limited(p, address.ss_family) : 0;
+    if (r < 0) {
+        return r;
     }
     (void)uv_tcp_nodelay(&p->socket.tcp, 1); /* only an optimization */
     return uv_tcp_connect(&p->connect, &p->socket.tcp, (const struct sockaddr *)&address,

@@ -43,7 +43,7 @@ struct tt_byte_stream_config {
     const char *offer;           /* TLS: the only protocol to offer; NULL: the context's */
     const char *unix_path;       /* Unix socket path; NULL: use host and port */
     size_t write_queue_max;      /* bytes */
-    bool limits_socket;          /* TLS: as in tt_tls_stream_config */
+    bool limits_socket;          /* as in tt_tls_stream_config */
     uint64_t connect_timeout_ms; /* 0: 10 s */
     struct tt_byte_stream_events events; /* copied; all four are required */
     void *ctx;                           /* retained; passed to the events */

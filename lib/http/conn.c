@@ -224,6 +224,8 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
     }
     if (server->limits.headroom) {
         tt_socket_limit_buffers(fd, true);
+    } else if (server->limits.is_relay) {
+        tt_socket_limit_relay(fd);
     }
     struct http_conn *conn = TT_NEW(struct http_conn);
     conn->server = server;

@@ -95,7 +95,8 @@ struct tt_http_limits {
     /* Borrowed; may be NULL. Lowers the limits of each tenant to this headroom divided by
      * headroom_divisor, and limits its socket buffers (ADR 0682). */
     const struct tt_headroom *headroom;
-    uint32_t headroom_divisor;      /* default 2 */
+    uint32_t headroom_divisor; /* default 2 */
+    bool is_relay; /* the clients relay the traffic of tenants, so sockets are limited */
     uint32_t resets_per_second_max; /* HTTP/2 rapid reset budget per connection */
     uint64_t idle_timeout_ms;       /* 0 = 300 s; at most 10 s if unauthenticated */
     /* Timeout for the handshake and for receiving a request, plus one second per 16 KiB of body; 0

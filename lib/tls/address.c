@@ -160,10 +160,15 @@ void tt_socket_limit_buffers(int fd, bool is_limited)
 #endif
 }
 
-void tt_socket_limit_outbound(int fd)
+void tt_socket_limit_relay(int fd)
 {
     option_set(fd, SOL_SOCKET, SO_RCVBUF, 128 << 10);         /* the kernel doubles it */
     option_set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 64 << 10); /* a segment can exceed it */
+}
+
+void tt_socket_limit_segments(int fd)
+{
+    option_set(fd, IPPROTO_TCP, TCP_MAXSEG, 1460);
 }
 
 size_t tt_socket_unacknowledged(int fd)

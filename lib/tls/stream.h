@@ -39,7 +39,7 @@ struct tt_tls_stream_config {
     bool (*may_read)(void *ctx);
     uint64_t handshake_timeout_ms;      /* 0 = 10 s */
     uint32_t user_timeout_ms;           /* TCP_USER_TIMEOUT; 0 = kernel default */
-    bool limits_socket;                 /* clients: apply tt_socket_limit_outbound and _orphan */
+    bool limits_socket;                 /* clients: apply tt_socket_limit_relay and _orphan */
     struct tt_tls_stream_events events; /* copied */
     void *ctx;                          /* passed to the events; borrowed */
 };

@@ -130,7 +130,7 @@ static bool attempt(struct tt_tls_stream *stream, const struct sockaddr_storage 
     }
     tt_socket_tune(stream->fd, stream->user_timeout_ms);
     if (stream->limits_socket) {
-        tt_socket_limit_outbound(stream->fd);
+        tt_socket_limit_relay(stream->fd);
     }
     if (connect(stream->fd, (const struct sockaddr *)address, tt_address_size(address)) != 0 &&
         errno != EINPROGRESS) {

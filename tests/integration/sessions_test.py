@@ -434,6 +434,8 @@ class SessionsTest(unittest.TestCase):
             return len(written) > 1 and written[-1] == written[-2]
 
         wait_for("all buffers are full", is_stalled)
+        # The runtime's send buffer can take 4 MiB. Unlimited sockets hold about 11 MiB in total.
+        self.assertLess(sum(map(int, written[-1].split()[1::2])) / 48, 7 << 20)
         self.assertEqual(self.start_unread(f"{PODS}/shell/log?container=reader"), 200)
 
     def test_read_permission_does_not_allow_exec(self):
