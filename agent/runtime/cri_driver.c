@@ -212,6 +212,21 @@ static void raise_kernel_limits(void)
     }
 }
 
+/* Raises the limits that a sandbox inherits. The runtime may have restarted since the last call. */
+static void raise_runtime_limits(struct cri_driver *driver)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    bool has_failed = driver->limits_socket[0] != '\0' &&
+                      kernel_limits_raise_runtime(driver->limits_socket, &cause) != TT_OK;
+    if (has_failed && !driver->has_limits_warning) {
+        TT_LOG(TT_LOG_WARN, "agent",
+               "cannot raise the container runtime's limits; see --kernel-limits",
+               TT_F_ERR(&cause));
+    }
+    driver->has_limits_warning = has_failed;
+}
+
 int cri_run_sandbox(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -220,6 +235,7 @@ int cri_run_sandbox(struct cri_op *op, struct tt_err *err)
     request.config = cri_sandbox_config(arena, op->call->pod, op->driver->base.name_server,
                                         op->call->attempt, op->call->log_directory);
     set_cgroup_parent(op, op->call->pod, request.config);
+    raise_runtime_limits(op->driver);
     request.runtime_handler = cri_text(op->call->handler);
     op->next = prepared;
     return cri_op_first(op, CRI_RUNTIME "RunPodSandbox", &request.base,
@@ -698,6 +714,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->is_unified = pids_limit_is_unified();
     if (config->raises_limits) {
         raise_kernel_limits();
+        (void)snprintf(driver->limits_socket, sizeof driver->limits_socket, "%s", path.ptr);
     }
     if (config->pids_limit > 0) {
         (void)tt_u64_digits(config->pids_limit, driver->pids_limit);

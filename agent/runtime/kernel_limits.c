@@ -4,6 +4,9 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -35,4 +38,37 @@ int kernel_limits_raise(struct tt_err *err)
         }
     }
     return r;
+}
+
+/* Stores the credentials of the process that listens on the Unix socket `path` in `out`. */
+static int find_listener(const char *path, struct ucred *out, struct tt_err *err)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    socklen_t size = sizeof *out;
+    (void)snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "create a socket");
+    }
+    bool is_found = connect(fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
+                    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, out, &size) == 0;
+    int r = is_found ? TT_OK : TT_FAIL_ERRNO(err, errno, "connect to %s", path);
+    (void)close(fd); /* nothing was sent */
+    return r;
+}
+
+int kernel_limits_raise_runtime(const char *socket_path, struct tt_err *err)
+{
+    const struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
+    struct ucred runtime = {0};
+    int r = find_listener(socket_path, &runtime, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (runtime.pid <= 1) { /* another PID namespace, or socket activation */
+        return TT_FAIL(err, TT_ENOTFOUND, "identify the process that listens on %s", socket_path);
+    }
+    return prlimit(runtime.pid, RLIMIT_MSGQUEUE, &unlimited, NULL) == 0
+               ? TT_OK
+               : TT_FAIL_ERRNO(err, errno, "set RLIMIT_MSGQUEUE of process %d", runtime.pid);
 }

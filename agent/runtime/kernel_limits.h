@@ -12,5 +12,8 @@
 
 /* Raises the sysctls that the kernel has. */
 int kernel_limits_raise(struct tt_err *err) TT_MUST_USE;
+/* Removes the limit on POSIX message queues from the container runtime that listens on
+ * `socket_path`. New pods inherit the runtime's limit. See ADR 0698. */
+int kernel_limits_raise_runtime(const char *socket_path, struct tt_err *err) TT_MUST_USE;
 
 #endif

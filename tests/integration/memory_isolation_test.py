@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import os
 import resource
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -166,6 +167,13 @@ class MemoryIsolation(unittest.TestCase):
         self.start("modest", "exec sleep 1000")
         wait_for("modest runs", lambda: processes("modest", "sleep"))
         self.assertEqual(int(instances.read_text()), 2**31 - 1)
+        if subprocess.run(["prlimit", "--msgqueue=unlimited", "true"], capture_output=True,
+                          check=False).returncode == 0:  # fmt: skip
+            (process,) = processes("modest", "sleep")
+            self.assertRegex((process / "limits").read_text(), "msgqueue size +unlimited ")
+        else:  # without CAP_SYS_RESOURCE
+            warning = f"set RLIMIT_MSGQUEUE of process {self.node.containerd_pid()}"
+            wait_for("the agent warns", lambda: warning in self.node.log())
 
     def test_4_containers_leave_pending_signals_for_the_node(self):
         (process,) = processes("small", "dd")
