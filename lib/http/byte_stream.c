@@ -81,6 +81,11 @@ static size_t tls_queued(const struct tt_byte_stream *stream)
     return tt_tls_stream_queued(tls_of(stream)->stream);
 }
 
+static size_t tls_undelivered(const struct tt_byte_stream *stream)
+{
+    return tt_tls_stream_undelivered(tls_of(stream)->stream);
+}
+
 static void tls_flush(struct tt_byte_stream *stream)
 {
     tt_tls_stream_flush(tls_of(stream)->stream);
@@ -101,7 +106,7 @@ static void tls_abort(struct tt_byte_stream *stream)
     tt_tls_stream_abort(tls_of(stream)->stream);
 }
 
-static const struct tt_byte_stream_ops tls_ops = {tls_write, tls_queued, tls_flush,
+static const struct tt_byte_stream_ops tls_ops = {tls_write, tls_queued, tls_undelivered, tls_flush,
                                                   tls_pause, tls_close,  tls_abort};
 
 static int connect_tls(const struct tt_byte_stream_config *config,
@@ -329,6 +334,14 @@ static size_t plain_queued(const struct tt_byte_stream *stream)
     return p->out.len + (p->is_writing ? p->busy.len : 0);
 }
 
+static size_t plain_undelivered(const struct tt_byte_stream *stream)
+{
+    int fd;
+    return uv_fileno((uv_handle_t *)&plain_of(stream)->socket, &fd) == 0
+               ? plain_queued(stream) + tt_socket_unacknowledged(fd)
+               : 0;
+}
+
 static void plain_pause(struct tt_byte_stream *stream, bool paused)
 {
     struct plain_bytes *p = plain_of(stream);
@@ -354,8 +367,9 @@ static void plain_abort(struct tt_byte_stream *stream)
     plain_shut(plain_of(stream));
 }
 
-static const struct tt_byte_stream_ops plain_ops = {plain_write, plain_queued, plain_flush,
-                                                    plain_pause, plain_close,  plain_abort};
+static const struct tt_byte_stream_ops plain_ops = {plain_write, plain_queued, plain_undelivered,
+                                                    plain_flush, plain_pause,  plain_close,
+                                                    plain_abort};
 
 static int init_socket(struct plain_bytes *p, const struct tt_byte_stream_config *config)
 {

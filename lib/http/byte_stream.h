@@ -25,7 +25,8 @@ struct tt_byte_stream_ops {
      * not fit, or TT_ECLOSED if the stream is closing. */
     int (*write)(struct tt_byte_stream *stream, struct tt_str bytes);
     size_t (*queued)(const struct tt_byte_stream *stream); /* bytes not yet written to the kernel */
-    void (*flush)(struct tt_byte_stream *stream);          /* writes queued bytes to the kernel */
+    size_t (*undelivered)(const struct tt_byte_stream *stream); /* queued or unacknowledged */
+    void (*flush)(struct tt_byte_stream *stream); /* writes queued bytes to the kernel */
     void (*pause)(struct tt_byte_stream *stream, bool paused); /* stops reading, for backpressure */
     void (*close)(struct tt_byte_stream *stream);              /* flushes what fits, then closes */
     void (*abort)(struct tt_byte_stream *stream);              /* closes without flushing */

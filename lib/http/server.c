@@ -170,6 +170,7 @@ int tt_http_server_new(const struct tt_http_server_config *config,
     server->preauth = config->preauth;
     apply_defaults(&server->limits);
     tt_list_init(&server->conns);
+    tt_list_init(&server->splices);
     tt_list_init(&server->dirty);
     tt_list_init(&server->pool);
     init_shares(server);
@@ -239,6 +240,9 @@ void tt_http_server_stop(struct tt_http_server *server, uint64_t drain_ms,
 {
     TT_ASSERT(!server->is_stopping);
     server->is_stopping = true;
+    while (!tt_list_empty(&server->splices)) {
+        tt_list_remove(server->splices.next);
+    }
     server->drain_until_ms = http_now(server) + drain_ms;
     server->closed = closed;
     server->closed_ctx = ctx;

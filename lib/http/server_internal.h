@@ -169,6 +169,7 @@ struct tt_http_server {
     struct tt_tls_listener *listener;                        /* NULL when closed */
     uint16_t port;                                           /* the bound port */
     struct tt_list conns;                                    /* owned; by conn.link */
+    struct tt_list splices; /* those that may linger; see splice.c */
     uint32_t conn_count;
     struct tt_list dirty; /* by dirty_link; flushed at the end of the turn */
     struct tt_list pool;  /* free exchanges */

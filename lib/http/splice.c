@@ -1,11 +1,22 @@
 /* Client input is queued in the tunnel, and the exchange is paused once that queue is half full.
  * Tunnel input that the exchange rejects is held, with the tunnel paused. Bytes that are still held
- * when the tunnel closes are written before `ended`. */
+ * when the tunnel closes are written before `ended`.
+ *
+ * When the client ends the session, the tunnel lingers until the backend has received all input,
+ * because closing a limited socket discards the rest (ADR 0693). */
 #include "lib/http/splice.h"
 
+#include "lib/http/server_internal.h"
+
 enum { HELD_MAX = 1 << 20 }; /* fits one tunnel read, after which a pause takes effect */
+/* No other limit counts a dropped splice, so only LINGERING_MAX of them get the long timeout. */
+enum { LINGERING_MAX = 16, LINGER_MS = 60000, SHORT_LINGER_MS = 2000, LINGER_POLL_MS = 50 };
 
 struct tt_http_splice {
+    struct tt_list *all; /* borrowed; the server's splices; valid while `link` is in it */
+    struct tt_list link; /* in no list if the tunnel must not linger, as after the server's stop */
+    struct tt_timer timer;         /* polls a lingering tunnel */
+    uint32_t linger_ms;            /* remaining; 0: not lingering */
     struct tt_http_tunnel *tunnel; /* frees itself after closed; then NULL */
     struct tt_http_exchange *ex;   /* NULL: dropped */
     struct tt_http_splice_events events;
@@ -16,25 +27,65 @@ struct tt_http_splice {
     bool is_filter_done; /* the filter has ended the session and receives no more input */
 };
 
-static void splice_free(struct tt_http_splice *splice)
+static void on_timer_closed(struct tt_timer *timer)
 {
-    tt_buf_fini(&splice->held);
-    tt_buf_fini(&splice->sent);
-    tt_free(splice);
+    tt_free(TT_CONTAINER_OF(timer, struct tt_http_splice, timer));
 }
 
-/* Sends the filter's output to the tunnel, and closes the tunnel on error. */
+static bool must_linger(const struct tt_http_splice *splice)
+{
+    return !tt_list_empty(&splice->link) && tt_http_tunnel_is_sending(splice->tunnel);
+}
+
+static void splice_free(struct tt_http_splice *splice)
+{
+    tt_list_remove(&splice->link);
+    tt_buf_fini(&splice->held);
+    tt_buf_fini(&splice->sent);
+    tt_timer_close(&splice->timer, on_timer_closed);
+}
+
+static void on_linger(struct tt_timer *timer)
+{
+    struct tt_http_splice *splice = TT_CONTAINER_OF(timer, struct tt_http_splice, timer);
+    splice->linger_ms -= LINGER_POLL_MS;
+    if (splice->linger_ms > 0 && must_linger(splice)) {
+        tt_timer_start(timer, LINGER_POLL_MS, 0);
+    } else {
+        tt_http_tunnel_close(splice->tunnel);
+    }
+}
+
+static void close_when_delivered(struct tt_http_splice *splice)
+{
+    if (!must_linger(splice)) {
+        tt_http_tunnel_close(splice->tunnel);
+    } else if (splice->linger_ms == 0) {
+        const struct tt_list *all = splice->all;
+        size_t count = 0;
+        for (struct tt_list *node = all->next; node != all; node = node->next) {
+            count +=
+                TT_CONTAINER_OF(node, struct tt_http_splice, link)->linger_ms > SHORT_LINGER_MS;
+        }
+        splice->linger_ms = count < LINGERING_MAX ? LINGER_MS : SHORT_LINGER_MS;
+        tt_timer_start(&splice->timer, LINGER_POLL_MS, 0);
+    }
+}
+
+/* Sends the filter's output to the tunnel, and closes the tunnel unless `code` is TT_OK. */
 static void send_filtered(struct tt_http_splice *splice, int code)
 {
     if (!tt_buf_ok(&splice->sent) || !tt_buf_ok(&splice->held)) {
         code = TT_ETOOLARGE; /* for example, the client sends pings but reads no response */
     } else if (splice->tunnel && splice->sent.len > 0 &&
                tt_http_tunnel_write(splice->tunnel, tt_buf_view(&splice->sent)) != TT_OK) {
-        code = TT_ECLOSED;
+        code = TT_EBUSY;
     }
     tt_buf_reset(&splice->sent);
     splice->is_filter_done |= code != TT_OK;
-    if (code != TT_OK && splice->tunnel) {
+    if (code == TT_ECLOSED && splice->tunnel) {
+        close_when_delivered(splice);
+    } else if (code != TT_OK && splice->tunnel) {
         tt_http_tunnel_close(splice->tunnel);
     }
 }
@@ -76,12 +127,15 @@ static bool write_held(struct tt_http_splice *splice)
 static void tunnel_data(void *ctx, struct tt_str bytes)
 {
     struct tt_http_splice *splice = ctx;
-    if (!splice->ex) {
+    if (!splice->ex || splice->is_filter_done) {
         return;
     }
     const struct tt_http_filter *filter = splice->events.filter;
     if (filter) {
         int r = filter->from_tunnel(splice->events.filter_ctx, bytes, &splice->sent, &splice->held);
+        if (r != TT_OK) {
+            tt_list_remove(&splice->link); /* the backend needs no more input */
+        }
         send_filtered(splice, r);
     } else {
         tt_buf_str(&splice->held, bytes);
@@ -106,6 +160,8 @@ static void tunnel_closed(void *ctx, const struct tt_err *err)
     struct tt_http_splice *splice = ctx;
     const struct tt_http_filter *filter = splice->events.filter;
     splice->tunnel = NULL;
+    tt_timer_stop(&splice->timer);
+    tt_list_remove(&splice->link);
     if (splice->ex && splice->is_accepted && filter && filter->end) {
         filter->end(splice->events.filter_ctx, &splice->held);
     }
@@ -126,6 +182,12 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
     splice->ex = ex;
     splice->events = *events;
     splice->ctx = ctx;
+    tt_list_init(&splice->link);
+    tt_timer_init(&splice->timer, tunnel->loop, on_linger);
+    if (!tunnel->is_plain && !ex->conn->server->is_stopping) {
+        splice->all = &ex->conn->server->splices;
+        tt_list_push_back(splice->all, &splice->link);
+    }
     tt_buf_init(&splice->held, HELD_MAX);
     tt_buf_init(&splice->sent, HELD_MAX);
     if (!events->filter || !events->filter->begin) {
@@ -179,7 +241,8 @@ void tt_http_splice_drop(struct tt_http_splice *splice)
 {
     splice->ex = NULL;
     if (splice->tunnel) {
-        tt_http_tunnel_close(splice->tunnel);
+        tt_http_tunnel_pause(splice->tunnel, false); /* unread output could block the backend */
+        close_when_delivered(splice);
     } else {
         splice_free(splice);
     }

@@ -227,6 +227,12 @@ bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel)
     return tunnel->stream->ops->queued(tunnel->stream) > QUEUE_MAX / 2;
 }
 
+bool tt_http_tunnel_is_sending(const struct tt_http_tunnel *tunnel)
+{
+    return tunnel->is_open && !tunnel->is_closing &&
+           tunnel->stream->ops->undelivered(tunnel->stream) > 0;
+}
+
 void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused)
 {
     tunnel->stream->ops->pause(tunnel->stream, paused);

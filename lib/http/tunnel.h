@@ -53,6 +53,8 @@ int tt_http_tunnel_write(struct tt_http_tunnel *tunnel, struct tt_str bytes) TT_
 bool tt_http_tunnel_is_full(const struct tt_http_tunnel *tunnel);
 /* Pauses or resumes reading, for backpressure. */
 void tt_http_tunnel_pause(struct tt_http_tunnel *tunnel, bool paused);
+/* Reports whether the tunnel is open and its peer has yet to acknowledge written bytes. */
+bool tt_http_tunnel_is_sending(const struct tt_http_tunnel *tunnel);
 /* Starts closing the tunnel, first sending as many queued bytes as it can. `closed` runs later;
  * until then, further calls of this function have no effect. */
 void tt_http_tunnel_close(struct tt_http_tunnel *tunnel);

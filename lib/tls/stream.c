@@ -710,6 +710,11 @@ size_t tt_tls_stream_queued(const struct tt_tls_stream *stream)
     return stream->ring.size;
 }
 
+size_t tt_tls_stream_undelivered(const struct tt_tls_stream *stream)
+{
+    return stream->fd >= 0 ? stream->ring.size + tt_socket_unacknowledged(stream->fd) : 0;
+}
+
 void tt_tls_stream_flush(struct tt_tls_stream *stream)
 {
     if (state_of(stream) != STREAM_OPEN) {

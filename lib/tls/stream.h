@@ -58,6 +58,8 @@ void tt_tls_stream_set_ctx(struct tt_tls_stream *stream, void *ctx);
  * TT_EBUSY if they do not fit, or TT_ECLOSED if the stream is closing or closed. */
 int tt_tls_stream_write(struct tt_tls_stream *stream, struct tt_str bytes) TT_MUST_USE;
 size_t tt_tls_stream_queued(const struct tt_tls_stream *stream);
+/* Returns the queued bytes, plus those in the kernel that the peer has not acknowledged. */
+size_t tt_tls_stream_undelivered(const struct tt_tls_stream *stream);
 void tt_tls_stream_flush(struct tt_tls_stream *stream);
 /* Pauses or resumes reading, for backpressure. */
 void tt_tls_stream_pause(struct tt_tls_stream *stream, bool paused);

@@ -42,7 +42,7 @@ static void fake_ignore(struct tt_byte_stream *stream)
 int tt_byte_stream_connect(const struct tt_byte_stream_config *config,
                            struct tt_byte_stream **ret_stream, struct tt_err *err)
 {
-    static const struct tt_byte_stream_ops ops = {fake_write, fake_queued, fake_ignore,
+    static const struct tt_byte_stream_ops ops = {fake_write, fake_queued, fake_queued, fake_ignore,
                                                   fake_pause, fake_ignore, fake_ignore};
     struct fake_stream *fake = TT_TAKE(tt_loop_uv(config->loop)->data);
     if (fake == NULL) {

@@ -17,6 +17,7 @@ import sys
 import termios
 import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
@@ -260,6 +261,18 @@ class SessionsTest(unittest.TestCase):
             head += byte
         self.assertIn(b" 101 ", head)
         return connection.sock
+
+    def test_input_is_delivered_after_the_client_closes(self):
+        script = urllib.parse.quote("echo go; wc -c > /count; mv /count /received")
+        session = self.upgrade("exec?container=main&stdin=true&stdout=true&command=sh&command=-c"
+                               f"&command={script}", "v4.channel.k8s.io")  # fmt: skip
+        with session.makefile("rb") as output:
+            self.assertIn(b"go", output.readline())
+            frame, close = b"\x82\xfe\x40\x01" + bytes(5 + 16384), b"\x88\x80" + bytes(4)
+            session.sendall(frame * (BIG // 16384) + close)
+            output.read()
+        command = "exec", "shell", "-c", "main", "--", "cat", "/received"
+        self.assertEqual(int(wait_for("the count", lambda: self.kubectl(*command).stdout)), BIG)
 
     def test_hostile_frames_end_only_their_session(self):
         def frame(payload):
