@@ -45,6 +45,7 @@ enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see ski
  * cluster-scoped ones. */
 enum { INDEXED_OWNERS_MAX = 4, SCOPE_TERM_SIZE = 80 };
 enum { CYCLE_OWNERS_MAX = 32, CYCLE_SIZE_MAX = 256 << 10 }; /* read by find_waiting_owners */
+enum { DELETED_UIDS_MAX = 1 << 16 };
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -54,8 +55,9 @@ struct gc_controller {
     bool has_logged_overflow;
     struct uids *uids;         /* owned; all objects */
     struct uids *with_effects; /* owned; objects that have or had effects */
-    struct tt_rbac *rbac;      /* owned; for tt_pass_identity */
-    struct tt_rounds *rounds;  /* owned; of the keys with a deletion that admission denies */
+    struct tt_map *deleted;   /* owned; set of the uids recently deleted while objects are hidden */
+    struct tt_rbac *rbac;     /* owned; for tt_pass_identity */
+    struct tt_rounds *rounds; /* owned; of the keys with a deletion that admission denies */
 };
 
 struct gc_pass {
@@ -168,6 +170,12 @@ static bool outlives_owner(struct tt_pass *pass, const struct tt_view *dependent
            (deletion_is_restriction(ref->group, ref->resource) || deletion_awaits_pods(pass, ref));
 }
 
+/* Reports whether an object that a Quarantine hides could have this uid. */
+static bool may_be_hidden(const struct gc_controller *self, struct tt_str uid)
+{
+    return self->base.has_hidden_objects && tt_map_get(self->deleted, uid) == NULL;
+}
+
 static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                           yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
@@ -200,7 +208,7 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
     } else if (uids_has(rec->self->uids, uid)) {
         report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
-    } else if (!outlives_owner(rec->pass, dependent)) {
+    } else if (!may_be_hidden(rec->self, uid) && !outlives_owner(rec->pass, dependent)) {
         *ret_owner = OWNER_DELETED;
     }
     return tt_pass_rely(rec->pass, &owner, err);
@@ -466,7 +474,8 @@ static void visit_key(void *ctx, struct tt_str key)
 /* Visits the dependents of rec->object, using the index or, if that is incomplete, a full scan. */
 static int visit_dependents(struct gc_pass *rec, struct tt_err *err)
 {
-    if (tt_map_count(rec->self->unindexed) == 0) {
+    if (tt_map_count(rec->self->unindexed) == 0 &&
+        (rec->skips_invalid || !rec->self->base.has_hidden_objects)) {
         char term[SCOPE_TERM_SIZE];
         rec->err = err;
         tt_index_each(rec->self->owners, rec->uid, visit_key, rec);
@@ -598,6 +607,13 @@ static void observe_deleted(struct gc_controller *self, const struct tt_item *pr
     char term[SCOPE_TERM_SIZE];
     struct tt_str uid = uid_of(observer, prev);
     uids_remove(self->uids, uid);
+    if (self->base.has_hidden_objects) {
+        if (tt_map_count(self->deleted) == DELETED_UIDS_MAX) {
+            tt_map_free(self->deleted); /* uncollected dependents wait for the release */
+            self->deleted = tt_map_new(DELETED_UIDS_MAX, NULL);
+        }
+        TT_IGNORE(tt_map_set(self->deleted, uid, self, NULL)); /* it has room */
+    }
     if (uids_has(self->with_effects, uid)) {
         uids_remove(self->with_effects, uid);
         tt_observe_add(observer, uid, 0);
@@ -690,6 +706,7 @@ static void free_gc(struct tt_controller *base)
     uids_free(self->uids);
     uids_free(self->with_effects);
     tt_map_free(self->unindexed);
+    tt_map_free(self->deleted);
     tt_rbac_unref(self->rbac);
     tt_rounds_free(self->rounds);
     tt_free(self);
@@ -697,7 +714,6 @@ static void free_gc(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "gc",
-    .needs_all_objects = true,
     .observe = observe_gc,
     .observe_effect = observe_effect,
     .reconcile = reconcile_gc,
@@ -711,6 +727,7 @@ struct tt_controller *tt_gc_controller_new(size_t owners_max)
     struct gc_controller *self = TT_NEW(struct gc_controller);
     tt_controller_init(&self->base, &declaration);
     self->owners_max = owners_max;
+    self->deleted = tt_map_new(DELETED_UIDS_MAX, NULL);
     self->rounds = tt_rounds_new(TT_ROUND_BACKOFF_MS_MAX);
     reset_gc(&self->base);
     return &self->base;

@@ -226,7 +226,6 @@ static const struct tt_controller declaration = {
     .observe = observe_tokens,
     .reconcile_object = reconcile_secret,
     .reconciles_missing = true,
-    .needs_all_objects = true,
     .reset = reset_tokens,
     .free = free_tokens,
 };

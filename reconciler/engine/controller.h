@@ -115,17 +115,12 @@ struct tt_controller {
     /* Delays passes until the registry has every kind defined in the observed version. A
      * controller that handles arbitrary kinds would otherwise overlook objects. */
     bool needs_all_kinds;
-    /* Suspends all its passes while a Quarantine hides an object from it. Set it if an object that
-     * is missing from its cache could cause a deletion. */
-    bool needs_all_objects;
+    /* Set by the engine before `reset`: a Quarantine keeps some objects from being observed. */
+    bool has_hidden_objects;
     /* Returns whether it must observe a change although a Quarantine hides the namespace, because
      * its decisions for other namespaces depend on the object. NULL: it observes none. */
     bool (*needs_change)(const struct tt_change *change, const struct tt_object_ref *ref,
                          struct tt_observer *observer);
-    /* Runs periodically instead of the pass for the key "<ns>/" while a Quarantine pauses the
-     * controller in `ns`. Set it if outdated output would grant access. It must not parse objects
-     * that users write. */
-    int (*fail_closed)(struct tt_pass *pass, struct tt_str ns, struct tt_err *err);
     /* Exempts its writes from admission webhooks. Set it for a controller that an unavailable
      * webhook needs in order to recover. */
     bool skips_webhooks;

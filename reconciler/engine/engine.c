@@ -38,7 +38,6 @@ enum {
     /* Both sides of a change, parsed. Observers take a side that does not fit for absent. */
     SCRATCH_MAX = 2 * TT_PASS_ARENA_MAX,
     TIME_SLICE_MS = 5,     /* time slice of dispatch before it yields */
-    FAIL_CLOSED_MS = 1000, /* between the passes that replace quarantined ones */
     KINDS_WAIT_MS = 20,    /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000, /* deadline for all webhook calls of one key */
     WAITING_KEYS_MAX = 48, /* per controller, waiting for webhooks; divided among namespaces */
@@ -311,8 +310,8 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     pass->key = key;
     pass->term = engine->term;
     tt_downtime_update(&engine->downtime, engine->term, pass->now_ms);
-    pass->active_since_ms =
-        tt_quarantine_delays(&lane->quarantined, key) ? pass->now_ms : engine->downtime.end_ms;
+    pass->active_since_ms = tt_u64_max(
+        engine->downtime.end_ms, tt_quarantine_downtime_end(&lane->quarantined, key, pass->now_ms));
     pass->contention = engine->contention;
     pass->seal = engine->config.seal;
     pass->reviews = waiting != NULL ? &waiting->review.reviews : NULL;
@@ -348,19 +347,8 @@ static void commit_pass(struct tt_engine *engine, struct lane *lane, struct tt_s
 /* Reports whether the pause after a restore or a Quarantine keeps the key from being reconciled. */
 static bool is_suspended(const struct tt_engine *engine, const struct lane *lane, struct tt_str key)
 {
-    return (engine->is_paused && lane->controller->is_pausable) || lane->quarantined.is_paused ||
-           (lane->controller->fail_closed == NULL &&
-            tt_quarantine_blocks(&lane->quarantined, lane->controller, key));
-}
-
-/* Calls the reconcile function, or fail_closed if a Quarantine blocks the key. */
-static int reconcile(const struct lane *lane, struct tt_pass *pass, struct tt_err *err)
-{
-    if (!tt_quarantine_blocks(&lane->quarantined, lane->controller, pass->key)) {
-        return tt_controller_reconcile(lane->controller, pass, pass->key, err);
-    }
-    tt_pass_requeue_after(pass, FAIL_CLOSED_MS); /* changes in the namespace may be hidden */
-    return lane->controller->fail_closed(pass, tt_key_queue_namespace(pass->key), err);
+    return (engine->is_paused && lane->controller->is_pausable) ||
+           tt_quarantine_blocks(&lane->quarantined, key);
 }
 
 /* Runs one pass for `key`. Takes `waiting`, the webhook responses so far, which is NULL on the
@@ -390,7 +378,7 @@ static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str 
                                           .revision = tt_version_revision(engine->seen)});
     if (r == TT_OK) {
         uint64_t began_ns = tt_clock_ns(engine->config.clock);
-        r = reconcile(lane, pass, &err);
+        r = tt_controller_reconcile(lane->controller, pass, key, &err);
         tt_histogram_observe(&lane->duration, tt_clock_ns(engine->config.clock) - began_ns);
     }
     if (pass->is_pending && (r == TT_OK || r == TT_EBUSY)) {

@@ -70,7 +70,6 @@ struct tt_engine {
     struct tt_downtime downtime;
     /* As of the last listing. */
     const struct tt_crash_site *unrecorded; /* of the crash guard */
-    uint64_t pause_count;                   /* see tt_quarantine_count_pauses */
 };
 
 static inline uint64_t now_ms(const struct tt_engine *engine)

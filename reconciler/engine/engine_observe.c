@@ -6,7 +6,6 @@
 
 #include "base/clock_filter.h"
 #include "base/intmath.h"
-#include "base/map.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "store/pause.h"
@@ -117,32 +116,15 @@ static void observe(struct tt_engine *engine, const struct tt_change *change, ui
     tt_change_cache_clear(&engine->change_cache); /* wipes decrypted text now */
 }
 
-/* Loads the lane's Quarantines, and enqueues the namespaces in which it must fail closed. */
-static void load_quarantines(struct lane *lane, const struct tt_crash_site *unrecorded,
-                             uint64_t now)
-{
-    struct tt_engine *engine = lane->engine;
-    struct tt_quarantine_set *set = &lane->quarantined;
-    tt_quarantine_set_load(set, lane->controller, engine->seen, unrecorded);
-    if (lane->controller->fail_closed == NULL || set->namespaces == NULL) {
-        return;
-    }
-    struct tt_observer observer = {.queue = lane->queue, .now_ms = now};
-    struct tt_str ns;
-    void *value;
-    for (size_t at = 0; tt_map_next(set->namespaces, &at, &ns, &value);) {
-        tt_observe_namespace(&observer, ns, 0);
-    }
-    engine->resync_due |= observer.overflow;
-}
-
 static void restart_controllers(struct tt_engine *engine, const struct tt_crash_site *unrecorded,
                                 uint64_t now)
 {
     tt_key_queue_clear(engine->fanouts); /* they borrow the indexes that the reset frees */
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct lane *lane = &engine->lanes[i];
-        load_quarantines(lane, unrecorded, now);
+        tt_quarantine_record_downtime(&lane->quarantined, tt_clock_wall_ms(engine->config.clock));
+        tt_quarantine_set_load(&lane->quarantined, lane->controller, engine->seen, unrecorded);
+        lane->controller->has_hidden_objects = lane->quarantined.hides_any;
         tt_controller_reset(lane->controller);
         if (lane->controller->always_key != NULL &&
             !tt_key_queue_add(lane->queue, tt_str_c(lane->controller->always_key), now)) {
@@ -172,11 +154,6 @@ void engine_resync(struct tt_engine *engine)
     tt_buf_str(&engine->listed, TT_STR(ROWS_FROM));
     engine->listed_ms = now_ms(engine);
     restart_controllers(engine, unrecorded, now_ms(engine));
-    uint64_t pause_count = tt_quarantine_count_pauses(version);
-    if (pause_count != engine->pause_count) { /* see tt_quarantine_delays */
-        engine->pause_count = pause_count;
-        engine->downtime.end_ms = tt_clock_wall_ms(engine->config.clock);
-    }
 }
 
 void engine_list_step(struct tt_engine *engine)

@@ -1,10 +1,10 @@
 /* Creates, reports, releases and loads Quarantines.
  *
- *   Recovering ──the quorum can survive a crash──▶ Active ──its object changes──▶ Released
+ *   Recovering ──the crashed server rejoins──▶ Active ──its object changes──▶ Released
  *
  * A Quarantine records one crash until an administrator deletes it. Its scope follows from the
- * earlier ones, and only the scope Object is ever released. One without a status is Recovering, so
- * that it protects the next leader before any controller has run (ADR 0689).
+ * earlier ones. One without a status is Recovering, so that it protects the next leader before any
+ * controller has run (ADR 0689).
  *
  * The controller polls each quarantined object instead of observing it. Quarantines are rare, and
  * an observe callback would cost every write in the cluster. */
@@ -15,10 +15,12 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/quarantine/policy.h"
 
 enum {
     POLL_MS = 1000,
@@ -29,8 +31,9 @@ enum {
     NAME_DIGEST_SIZE = 12,
     ENTRIES_MAX = 1 << 20,
     LOAD_ARENA_MAX = 32 << 20,
-    RECOVERY_MS_MIN = 6000,     /* longer than a crashed leader can continue to run */
-    CONTROLLER_CRASHES_MAX = 5, /* one bug in two namespaces causes four */
+    RECOVERY_MS_MIN = 6000,      /* longer than a crashed leader can continue to run */
+    GLOBAL_PAUSE_MS_MAX = 60000, /* for which a recovery pauses a controller everywhere */
+    CONTROLLER_CRASHES_MAX = 5,  /* one bug in two namespaces causes four */
     NAMESPACE_CRASHES_MAX = 3,
 };
 
@@ -54,6 +57,7 @@ struct record {
     uint64_t revision; /* of its creation */
     enum scope scope;
     enum phase phase;
+    bool is_narrowed; /* the recovery pauses nothing outside `ns` */
 };
 
 /* Returns the index of `name`, or `count` if it is absent. */
@@ -66,27 +70,10 @@ static size_t find_name(const char *const names[], size_t count, struct tt_str n
     return i;
 }
 
-/* Reports whether the controller's work for one namespace reads the objects of other tenants, so
- * that its crash may be attributed to the wrong namespace. This is not part of its declaration,
- * because engines that do not run the controller need it too. */
-static bool is_shared(struct tt_str controller)
+/* Reports whether the Quarantine hides objects from a controller that needs all of them. */
+static bool leaves_index_incomplete(const struct record *crash)
 {
-    static const char *const names[] = {"ingress",   "isolation",        "node",
-                                        "scheduler", "service-balancer", "volume"};
-    size_t count = sizeof names / sizeof names[0];
-    return find_name(names, count, controller) < count;
-}
-
-/* Reports whether only the controller's own crashes may pause it, because it enforces a limit,
- * revokes access, deletes namespaces or routes the traffic of running pods. */
-static bool is_essential(struct tt_str controller)
-{
-    static const char *const names[] = {
-        "account",         "activator",  "api-service",     "budget", "compliance",   "cost-ledger",
-        "credentiallease", "disruption", "endpoint",        "event",  "firewallrule", "gc",
-        "namespace",       "quota",      "scaling-arbiter", "tenant", "token"};
-    size_t count = sizeof names / sizeof names[0];
-    return is_shared(controller) || find_name(names, count, controller) < count;
+    return crash->key.len == 0 && tt_quarantine_needs_all_objects(crash->controller);
 }
 
 /* Returns the namespace of a work queue key or store key, or "" if it has none. */
@@ -107,6 +94,8 @@ static struct record record_of(const struct tt_item *item, yyjson_val *root)
             (enum scope)find_name(scope_names, SCOPE_UNSET, tt_json_get_str(root, "status.scope")),
         .phase =
             (enum phase)find_name(phase_names, PHASE_UNSET, tt_json_get_str(root, "status.phase"))};
+    record.is_narrowed =
+        record.ns.len > 0 && tt_str_eq(tt_json_get_str(root, "status.pausedNamespace"), record.ns);
     if (record.phase == PHASE_UNSET) {
         /* An upgrade must not widen a Quarantine that an earlier version has reported. */
         bool is_legacy = tt_json_get(root, "status.lastReportTime") != NULL;
@@ -148,27 +137,52 @@ static enum scope scope_of(struct tt_version *version, const struct record *cras
             bool is_same_controller = tt_str_eq(other.controller, crash->controller);
             bool is_same_namespace = crash->ns.len > 0 && tt_str_eq(other.ns, crash->ns);
             of_controller += is_same_controller;
-            in_namespace += is_same_namespace && !is_shared(other.controller);
+            in_namespace += is_same_namespace && !tt_quarantine_is_shared(other.controller);
             of_both += is_same_controller && is_same_namespace;
         }
     }
     if (of_controller >= CONTROLLER_CRASHES_MAX || tt_str_eq_c(crash->key, TT_QUARANTINE_ANY_KEY)) {
         return SCOPE_CONTROLLER;
     }
-    if (in_namespace >= NAMESPACE_CRASHES_MAX && !is_shared(crash->controller)) {
+    if (in_namespace >= NAMESPACE_CRASHES_MAX && !tt_quarantine_is_shared(crash->controller)) {
         return SCOPE_NAMESPACE;
     }
     return of_both > 1 ? SCOPE_CONTROLLER_IN_NAMESPACE : SCOPE_OBJECT;
 }
 
-/* Returns the scope that applies in the current phase. */
+/* Returns what is paused in the current phase, which can be more than the scope. */
 static enum scope effective_scope(struct tt_version *version, const struct record *crash)
 {
+    if (crash->phase == PHASE_RELEASED) {
+        return SCOPE_OBJECT;
+    }
     enum scope scope = scope_of(version, crash);
-    if (crash->phase != PHASE_RECOVERING || scope == SCOPE_CONTROLLER) {
+    /* One pass of the service balancer serves all namespaces. */
+    if (scope == SCOPE_CONTROLLER || tt_str_eq_c(crash->controller, "service-balancer")) {
+        return SCOPE_CONTROLLER;
+    }
+    if (crash->phase == PHASE_ACTIVE &&
+        (scope != SCOPE_OBJECT || !leaves_index_incomplete(crash))) {
         return scope;
     }
-    return crash->ns.len == 0 || is_shared(crash->controller) ? SCOPE_CONTROLLER : SCOPE_NAMESPACE;
+    if (crash->ns.len == 0) {
+        return SCOPE_CONTROLLER;
+    }
+    if (crash->phase == PHASE_ACTIVE) {
+        return SCOPE_CONTROLLER_IN_NAMESPACE;
+    }
+    if (!tt_quarantine_is_shared(crash->controller)) {
+        return SCOPE_NAMESPACE;
+    }
+    return crash->is_narrowed ? SCOPE_CONTROLLER_IN_NAMESPACE : SCOPE_CONTROLLER;
+}
+
+/* Reports whether the deletion of the namespace releases the Quarantine, because the Quarantine
+ * also blocks work outside it. */
+static bool ends_with_namespace(const struct record *crash)
+{
+    return leaves_index_incomplete(crash) &&
+           (crash->scope == SCOPE_CONTROLLER_IN_NAMESPACE || crash->scope == SCOPE_NAMESPACE);
 }
 
 /* Fingerprints. */
@@ -346,11 +360,14 @@ struct quarantine_controller {
     uint64_t first_check_index; /* 0: none yet */
 };
 
-/* Reports whether the quorum would survive the loss of another voter, or no voter is missing. */
-static bool has_recovered(struct quarantine_controller *self, const struct tt_pass *pass)
+/* Reports whether the crashed `server` has caught up or was removed, or the quorum would survive
+ * the loss of another voter. */
+static bool has_recovered(struct quarantine_controller *self, const struct tt_pass *pass,
+                          struct tt_str server)
 {
     struct tt_cluster_status status;
     size_t voters = 0, healthy = 0;
+    bool is_missing = false;
     self->cluster->status(self->cluster, &status);
     if (self->first_check_index == 0) {
         self->first_check_ms = pass->monotonic_ms;
@@ -361,37 +378,74 @@ static bool has_recovered(struct quarantine_controller *self, const struct tt_pa
         if (member->role == TT_ROLE_VOTER) {
             voters++;
             /* A crashed server counts as reachable for a while, but acknowledges nothing. */
-            healthy += member->reachable && member->last_index >= self->first_check_index;
+            bool is_healthy = member->reachable && member->last_index >= self->first_check_index;
+            healthy += is_healthy;
+            is_missing |= !is_healthy && tt_str_eq_c(server, member->name);
         }
     }
-    return voters == 1 || ((healthy == voters || healthy > voters / 2 + 1) &&
+    return voters == 1 || ((!is_missing || healthy > voters / 2 + 1) &&
                            pass->monotonic_ms - self->first_check_ms >= RECOVERY_MS_MIN);
 }
 
-/* Returns the text of status.message, which the caller frees. */
-static char *describe(const struct record *crash, enum scope scope)
+/* Ends the phase Recovering, or narrows its pause if the crashed `server` stays down. */
+static void advance_recovery(struct quarantine_controller *self, const struct tt_pass *pass,
+                             struct tt_str server, struct record *crash)
 {
-    const char *until = crash->phase == PHASE_RECOVERING
-                            ? "until the crashed server has rejoined"
-                            : "until an administrator deletes the Quarantine";
+    if (has_recovered(self, pass, server)) {
+        crash->phase = PHASE_ACTIVE;
+    } else if (pass->monotonic_ms - self->first_check_ms >= GLOBAL_PAUSE_MS_MAX) {
+        crash->is_narrowed = true;
+        if (effective_scope(pass->version, crash) == SCOPE_CONTROLLER) {
+            crash->phase = PHASE_ACTIVE; /* no namespace can contain this pause */
+        }
+    }
+}
+
+/* Describes what ends the current pause, whose effective scope is `scope`. */
+static const char *describe_end(struct tt_version *version, const struct record *crash,
+                                enum scope scope)
+{
+    struct record active = *crash;
+    active.phase = PHASE_ACTIVE;
+    if (effective_scope(version, &active) != scope) {
+        return scope == SCOPE_CONTROLLER ? "the crashed server has rejoined, or for about a minute"
+                                         : "the crashed server has rejoined or is removed";
+    }
+    if (crash->scope == SCOPE_OBJECT && crash->key.len == 0) {
+        return crash->phase == PHASE_ACTIVE
+                   ? "the object is changed or deleted"
+                   : "the recovery has ended and the object is changed or deleted";
+    }
+    return ends_with_namespace(crash) ? "the Quarantine or the object's namespace is deleted"
+                                      : "an administrator deletes the Quarantine";
+}
+
+/* Returns the text of status.message, which the caller frees. */
+static char *describe(struct tt_version *version, const struct record *crash, enum scope scope)
+{
+    if (crash->phase == PHASE_RELEASED) {
+        return tt_xasprintf("the object has changed and is no longer skipped");
+    }
+    if (scope == SCOPE_OBJECT) {
+        return tt_xasprintf("the controller skips the object");
+    }
+    const char *end = describe_end(version, crash, scope);
     if (scope == SCOPE_CONTROLLER) {
-        return tt_xasprintf("the controller is paused in all namespaces %s", until);
+        return tt_xasprintf("the controller is paused in all namespaces until %s", end);
     }
-    if (scope != SCOPE_OBJECT) {
-        return tt_xasprintf("%s paused in the namespace %.*s %s",
-                            scope == SCOPE_NAMESPACE ? "most controllers are" : "the controller is",
-                            TT_STR_ARG(crash->ns), until);
-    }
-    return tt_xasprintf("%s", crash->phase == PHASE_RELEASED
-                                  ? "the object has changed and is no longer skipped"
-                                  : "the controller skips the object");
+    bool has_cluster_keys = leaves_index_incomplete(crash) && tt_str_eq_c(crash->controller, "gc");
+    return tt_xasprintf("%s paused in the namespace %.*s%s until %s",
+                        scope == SCOPE_NAMESPACE ? "most controllers are" : "the controller is",
+                        TT_STR_ARG(crash->ns),
+                        has_cluster_keys ? ", and no cluster-scoped object is collected," : "",
+                        end);
 }
 
 /* Records the Warning Events about `about` and, if more than that is paused, its Namespace. */
 static void report(struct tt_pass *pass, const struct tt_view *view, const struct tt_view *about,
                    const struct record *crash, const char *message)
 {
-    bool is_pause = crash->scope != SCOPE_OBJECT || crash->phase == PHASE_RECOVERING;
+    bool is_pause = effective_scope(pass->version, crash) != SCOPE_OBJECT;
     const char *remedy = about == view || is_pause ? "An administrator can release it with"
                          : tt_view_is_deleting(about)
                              ? "Remove its finalizers to skip the cleanup, "
@@ -424,8 +478,10 @@ static int update_status(struct tt_pass *pass, const struct tt_view *view,
                          struct tt_err *err)
 {
     enum scope scope = effective_scope(pass->version, crash);
-    TT_AUTO_FREE char *message = describe(crash, scope);
-    if (tt_str_eq_c(tt_view_str(view, "status.message"), message) && !is_report_due(pass, view)) {
+    TT_AUTO_FREE char *message = describe(pass->version, crash, scope);
+    if (tt_str_eq_c(tt_view_str(view, "status.message"), message) &&
+        tt_str_eq_c(tt_view_str(view, "status.phase"), phase_names[crash->phase]) &&
+        !is_report_due(pass, view)) {
         return TT_OK;
     }
     if (crash->phase != PHASE_RELEASED) {
@@ -468,9 +524,15 @@ static int reconcile_quarantine(struct tt_controller *base, struct tt_pass *pass
     pass->is_essential = true; /* a full store must not prolong a pause */
     tt_pass_requeue_after(pass, POLL_MS);
     crash.scope = scope_of(pass->version, &crash);
-    if (crash.phase == PHASE_RECOVERING &&
-        has_recovered(TT_CONTAINER_OF(base, struct quarantine_controller, base), pass)) {
-        crash.phase = PHASE_ACTIVE;
+    if (crash.phase == PHASE_RECOVERING) {
+        advance_recovery(TT_CONTAINER_OF(base, struct quarantine_controller, base), pass,
+                         tt_view_str(view, "spec.server"), &crash);
+    }
+    const struct tt_object_ref ns_ref = {.resource = TT_STR("namespaces"), .name = crash.ns};
+    struct tt_view ns;
+    if (crash.phase == PHASE_ACTIVE && ends_with_namespace(&crash) &&
+        tt_pass_get(pass, &ns_ref, &ns, NULL) == TT_OK && ns.item == NULL) {
+        crash.phase = PHASE_RELEASED;
     }
     if (!object_of(view->root, &ref) || tt_pass_get(pass, &ref, &object, NULL) != TT_OK) {
         return update_status(pass, view, view, &crash, err);
@@ -511,7 +573,7 @@ bool tt_quarantine_has_changed(const struct tt_item *before, const struct tt_ite
     TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
     struct record a = record_of(before, parse_item(arena, before));
     struct record b = record_of(after, parse_item(arena, after));
-    return a.phase != b.phase || a.scope != b.scope;
+    return a.phase != b.phase || a.scope != b.scope || a.is_narrowed != b.is_narrowed;
 }
 
 uint64_t tt_quarantine_count_pauses(struct tt_version *version)
@@ -521,7 +583,7 @@ uint64_t tt_quarantine_count_pauses(struct tt_version *version)
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
         TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
         struct record crash = record_of(item, parse_item(arena, item));
-        count += crash.phase != PHASE_RELEASED && effective_scope(version, &crash) != SCOPE_OBJECT;
+        count += effective_scope(version, &crash) != SCOPE_OBJECT;
     }
     return count;
 }
@@ -556,10 +618,10 @@ static void add_own(struct tt_quarantine_set *set, const struct tt_controller *c
         add_entry(&set->hidden_namespaces, crash->ns);
     }
     /* A pass must not act on a cache that lacks the objects that it needs. */
-    if (controller->fail_closed != NULL ||
-        (scope != SCOPE_OBJECT && (has_key || controller->needs_change == NULL))) {
+    if (scope != SCOPE_OBJECT && (has_key || controller->needs_change == NULL)) {
         add_entry(&set->namespaces, crash->ns);
     }
+    set->blocks_cluster_keys |= leaves_index_incomplete(crash);
     TT_LOG(TT_LOG_ERROR, "reconciler",
            "skipping a quarantined object that crashed a server; see \"tuttictl get quarantines\"",
            TT_F_C("controller", controller->name), TT_F_STR("name", entry),
@@ -573,16 +635,19 @@ static void add_record(struct tt_quarantine_set *set, const struct tt_controller
         return;
     }
     enum scope scope = effective_scope(version, crash);
-    if (scope != SCOPE_OBJECT) {
+    if (scope == SCOPE_NAMESPACE ||
+        (scope != SCOPE_OBJECT &&
+         tt_quarantine_has_deadline_dependency(controller->name, crash->controller))) {
         add_entry(&set->delayed_namespaces, scope == SCOPE_CONTROLLER ? TT_STR("*") : crash->ns);
     }
     if (tt_str_eq_c(crash->controller, controller->name)) {
         add_own(set, controller, crash, scope, object);
-    } else if (scope == SCOPE_NAMESPACE && !is_essential(tt_str_c(controller->name))) {
+    } else if (scope == SCOPE_NAMESPACE &&
+               !tt_quarantine_is_essential(tt_str_c(controller->name))) {
         add_entry(&set->namespaces, crash->ns);
         /* The passes of other controllers may still need the namespace's objects. */
         if (crash->key.len == 0 && controller->reconcile_object != NULL &&
-            !controller->resource.is_cluster_scoped && !controller->needs_all_objects) {
+            !controller->resource.is_cluster_scoped) {
             add_entry(&set->hidden_namespaces, crash->ns);
         }
     }
@@ -591,7 +656,9 @@ static void add_record(struct tt_quarantine_set *set, const struct tt_controller
 void tt_quarantine_set_load(struct tt_quarantine_set *set, const struct tt_controller *controller,
                             struct tt_version *version, const struct tt_crash_site *unrecorded)
 {
+    struct tt_map *downtime_ends = TT_TAKE(set->downtime_ends);
     tt_quarantine_set_fini(set);
+    set->downtime_ends = downtime_ends;
     TT_AUTO(tt_scan) scan = scan_quarantines(version);
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
         TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, LOAD_ARENA_MAX);
@@ -624,15 +691,15 @@ void tt_quarantine_set_fini(struct tt_quarantine_set *set)
     tt_map_free(set->namespaces);
     tt_map_free(set->hidden_namespaces);
     tt_map_free(set->delayed_namespaces);
+    tt_map_free(set->downtime_ends);
     *set = (struct tt_quarantine_set){0};
 }
 
-bool tt_quarantine_blocks(const struct tt_quarantine_set *set,
-                          const struct tt_controller *controller, struct tt_str key)
+bool tt_quarantine_blocks(const struct tt_quarantine_set *set, struct tt_str key)
 {
     return set->is_paused || contains(set->keys, key) ||
            (set->namespaces != NULL && contains(set->namespaces, namespace_of(key))) ||
-           (set->hides_any && controller->needs_all_objects);
+           (set->blocks_cluster_keys && namespace_of(key).len == 0);
 }
 
 bool tt_quarantine_hides(const struct tt_quarantine_set *set, struct tt_str object)
@@ -645,9 +712,38 @@ bool tt_quarantine_hides_namespace(const struct tt_quarantine_set *set, struct t
     return contains(set->hidden_namespaces, ns);
 }
 
-bool tt_quarantine_delays(const struct tt_quarantine_set *set, struct tt_str key)
+void tt_quarantine_record_downtime(struct tt_quarantine_set *set, uint64_t wall_ms)
 {
-    return set->delayed_namespaces != NULL &&
-           (contains(set->delayed_namespaces, TT_STR("*")) ||
-            contains(set->delayed_namespaces, namespace_of(key)));
+    if (set->delayed_namespaces == NULL) {
+        return;
+    }
+    if (set->downtime_ends == NULL) {
+        set->downtime_ends = tt_map_new(ENTRIES_MAX, tt_free);
+    }
+    struct tt_str ns;
+    void *value;
+    for (size_t at = 0; tt_map_next(set->delayed_namespaces, &at, &ns, &value);) {
+        uint64_t *end_ms = TT_NEW(uint64_t);
+        *end_ms = wall_ms;
+        if (tt_map_set(set->downtime_ends, ns, end_ms, NULL) != TT_OK) {
+            tt_free(end_ms);
+        }
+    }
+}
+
+static uint64_t downtime_end_in(const struct tt_quarantine_set *set, struct tt_str ns,
+                                uint64_t wall_ms)
+{
+    if (contains(set->delayed_namespaces, ns)) {
+        return wall_ms;
+    }
+    const uint64_t *end_ms = set->downtime_ends != NULL ? tt_map_get(set->downtime_ends, ns) : NULL;
+    return end_ms != NULL && *end_ms <= wall_ms ? *end_ms : 0; /* the clock can be set back */
+}
+
+uint64_t tt_quarantine_downtime_end(const struct tt_quarantine_set *set, struct tt_str key,
+                                    uint64_t wall_ms)
+{
+    return tt_u64_max(downtime_end_in(set, TT_STR("*"), wall_ms),
+                      downtime_end_in(set, namespace_of(key), wall_ms));
 }

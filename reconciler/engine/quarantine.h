@@ -50,28 +50,31 @@ uint64_t tt_quarantine_count_pauses(struct tt_version *version);
 struct tt_quarantine_set {
     bool is_paused;                    /* it neither observes, polls nor reconciles */
     bool hides_any;                    /* some object may be hidden */
+    bool blocks_cluster_keys;          /* those without a namespace */
     struct tt_map *keys;               /* blocked work queue keys */
     struct tt_map *objects;            /* hidden store keys */
     struct tt_map *namespaces;         /* whose keys are blocked */
     struct tt_map *hidden_namespaces;  /* whose objects are hidden */
-    struct tt_map *delayed_namespaces; /* in which any controller is paused; "*": all */
+    struct tt_map *delayed_namespaces; /* in which its deadlines are suspended; "*": all */
+    struct tt_map *downtime_ends;      /* earlier delayed_namespaces → uint64_t wall time */
 };
 /* Replaces the set with the Quarantines of `controller` in `version`, plus `unrecorded`, which may
- * be NULL. Logs each of them. */
+ * be NULL. Logs each of them. Keeps downtime_ends. */
 void tt_quarantine_set_load(struct tt_quarantine_set *set, const struct tt_controller *controller,
                             struct tt_version *version, const struct tt_crash_site *unrecorded);
 void tt_quarantine_set_fini(struct tt_quarantine_set *set);
-/* Reports whether `controller` must not reconcile `key`: the key is quarantined, or the controller
- * sets needs_all_objects and any object is hidden from it. */
-bool tt_quarantine_blocks(const struct tt_quarantine_set *set,
-                          const struct tt_controller *controller, struct tt_str key);
+/* Reports whether the controller must not reconcile `key`. */
+bool tt_quarantine_blocks(const struct tt_quarantine_set *set, struct tt_str key);
 /* Reports whether the controller must not observe the object with this store key. */
 bool tt_quarantine_hides(const struct tt_quarantine_set *set, struct tt_str object);
 /* Reports whether the controller must observe only those changes in `ns` that its needs_change
  * accepts. */
 bool tt_quarantine_hides_namespace(const struct tt_quarantine_set *set, struct tt_str ns);
-/* Reports whether the work of `key` may be waiting for a paused controller. That time is downtime,
- * so that no deadline deletes or rolls back anything. */
-bool tt_quarantine_delays(const struct tt_quarantine_set *set, struct tt_str key);
+/* Records that the set's pauses have lasted until wall_ms. Call it before reloading the set. */
+void tt_quarantine_record_downtime(struct tt_quarantine_set *set, uint64_t wall_ms);
+/* Returns the last time at which a controller that the deadlines of `key` depend on was paused:
+ * wall_ms during such a pause, and 0 if there was none. */
+uint64_t tt_quarantine_downtime_end(const struct tt_quarantine_set *set, struct tt_str key,
+                                    uint64_t wall_ms);
 
 #endif

@@ -250,7 +250,6 @@ static void placement_free(struct tt_controller *base)
 
 static const struct tt_controller declaration = {
     .name = "placement",
-    .needs_all_objects = true,
     .component = "placement-controller",
     .observe = placement_observe,
     .reconcile = reconcile_namespace,

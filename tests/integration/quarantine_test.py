@@ -178,16 +178,26 @@ class Quarantine(unittest.TestCase):
             server.start(wait=True)
             self.check_quarantined(cluster, "SIGXCPU")
 
-    def test_paused_isolation_denies_all_traffic(self):
+    def test_paused_isolation_and_gc_preserve_objects(self):
         isolations = "/apis/network.tutti.dev/v1/namespaces/default/networkisolations"
         with CrashingCluster(1) as cluster:
-            cluster.quarantine("q", controller="isolation", key="default/")
             cluster.call("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies",
                          {"metadata": {"name": "p"}, "spec": {"podSelector": {}}}, codes=(201,))
-            (isolation,) = wait_for("the isolation", lambda: cluster.items(isolations))
-            self.assertFalse(isolation.get("policies"))
-            cluster.call("DELETE", QUARANTINES)
-            wait_for("the policy", lambda: cluster.items(isolations)[0].get("policies"))
+            rules = wait_for("the isolation", lambda: cluster.items(isolations))
+            hidden = cluster.call("POST", MAPS.replace("default", "kube-system"),
+                                  {"metadata": {"name": "o"}}, codes=(201,))["metadata"]
+            cluster.quarantine("q", controller="isolation", key="default/")
+            cluster.quarantine("gc", controller="gc", object={
+                "resource": "configmaps", "namespace": "kube-system", "name": "x",
+                "fingerprint": "absent"})  # fmt: skip
+            owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": hidden["uid"]}
+            cluster.call("POST", MAPS, {"metadata": {"name": "kept", "ownerReferences": [owner]}},
+                         codes=(201,))
+            cluster.check_reconciles("web")
+            self.assertEqual(cluster.items(isolations), rules)
+            cluster.call("DELETE", f"{DEPLOYMENTS}/web")
+            wait_for("the collection", lambda: not cluster.is_reconciled("web"))
+            cluster.call("GET", f"{MAPS}/kept")
 
     def test_paused_scheduler_still_counts_bound_pods(self):
         def create_pod(namespace, name, **spec):

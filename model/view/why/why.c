@@ -141,8 +141,11 @@ static bool find_quarantine(struct chain *chain, yyjson_val *object, struct tt_c
     chain->has_quarantines = true;
     yyjson_arr_foreach(chain->quarantines, i, n, quarantine)
     {
-        if (uid.len > 0 && tt_json_get(quarantine, "status.pausedNamespace") == NULL &&
-            !tt_str_eq_c(tt_json_get_str(quarantine, "status.phase"), "Released") &&
+        struct tt_str phase = tt_json_get_str(quarantine, "status.phase");
+        bool ends_with_change =
+            phase.len == 0 || (tt_str_eq_c(phase, "Active") &&
+                               tt_str_eq_c(tt_json_get_str(quarantine, "status.scope"), "Object"));
+        if (uid.len > 0 && ends_with_change &&
             tt_str_ends(tt_json_get_str(quarantine, "spec.object.fingerprint"), uid)) {
             tt_buf_printf(&cause->text,
                           "is quarantined because it crashed the %.*s controller; change its spec, "

@@ -570,7 +570,6 @@ static const struct tt_controller declaration = {
     .component = "ingress-controller",
     .observe = observe,
     .reconcile = reconcile,
-    .needs_all_objects = true,
     .skips_webhooks = true,
     .reset = reset,
     .free = free_controller,

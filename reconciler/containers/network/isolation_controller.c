@@ -288,25 +288,6 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
     return r != TT_OK || old.item == NULL ? r : tt_pass_delete(pass, &old, -1, err);
 }
 
-/* Denies all traffic of a namespace that has policies. Its last rules could lack a policy, or allow
- * an address that another tenant's pod has taken over. */
-static int fail_closed(struct tt_pass *pass, struct tt_str ns, struct tt_err *err)
-{
-    const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), ns,
-                                      TT_STR("policies")};
-    TT_AUTO_FREE char *from =
-        tt_xasprintf("o/" POLICY_GROUP "/networkpolicies/%.*s/", TT_STR_ARG(ns));
-    TT_AUTO_FREE char *to =
-        tt_xasprintf("o/" POLICY_GROUP "/networkpolicies/%.*s0", TT_STR_ARG(ns));
-    if (tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to)) > 0) {
-        struct isolation_pass rec = {.pass = pass, .ns = ns};
-        return write_isolation(&rec, &ref, true, err);
-    }
-    struct tt_view old;
-    int r = tt_pass_get(pass, &ref, &old, err);
-    return r != TT_OK || old.item == NULL ? r : tt_pass_delete(pass, &old, -1, err);
-}
-
 /* ---- observing ---- */
 
 static struct tt_str term_of(struct tt_str ns, char out[TT_OBJECT_KEY_SIZE_MAX])
@@ -429,7 +410,6 @@ static const struct tt_controller declaration = {
     .component = "network-policy-controller",
     .observe = observe_isolation,
     .reconcile = reconcile_isolation,
-    .fail_closed = fail_closed,
     .skips_webhooks = true,
     .reset = reset_isolation,
     .free = free_isolation,

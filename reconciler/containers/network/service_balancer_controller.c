@@ -758,7 +758,6 @@ static const struct tt_controller declaration = {
     .reconcile = reconcile_balancers,
     .reset = reset,
     .free = free_controller,
-    .needs_all_objects = true,
 };
 
 struct tt_controller *tt_service_balancer_controller_new(void)

@@ -76,6 +76,25 @@ static void late_orphan_deletion_keeps_a_dependent_in_another_namespace(void **s
     world_free(world);
 }
 
+static void orphan_deletion_keeps_a_hidden_dependent(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    delete_owner(world, "ConfigMap", OWNER_REF, TT_PROPAGATE_ORPHAN);
+    create_dependent(world, OWNER_REF, 0);
+    world_observe(world);
+    struct tt_controller *gc = world->controllers[0];
+    gc->has_hidden_objects = true;
+    tt_controller_reset(gc);
+    world_run(world);
+    world->now_ms += 1000;
+    gc->has_hidden_objects = false;
+    world_settle(world);
+    assert_false(exists(world, OWNER));
+    assert_true(exists(world, "o/core/configmaps/other/d0"));
+    world_free(world);
+}
+
 static void another_namespace_delays_an_orphan_deletion_briefly(void **state)
 {
     struct world *world = world_new();
@@ -117,6 +136,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(misnamed_references_delay_a_cluster_scoped_owner_briefly),
+        cmocka_unit_test(orphan_deletion_keeps_a_hidden_dependent),
         cmocka_unit_test(late_orphan_deletion_keeps_a_dependent_in_another_namespace),
         cmocka_unit_test(another_namespace_delays_an_orphan_deletion_briefly),
         cmocka_unit_test(another_namespace_does_not_delay_a_foreground_deletion)};

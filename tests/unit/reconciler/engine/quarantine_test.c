@@ -4,6 +4,7 @@
 #include "tests/unit/reconciler/settle.h"
 
 static uint32_t voter_count, healthy_count;
+static uint32_t crashed_index; /* of the member s1; the healthy members come first */
 
 static void get_status(struct tt_cluster *cluster, struct tt_cluster_status *ret_status)
 {
@@ -16,6 +17,7 @@ static void get_status(struct tt_cluster *cluster, struct tt_cluster_status *ret
                                .reachable = true,
                                .last_index = i < healthy_count ? UINT64_MAX : 0};
     }
+    memcpy(ret_status->members[crashed_index].name, "s1", sizeof "s1");
 }
 
 static int setup(void **state)
@@ -23,6 +25,7 @@ static int setup(void **state)
     struct world *world = *state = world_new();
     static struct tt_cluster cluster = {.status = get_status};
     voter_count = healthy_count = 1;
+    crashed_index = 0;
     world_add(world, tt_quarantine_controller_new(&cluster));
     return 0;
 }
@@ -53,12 +56,11 @@ static void crash_on(struct world *world, const char *object)
 
 static bool is_blocked(struct world *world, const char *name, const char *key)
 {
-    const struct tt_controller controller = {.name = name,
-                                             .needs_all_objects = strcmp(name, "gc") == 0};
+    const struct tt_controller controller = {.name = name};
     struct tt_quarantine_set set = {0};
     TT_AUTO(tt_version) version = tt_store_version(world->store);
     tt_quarantine_set_load(&set, &controller, version, NULL);
-    bool blocks = tt_quarantine_blocks(&set, &controller, tt_str_c(key));
+    bool blocks = tt_quarantine_blocks(&set, tt_str_c(key));
     tt_quarantine_set_fini(&set);
     return blocks;
 }
@@ -156,14 +158,99 @@ static void more_is_paused_until_the_quorum_can_survive_a_crash(void **state)
 {
     struct world *world = *state;
     voter_count = 5;
+    crashed_index = 4;
     crash_in(world, "job", "shop/a", "");
     crash_in(world, "scheduler", "other/a", "");
     for (healthy_count = 3; healthy_count <= 4; healthy_count++) {
-        world->now_ms += 60000;
+        world->now_ms += 10000;
         world_run(world);
         assert_int_equal(is_blocked(world, "stack", "shop/z"), healthy_count == 3);
         assert_int_equal(is_blocked(world, "scheduler", "0"), healthy_count == 3);
         assert_false(is_blocked(world, "job", "other/z"));
+    }
+}
+
+static void advance(struct world *world, uint64_t ms)
+{
+    world->now_ms += ms;
+    world_run(world);
+}
+
+static void recovery_waits_only_for_the_crashed_server(void **state)
+{
+    struct world *world = *state;
+    voter_count = 3;
+    healthy_count = 2;
+    for (crashed_index = 1; crashed_index <= 3; crashed_index += 2) { /* rejoined, then removed */
+        crash_in(world, "scheduler", crashed_index == 1 ? "a/1" : "b/1", "");
+        advance(world, 10000);
+        assert_false(is_blocked(world, "scheduler", "0"));
+    }
+}
+
+static void recovery_pauses_other_namespaces_for_a_minute(void **state)
+{
+    struct world *world = *state;
+    voter_count = 3;
+    healthy_count = crashed_index = 2;
+    crash_in(world, "isolation", "a/1", "");
+    crash_in(world, "node", "n1", "");
+    for (int i = 0; i < 3; i++) {
+        advance(world, 40000);
+        assert_int_equal(is_blocked(world, "isolation", "b/"), i == 0);
+        assert_int_equal(is_blocked(world, "node", "n2"), i == 0);
+        assert_true(is_blocked(world, "isolation", "a/2") && is_blocked(world, "node", "n1"));
+    }
+}
+
+static void an_incomplete_index_blocks_one_namespace_while_it_exists(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "ConfigMap", "shop", "{\"metadata\":{\"name\":\"a\"}}");
+    for (int i = 0; i < 2; i++) {
+        crash_on(world, "o/core/configmaps/shop/a");
+        assert_true(is_blocked(world, "gc", "o/core/pods/shop/p"));
+        assert_true(is_blocked(world, "gc", "o/core/nodes//n"));
+        assert_false(is_blocked(world, "gc", "o/core/pods/other/p"));
+        crash_in(world, "service-balancer", "", "o/core/configmaps/shop/a");
+        assert_true(is_blocked(world, "service-balancer", "*/all"));
+        assert_true(world_has_event(world, "paused in all namespaces"));
+    }
+    world_delete(world, world_ref("", "configmaps", "shop", "a"));
+    advance(world, WORLD_SOON_MS);
+    assert_true(is_blocked(world, "gc", "o/core/nodes//n"));
+    const struct tt_object_ref ref = world_ref("", "namespaces", "", "shop");
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view ns;
+    assert_int_equal(tt_pass_get(pass, &ref, &ns, NULL), TT_OK);
+    assert_int_equal(tt_pass_remove(pass, &ns, NULL), TT_OK);
+    world_commit(world, pass);
+    advance(world, WORLD_SOON_MS);
+    assert_false(is_blocked(world, "gc", "o/core/nodes//n"));
+    assert_false(is_blocked(world, "service-balancer", "*/all"));
+}
+
+static void a_pause_suspends_only_dependent_deadlines(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO(tt_version) unpaused = tt_store_version(world->store);
+    crash_in(world, "kpi-rollouts", TT_QUARANTINE_ANY_KEY, "");
+    crash_in(world, "deployment", "a/1", "");
+    crash_in(world, "deployment", "a/2", "");
+    TT_AUTO(tt_version) paused = tt_store_version(world->store);
+    const char *const names[] = {"stack", "job", "serverpool", "loadbalancer", "execution"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const struct tt_controller controller = {.name = names[i]};
+        struct tt_quarantine_set set = {0};
+        for (uint64_t now_ms = 5; now_ms <= 7; now_ms++) { /* the pause ends at 6 */
+            tt_quarantine_record_downtime(&set, now_ms);
+            tt_quarantine_set_load(&set, &controller, now_ms == 5 ? paused : unpaused, NULL);
+            uint64_t end_ms = now_ms == 5 ? 5 : 6;
+            assert_int_equal(tt_quarantine_downtime_end(&set, TT_STR("a/x"), now_ms),
+                             i == 0 ? end_ms : 0);
+            assert_int_equal(tt_quarantine_downtime_end(&set, TT_STR("b/x"), now_ms), 0);
+        }
+        tt_quarantine_set_fini(&set);
     }
 }
 
@@ -175,6 +262,10 @@ int main(void)
         T(crashes_in_a_namespace_widen_the_scope),
         T(misattributed_crashes_pause_only_their_controller),
         T(more_is_paused_until_the_quorum_can_survive_a_crash),
+        T(recovery_waits_only_for_the_crashed_server),
+        T(recovery_pauses_other_namespaces_for_a_minute),
+        T(an_incomplete_index_blocks_one_namespace_while_it_exists),
+        T(a_pause_suspends_only_dependent_deadlines),
         T(the_first_event_is_repeated_once),
         T(renewal_does_not_release_a_lease),
     };
