@@ -33,8 +33,8 @@ void tt_socket_tune(int fd, uint32_t user_timeout_ms);
 /* Fixes the kernel's send and receive buffers at 128 KiB each, or lets them grow again, as by
  * default, to tens of MiB. Does nothing before Linux 5.14, which cannot undo the limit. */
 void tt_socket_limit_buffers(int fd, bool is_limited);
-/* Limits a socket with tenant traffic to 256 KiB of received bytes and about 128 KiB of unsent ones. The
- * bytes in flight to the peer are not limited. */
+/* Limits a socket with tenant traffic to 256 KiB of received bytes and about 128 KiB of unsent
+ * ones. The bytes in flight to the peer are not limited. */
 void tt_socket_limit_relay(int fd);
 /* Limits segments to the size of Ethernet's, if called before connect(). Linux sizes a send buffer
  * in segments, so a peer on the loopback interface otherwise starts with about 2.5 MiB. */
