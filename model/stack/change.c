@@ -18,6 +18,7 @@
 #include "model/stack/ignore.h"
 #include "model/stack/policy/mutated.h"
 #include "model/stack/provider/plan.h"
+#include "model/stack/rollback.h"
 #include "model/stack/sensitive.h"
 #include "model/stack/unknown.h"
 #include "model/stack/versions/convert.h"
@@ -170,7 +171,8 @@ static bool is_unknown(yyjson_mut_val *val)
     return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
 }
 
-/* Gives the ignored fields and a replica count that an autoscaler owns their stored values. */
+/* Gives the ignored fields and a replica count that an autoscaler owns their stored values.
+ * In a rollback, also retains the existing claims of a StatefulSet. */
 static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stack_change *change,
                               struct tt_err *err)
 {
@@ -178,8 +180,9 @@ static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stac
     int r =
         world->replaces ? TT_OK : tt_ignore_apply(change->resource, change->stored, desired, err);
     return r != TT_OK || is_plain(world) ||
-                   tt_autoscaled_keep(change->resource->kind, world->arena, change->stored,
-                                      desired->doc, desired->root)
+                   (tt_autoscaled_keep(change->resource->kind, world->arena, change->stored,
+                                       desired->doc, desired->root) &&
+                    tt_rollback_retain_claims(world, change))
                ? r
                : TT_TOO_LARGE(err, "the stack");
 }
@@ -355,7 +358,7 @@ int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_
                             struct tt_str fields, struct tt_err *err)
 {
     change->why = copy_message(world, fields);
-    if (keeps_immutable(world, change)) {
+    if (keeps_immutable(world, change) || tt_rollback_keeps(world, change)) {
         change->kind = TT_STACK_UNCHANGED;
         change->is_kept = true;
         return TT_OK;

@@ -29,7 +29,7 @@ struct tt_stack_change {
     enum tt_stack_change_kind kind;
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
-    bool is_kept;               /* a rollback keeps the protected immutable fields in `why` */
+    bool is_kept;               /* a rollback keeps the immutable fields in `why` */
     bool lacks_preview;         /* the provider has not planned it, so it may be a replacement */
     bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */
     struct tt_str kept;         /* if trimmed: the one unchanged resource kept, or "" */
@@ -52,6 +52,8 @@ struct tt_stack_world {
     bool shows_unknown_outputs;    /* tt_stack_outputs includes them, as TT_UNKNOWN */
     bool replaces;                 /* the desired object is written as by PUT, without a merge */
     bool is_rollback;              /* this Stack or a parent Stack is rolling back */
+    uint64_t ready_revision;       /* rollback: store revision at which the spec was ready */
+    uint64_t update_revision;      /* rollback: store revision at which the failed update began */
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption
      * fails. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,

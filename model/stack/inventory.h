@@ -25,6 +25,7 @@ enum tt_inventory_flag {
     TT_INVENTORY_ADOPTED = 1,  /* it existed before the Stack managed it */
     TT_INVENTORY_REPLACED = 2, /* the Stack deleted it or is about to create it */
     TT_INVENTORY_CREATED = 4,  /* just created; not stored, as it is the default */
+    TT_INVENTORY_UPDATED = 8,  /* just updated; not stored, but rewrites the row (rollback.h) */
 };
 struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */

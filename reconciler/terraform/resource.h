@@ -85,6 +85,9 @@ bool resource_record_read(struct resource_pass *res) TT_MUST_USE;
 /* Returns the explanation for res->is_provider_changed. */
 struct tt_str resource_provider_message(const struct resource_pass *res);
 
+/* Updates status.created for res->request, which is about to run. Call it after status.imported is
+ * recorded. Returns false if the arena is full. */
+bool resource_record_origin(struct resource_pass *res) TT_MUST_USE;
 /* Searches the namespace of a deleted object for another object that manages the same resource
  * through an import (ADR 0706). Sets res->state.is_shared if there is one. Otherwise, if an import
  * of the resource is pending, reports that in the status and sets *ret_waits. */

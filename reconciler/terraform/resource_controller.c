@@ -283,7 +283,7 @@ static int run(struct resource_pass *res, const char *verb, struct tt_err *err)
     bool ok = tt_json_set_str(doc, res->request, "do", tt_str_c(verb)) &&
               tt_json_set_str(doc, res->request, "by", resource_provider_name(res)) &&
               carry_applies(res) && carry_state(res, is_refresh) && carry_sensitive(res) &&
-              resource_record_provider(res) && record_import(res);
+              resource_record_provider(res) && record_import(res) && resource_record_origin(res);
     if (ok && strcmp(verb, "apply") == 0 && !res->state.exists) {
         ok = tt_json_set_str(doc, res->object.root, "status.pending", TT_STR("Create"));
     }

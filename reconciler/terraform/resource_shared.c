@@ -10,9 +10,18 @@ enum { RECHECK_MS = 2000 };
 struct sharing {
     struct resource_pass *res;      /* borrowed; of the deleted object */
     yyjson_val *attributes;         /* of its resource */
-    struct tt_str imported;         /* its status.imported */
+    struct tt_str imported;         /* see import_of */
     const struct tt_item *importer; /* an object whose import of the resource is pending, or NULL */
 };
+
+/* Returns the ID or Secret from which the object imported its resource, or "". status.imported also
+ * records an import that was skipped because the object already had a resource. */
+static struct tt_str import_of(const struct tt_view *view)
+{
+    return yyjson_is_true(tt_json_get(view->root, "status.created"))
+               ? TT_STR("")
+               : tt_view_str(view, "status.imported");
+}
 
 static bool is_comparable(yyjson_val *value)
 {
@@ -39,9 +48,9 @@ static bool has_same_resource(const struct sharing *sharing, const struct tt_vie
 {
     yyjson_val *theirs = tt_json_get(other->root, "status.attributes"), *key, *own;
     struct tt_str id = tt_json_get_str(theirs, "id");
-    bool is_unique = tt_json_get_str(theirs, "arn").len > 0 ||
-                     (id.len > 0 && (tt_str_eq(id, sharing->imported) ||
-                                     tt_str_eq(id, tt_view_str(other, "status.imported"))));
+    bool is_unique =
+        tt_json_get_str(theirs, "arn").len > 0 ||
+        (id.len > 0 && (tt_str_eq(id, sharing->imported) || tt_str_eq(id, import_of(other))));
     bool has_common = false;
     size_t i, count;
     if (!tt_str_eq(id, tt_json_get_str(sharing->attributes, "id"))) {
@@ -71,7 +80,7 @@ static bool is_importing(const struct sharing *sharing, const struct tt_view *ot
     if (tt_json_get(other->root, "status.attributes") != NULL) {
         return false;
     }
-    bool has_imported = tt_view_str(other, "status.imported").len > 0;
+    bool has_imported = import_of(other).len > 0;
     bool is_new = tt_view_condition(other, "Ready") == NULL;
     bool is_named =
         tt_str_eq(tt_view_str(other, "spec.import"), tt_json_get_str(sharing->attributes, "id"));
@@ -93,7 +102,7 @@ static int visit(void *ctx, const struct tt_view *other, struct tt_err *err)
     if (is_importing(sharing, other)) {
         sharing->importer = other->item;
     }
-    if ((sharing->imported.len == 0 && tt_view_str(other, "status.imported").len == 0) ||
+    if ((sharing->imported.len == 0 && import_of(other).len == 0) ||
         !has_same_resource(sharing, other)) {
         return TT_OK;
     }
@@ -129,13 +138,28 @@ static int report_importer(struct resource_pass *res, const struct tt_item *item
                : TT_TOO_LARGE(err, "the resource status");
 }
 
+/* Only a request without a state imports. A state that no import produced identifies the objects
+ * that an earlier release created. */
+bool resource_record_origin(struct resource_pass *res)
+{
+    yyjson_mut_val *root = res->object.root;
+    bool is_created = tt_json_mut_get_str(root, "status.imported").len == 0;
+    if (yyjson_mut_obj_get(res->request, "state") == NULL) {
+        is_created = tt_str_eq_c(tt_json_mut_get_str(res->request, "do"), "apply") &&
+                     yyjson_mut_obj_get(res->request, "import") == NULL;
+        (void)tt_json_remove_path(root, "status.created"); /* may be absent */
+    }
+    return !is_created || resource_is_data(res) ||
+           tt_json_set(res->object.doc, root, "status.created", yyjson_mut_true(res->object.doc));
+}
+
 int resource_check_shared(struct resource_pass *res, bool *ret_waits, struct tt_err *err)
 {
     const struct tt_object_ref *ref = &res->view.ref;
     const struct tt_object_ref prefix = {ref->group, ref->resource, ref->ns, TT_STR("")};
     struct sharing sharing = {.res = res,
                               .attributes = yyjson_obj_get(res->run.result, "attributes"),
-                              .imported = tt_view_str(&res->view, "status.imported")};
+                              .imported = import_of(&res->view)};
     *ret_waits = false;
     if (!res->state.exists || res->state.is_retained) {
         return TT_OK;
@@ -143,9 +167,10 @@ int resource_check_shared(struct resource_pass *res, bool *ret_waits, struct tt_
     if (sharing.attributes == NULL) {
         sharing.attributes = tt_json_get(res->view.root, "status.attributes");
     }
-    if (res->state.has_import) { /* the deletion began before the status recorded the import */
-        struct tt_str secret = resource_import_secret(res);
-        sharing.imported = secret.len > 0 ? secret : resource_import(res, "spec.import");
+    /* The deletion may have begun before the status recorded the import. */
+    if (res->state.last == RUN_REFRESH && tt_json_get_str(res->run.request, "state").len == 0) {
+        struct tt_str id = tt_json_get_str(res->run.request, "import");
+        sharing.imported = id.len > 0 ? id : tt_json_get_str(res->run.request, "importSecret");
     }
     const struct tt_pass_search search = {
         &prefix, sharing.imported.len > 0 ? TT_STR("") : TT_STR("\"import"), visit, &sharing};

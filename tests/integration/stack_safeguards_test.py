@@ -4,7 +4,7 @@
 Usage: stack_safeguards_test.py [--seed N] [unittest arguments]
 """
 from cluster import run_tests, wait_for
-from deputy import DeputyTest, config_map, named, rule, stack
+from deputy import CRDS, DeputyTest, config_map, named, rule, stack
 
 
 def claim(name, storage_class="manual", **resource):
@@ -18,6 +18,32 @@ def nested(name, *resources, **spec):
     return {"name": name, "object": stack(name, *resources, **spec)}
 
 
+def stateful_set(name, replicas, **policy):
+    labels = {"app": name}
+    pod = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "x"}]}}
+    spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": pod,
+            "volumeClaimTemplates": [named("d", **claim("d")["object"])],
+            "persistentVolumeClaimRetentionPolicy": policy}  # fmt: skip
+    return {"name": name, "object": {"apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec}}
+
+
+def definition(kind):
+    """Returns a CustomResourceDefinition whose field `size` cannot decrease."""
+    size = {"type": "integer", "x-kubernetes-validations": [{"rule": "self >= oldSelf"}]}
+    schema = {"type": "object", "properties": {"size": size, "other": {"type": "integer"}}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
+    plural = f"{kind.lower()}s"
+    return named(f"{plural}.example.com", apiVersion="apiextensions.k8s.io/v1",
+                 kind="CustomResourceDefinition",
+                 spec={"group": "example.com", "scope": "Namespaced", "versions": [version],
+                       "names": {"kind": kind, "plural": plural}})  # fmt: skip
+
+
+def custom(kind, name, size):
+    item = named(name, apiVersion="example.com/v1", kind=kind, size=size, other=size)
+    return {"name": name, "object": item}
+
+
 class Safeguards(DeputyTest):
     def create(self, *resources, **spec):
         self.web = f"{self.stacks}/web"
@@ -27,6 +53,7 @@ class Safeguards(DeputyTest):
     def setUp(self):
         super().setUp()
         self.grant_admin()
+        self.claims_path = f"/api/v1/namespaces/{self.ns}/persistentvolumeclaims"
 
     def edit(self, **spec):
         self.call("PATCH", self.web, {"spec": spec}, "ann")
@@ -81,7 +108,7 @@ class Safeguards(DeputyTest):
 
     def claims(self):
         """Returns the UIDs of the claims that are not being deleted, by name."""
-        items = self.call("GET", f"/api/v1/namespaces/{self.ns}/persistentvolumeclaims")["items"]
+        items = self.call("GET", self.claims_path)["items"]
         return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items
                 if "deletionTimestamp" not in item["metadata"]}  # fmt: skip
 
@@ -112,6 +139,73 @@ class Safeguards(DeputyTest):
         before = self.claims()
         self.call("PATCH", f"{self.maps}/source", {"data": {"a": "2"}})
         self.wait_keeping(before, "web", "protect")
+
+    def roll_back(self, is_applied, *resources):
+        """Applies a spec, and makes it fail once `is_applied` returns true."""
+        waiting = config_map("waiting")
+        waiting["object"]["metadata"]["labels"] = {"a": "${configmap/trigger:data.a}"}
+        self.edit(resources=[*resources, waiting])
+        wait_for("the update", is_applied)
+        self.call("POST", self.maps, named("trigger", data={"a": "!"}))
+        self.wait_reason(self.web, "RolledBack")
+
+    def test_rollback_keeps_irreversible_fields(self):
+        disks = self.path("example.com", "disks")
+        self.call("POST", CRDS, definition("Disk"))
+        wait_for("the kind", lambda: self.exists(disks))
+        self.grant("disks", rule("example.com", "disks"))
+
+        def resources(size):
+            return (custom("Disk", "top", size), nested("inner", custom("Disk", "deep", size)),
+                    claim("replaced", f"class{size}"), claim("rotated", "${source.data.a}"),
+                    config_map("source", ignoreChanges=["data"]))  # fmt: skip
+
+        def values():
+            return [(each["size"], each["other"]) for each in self.call("GET", disks)["items"]]
+
+        def has_class(name):
+            return name in self.send("GET", self.claims_path).text
+
+        self.create(*resources(1))
+        self.call("DELETE", f"{disks}/top")  # its repair is newer than the last ready spec
+        wait_for("the repair", lambda: len(values()) == 2)
+        self.roll_back(lambda: values() == [(2, 2)] * 2 and has_class("class2"), *resources(2))
+        self.assertEqual(values(), [(2, 1)] * 2)
+        self.assertIn("the rollback kept size", str(self.status(self.web)))
+        self.assertFalse(has_class("class2"))
+        self.call("PATCH", f"{self.maps}/source", {"data": {"a": "class3"}})
+        wait_for("the rotation", lambda: has_class("class3"))
+
+    def test_rollback_keeps_existing_volumes(self):
+        self.create(stateful_set("scaled", 0, whenScaled="Delete"))
+        for name in "d-scaled-0", "d-top-0", "d-deep-0":
+            self.call("POST", self.claims_path, named(name, **claim(name)["object"]))
+        self.call("POST", "/api/v1/persistentvolumes", named("old", spec={
+            "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],
+            "storageClassName": "old", "persistentVolumeReclaimPolicy": "Delete",
+            "csi": {"driver": "example.com", "volumeHandle": "old"}}))  # fmt: skip
+        top, deep, new = (stateful_set(n, 1, whenDeleted="Delete") for n in ("top", "deep", "new"))
+        pods = f"/api/v1/namespaces/{self.ns}/pods"
+        self.roll_back(lambda: len(self.call("GET", pods)["items"]) == 4 and
+                       self.status(f"{self.claims_path}/bound")["phase"] == "Bound",
+                       claim("bound", "old"), stateful_set("scaled", 1, whenScaled="Delete"), top,
+                       nested("inner", deep), new)  # fmt: skip
+        wait_for("the deletions", lambda: "d-new-0" not in self.claims() and
+                 not self.exists(f"{pods}/scaled-0"))  # fmt: skip
+        self.assertEqual(set(self.claims()), {"bound", "d-scaled-0", "d-top-0", "d-deep-0"})
+
+    def test_pruning_keeps_the_definition_of_a_recreated_object(self):
+        web, tapes = f"{self.stacks}/web", self.path("example.com", "tapes")
+        kind, tape = {"name": "kind", "object": definition("Tape")}, custom("Tape", "tape", 1)
+        self.call("POST", self.stacks, stack("web", kind, driftPolicy="Report"))
+        wait_for("the kind", lambda: self.exists(tapes))
+        self.call("PATCH", web, {"spec": {"resources": [kind, tape]}})
+        wait_for("the update", lambda: self.status(web).get("lastReadyGeneration") == 2)
+        self.call("DELETE", f"{tapes}/tape")
+        self.call("POST", tapes, tape["object"])
+        self.call("DELETE", web)
+        wait_for("the deletion", lambda: not self.exists(web))
+        self.assertTrue(self.exists(f"{tapes}/tape"))
 
     def test_invalid_name_is_rejected_despite_unknown_values(self):
         for metadata in {"name": "a/b"}, {"namespace": "a/b"}, {"name": "a" * 2000}:

@@ -116,6 +116,41 @@ class Imports(ProvidersTest):
         self.assertEqual(self.read("counted"), "data")
         self.update(path, inner)
 
+    def test_an_import_after_the_creation_retains_nothing(self):
+        path = self.create_stack("late")
+        waiting = config_map("waiting")
+        waiting["object"]["metadata"]["labels"] = {"a": "${configmap/trigger:data.a}"}
+        self.patch(path, resources=[*resources(file("own")), waiting])
+        wait_for("the creation", lambda: self.read("own"))
+        own = f"{GROUP}/fixturefiles/own"
+        self.patch(own, **{"import": "own"})
+        self.wait(own, "Synced")
+        self.post("/api/v1/namespaces/default/configmaps", named("trigger", data={"a": "!"}))
+        self.wait(path, "RolledBack")
+        self.assertIsNone(self.read("own"))
+
+    def test_an_import_after_the_creation_shares_nothing(self):
+        anchor = self.create(file("anchor"))
+        self.patch(anchor, driftPolicy="Ignore", **{"import": "anchor"})
+        self.wait(anchor, "Synced")
+        os.remove(f"{self.files}/anchor")
+        self.create(file("anchor") | named("second"))
+        self.remove("fixturefiles/second")
+        self.assertIsNone(self.read("anchor"))
+
+    def test_a_rollback_keeps_an_irreversible_update(self):
+        def objects(content):
+            top, deep = (file(name, content=content) for name in ("top", "deep"))
+            top["spec"]["replace"] = deep["spec"]["replace"] = "WhenNeeded"
+            return top, stack("module", *resources(deep))
+
+        path = self.create_stack("upgrade", *objects("data"))
+        self.roll_back(path, *objects("upgraded"))
+        self.patch(path, attempt=1)
+        self.wait(path, "RolledBack")
+        for name in "top", "deep":
+            self.assertEqual((self.read(name), self.read(f"{name}.made")), ("upgraded", "made\n"))
+
     def test_a_shared_provider_requires_a_grant(self):
         provider = "/apis/infra.tutti.dev/v1/providers/shared"
         self.post("/api/v1/namespaces", named("other"))

@@ -520,6 +520,7 @@ static int reconcile_spec(struct stack_pass *stack, struct tt_err *err)
     int r = stack_choose_spec(stack, &cause);
     stack->is_rollback |= stack->failure.len > 0;
     stack->world.is_rollback = stack->is_rollback;
+    r = r == TT_OK ? stack_find_rollback_revisions(stack, &cause) : r;
     const struct tt_graph_source source = {.arena = stack->pass->arena,
                                            .kinds = stack->pass->kinds,
                                            .ns = stack->id.ns,
@@ -602,7 +603,8 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
     stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
     if (tt_view_is_deleting(&stack->view)) {
         stack->pass->is_essential = true;
-        return reconcile_deletion(stack, err);
+        r = stack_find_rollback_revisions(stack, err);
+        return r == TT_OK ? reconcile_deletion(stack, err) : r;
     }
     r = record_protection(stack, err);
     if (r != TT_OK || stack->pass->write_count > 0) { /* a later failure would discard the rows */

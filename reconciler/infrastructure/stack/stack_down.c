@@ -17,6 +17,7 @@
 #include "base/digraph.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
+#include "model/stack/rollback.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
 #include "reconciler/infrastructure/stack/stack_import.h"
@@ -189,7 +190,8 @@ static enum disposition disposition_of(const struct stack_pass *stack,
         return removal->has_objects ? RELEASED : DELETED;
     }
     if (!removal->has_objects && !entry->is_protected && !holds_protected(stack, removal, object) &&
-        !stack_is_counted_import(stack, &entry->ref)) {
+        !stack_is_counted_import(stack, &entry->ref) &&
+        !tt_rollback_loses_volume(&stack->world, &entry->ref)) {
         return DELETED;
     }
     return tt_view_is_deleting(&stack->view) ? RELEASED : KEPT; /* a deleted Stack cannot keep it */
@@ -257,7 +259,8 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
         removal->needed =
             stack_printf(stack, "kept: the active spec does not list it, but %s",
                          removal->has_objects ? "it has custom resources"
-                                              : "it or a nested resource is protected or imported");
+                                              : "it or a nested resource is protected or imported, "
+                                                "or uses an existing volume");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
@@ -714,6 +717,14 @@ static bool has_ready(struct stack_pass *stack, struct pruning *pruning, size_t 
     return index < pruning->ready_count;
 }
 
+static bool is_owned(const struct stack_pass *stack, const struct tt_object_ref *ref)
+{
+    const struct tt_item *item = tt_world_item(&stack->world, ref);
+    struct tt_view view;
+    return item != NULL && tt_pass_peek(stack->pass, item, &view, NULL) == TT_OK &&
+           tt_is_marked_by(view.root, &stack->id);
+}
+
 /* Reports whether `ref` is a CustomResourceDefinition with objects other than those that are
  * deleted with it (ADR 0703). A rollback may keep any object, so it deletes the definition last. */
 static bool has_remaining_objects(const struct stack_pass *stack, const struct pruning *pruning,
@@ -730,7 +741,7 @@ static bool has_remaining_objects(const struct stack_pass *stack, const struct p
         deleted_count += tt_str_eq(entry->ref.resource, objects.resource) &&
                          tt_str_eq(entry->ref.group, objects.group) && !entry->is_retained &&
                          !pruning->all[i].is_in_use && !is_managed_elsewhere(stack, entry) &&
-                         tt_world_item(&stack->world, &entry->ref) != NULL;
+                         is_owned(stack, &entry->ref);
     }
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;

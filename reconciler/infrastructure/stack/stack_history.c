@@ -11,6 +11,7 @@
 #include "model/object/condition.h"
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/stack/stack_deadline.h"
+#include "reconciler/infrastructure/stack/stack_nested.h"
 #include "store/pause.h"
 
 enum { KEPT_MAX = 5, REJECTED_GRACE_MS = 30000 };
@@ -40,6 +41,48 @@ int stack_choose_spec(struct stack_pass *stack, struct tt_err *err)
         stack->spec = yyjson_obj_get(revision.root, "spec");
     }
     return r;
+}
+
+/* Returns the store revision at which the Stack `view` saved its last ready spec, or 0. */
+static uint64_t ready_revision_of(const struct stack_pass *stack, const struct tt_view *view)
+{
+    const struct tt_object_ref ref = {
+        TT_STR(TT_STACK_GROUP), TT_STR("stackrevisions"), view->ref.ns,
+        stack_printf(stack, "%.*s-%lld", TT_STR_ARG(view->ref.name),
+                     (long long)tt_view_i64(view, "status.lastReadyGeneration", 0))};
+    const struct tt_item *item = tt_world_item(&stack->world, &ref);
+    return item != NULL ? item->create_revision : 0;
+}
+
+/* A nested Stack also saves the specs that a parent's failed update or rollback gives it, so the
+ * earliest ready revision applies. The update is that of the Stack that started the rollback. */
+int stack_find_rollback_revisions(struct stack_pass *stack, struct tt_err *err)
+{
+    struct tt_stack_world *world = &stack->world;
+    struct tt_view view = stack->view;
+    bool is_rolling_back = true;
+    for (unsigned depth = 0; stack->is_rollback && depth <= STACK_NESTING_MAX; depth++) {
+        uint64_t ready = ready_revision_of(stack, &view);
+        uint64_t update = (uint64_t)tt_view_i64(&view, "status.updateStartRevision", 0);
+        if (depth == 0 || ready < world->ready_revision) {
+            world->ready_revision = ready;
+        }
+        if (is_rolling_back) { /* the previous release does not record the update */
+            world->update_revision = update > 0 ? update : ready;
+        }
+        is_rolling_back &= tt_stack_is_rolling_back(view.root);
+        struct tt_object_ref parent = view.ref;
+        parent.name = tt_stack_mark(view.root);
+        if (parent.name.len == 0 || !tt_str_cut(&parent.name, '/', &parent.ns) ||
+            tt_world_item(world, &parent) == NULL) {
+            break;
+        }
+        int r = tt_pass_peek(stack->pass, tt_world_item(world, &parent), &view, err);
+        if (r != TT_OK) {
+            return r;
+        }
+    }
+    return TT_OK;
 }
 
 /* ---- saving revisions ---- */

@@ -10,6 +10,9 @@ static bool is_resource(const struct tt_object_ref *ref, const char *group, cons
 
 bool stack_is_import(const struct tt_object_ref *ref, yyjson_val *object)
 {
+    if (yyjson_is_true(tt_json_get(object, "status.created"))) {
+        return false;
+    }
     if (tt_str_eq_c(ref->group, TT_MANAGED_GROUP)) {
         struct tt_str source = tt_json_get_str(object, "spec.import");
         source = source.len > 0 ? source : tt_json_get_str(object, "spec.importSecret");
@@ -19,8 +22,7 @@ bool stack_is_import(const struct tt_object_ref *ref, yyjson_val *object)
     }
     return (is_resource(ref, "dns.tutti.dev", "dnsrecordsets") ||
             is_resource(ref, "infra.tutti.dev", "s3buckets")) &&
-           yyjson_is_true(tt_json_get(object, "spec.adopt")) &&
-           !yyjson_is_true(tt_json_get(object, "status.created"));
+           yyjson_is_true(tt_json_get(object, "spec.adopt"));
 }
 
 bool stack_is_counted_import(const struct stack_pass *stack, const struct tt_object_ref *ref)

@@ -1,5 +1,6 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
+#include "model/stack/rollback.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
@@ -558,6 +559,7 @@ static bool find_protected(const struct stack_pass *stack, const struct tt_objec
         bool is_stack = tt_str_eq_c(entry->ref.group, TT_STACK_GROUP) &&
                         tt_str_eq_c(entry->ref.resource, TT_STACK_PLURAL);
         is_any = entry->is_protected || stack_is_counted_import(stack, &entry->ref) ||
+                 tt_rollback_loses_volume(&stack->world, &entry->ref) ||
                  (is_stack && stack_has_protected(stack, &entry->ref, depth + 1));
     }
     return is_any;

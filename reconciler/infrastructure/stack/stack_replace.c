@@ -16,6 +16,7 @@
 
 #include "base/hash.h"
 #include "lib/json/build.h"
+#include "model/stack/rollback.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_order.h"
@@ -711,10 +712,10 @@ int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *chang
     const struct tt_stack_resource *resource = change->resource;
     yyjson_val *response = NULL;
     *ret_pending = false;
-    if (!resource->is_protected || stack->replacements == NULL ||
-        stack->replacements->is_planning || change->kind != TT_STACK_UPDATE || change->is_drift ||
-        change->unknown_count > 0 || !is_plannable(change) ||
-        stack->states[resource - stack->graph.resources].blocker.len > 0) {
+    if (stack->replacements == NULL || stack->replacements->is_planning ||
+        change->kind != TT_STACK_UPDATE || change->is_drift || change->unknown_count > 0 ||
+        !is_plannable(change) || stack->states[resource - stack->graph.resources].blocker.len > 0 ||
+        !(resource->is_protected || tt_rollback_keeps(&stack->world, change))) {
         return TT_OK;
     }
     int r = query_provider(stack, change, false, &response, err);

@@ -62,7 +62,7 @@ int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST
  * they require a replacement, refines `change` (tt_stack_change_refine) so that they are not
  * written, because a rollback may be unable to undo them. Sets *ret_pending until the provider
  * responds. Does nothing for drift, while values are unknown or a dependency is not ready, or if
- * stack->replacements is NULL or still planning. */
+ * stack->replacements is NULL or still planning. Also covers objects that a rollback keeps. */
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
                          bool *ret_pending, struct tt_err *err) TT_MUST_USE;
 

@@ -283,6 +283,22 @@ static bool put_history(const struct stack_pass *stack, struct tt_object *object
            tt_json_set_str(object->doc, object->root, "status.failure", stack->failure);
 }
 
+/* Records the store revision of a new spec, unless that continues an update or a rollback that is
+ * still in progress. */
+static bool put_update_start(const struct stack_pass *stack, struct tt_object *object)
+{
+    const struct tt_view *view = &stack->view;
+    int64_t observed = tt_view_i64(view, "status.observedGeneration", 0);
+    struct tt_str reason = tt_json_get_str(tt_view_condition(view, "Ready"), "reason");
+    bool has_ended = observed == tt_view_i64(view, "status.lastReadyGeneration", 0) ||
+                     (observed == tt_view_i64(view, "status.failedGeneration", 0) &&
+                      !tt_str_eq_c(reason, "RollingBack"));
+    return !has_ended || tt_view_is_deleting(view) ||
+           observed == tt_view_i64(view, "metadata.generation", 0) ||
+           tt_json_set(object->doc, object->root, "status.updateStartRevision",
+                       yyjson_mut_sint(object->doc, (int64_t)view->item->mod_revision));
+}
+
 static const char *idle_reason(const struct stack_pass *stack)
 {
     bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
@@ -337,7 +353,7 @@ static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_
         }
     }
     bool ok = (idle.len == 0 || put_checkpoint(&object, 0)) &&
-              put_conditions(stack, &object, &ready) &&
+              put_conditions(stack, &object, &ready) && put_update_start(stack, &object) &&
               tt_json_set_str(object.doc, object.root, "status.observedSince",
                               tt_str(since, tt_time_format(stack_start_time(stack), since))) &&
               tt_json_set(object.doc, object.root, "status.observedGeneration",

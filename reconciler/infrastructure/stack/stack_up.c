@@ -7,6 +7,7 @@
 #include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "model/stack/rollback.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
@@ -169,6 +170,13 @@ static int check_room(const struct stack_pass *stack, bool is_required, struct t
     return is_required ? TT_OK : stack_check_capacity(stack, err);
 }
 
+static bool is_up_to_date(const struct tt_inventory_entry *entry, unsigned flags,
+                          const struct tt_buf *json)
+{
+    return entry->item != NULL && !(flags & TT_INVENTORY_UPDATED) &&
+           tt_str_eq(entry->item->value.bytes, tt_buf_view(json));
+}
+
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. With `is_required`, the row must commit with
  * the object's write, so it uses the room that was checked for both. */
@@ -196,7 +204,7 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
     serialize_row(stack, resource, &entry, flags, &id, &json);
-    if (entry.item != NULL && tt_str_eq(entry.item->value.bytes, tt_buf_view(&json))) {
+    if (is_up_to_date(&entry, flags, &json)) {
         return TT_OK;
     }
     if (r == TT_OK) {
@@ -351,7 +359,9 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
         return handle_rejection(stack, change, r, &cause, err);
     }
     set_step(state, STACK_UPDATING, TT_STR(""));
+    unsigned flags = change->is_adoption ? TT_INVENTORY_ADOPTED : 0;
     if (stack->pass->write_count > writes) {
+        flags |= tt_rollback_tracks(&stack->world, change) ? TT_INVENTORY_UPDATED : 0;
         r = mark_written(stack, change->resource, state, err);
     }
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL,
@@ -360,21 +370,19 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
                                       : "Updated",
                   "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                   TT_STR_ARG(state->ref.name));
-    return r == TT_OK
-               ? put_row(stack, change->resource, change->is_adoption ? TT_INVENTORY_ADOPTED : 0,
-                         change->is_adoption, err)
-               : r;
+    return r == TT_OK ? put_row(stack, change->resource, flags, flags != 0, err) : r;
 }
 
-/* Creates or updates the object. A full pass still commits, so this discards a creation or an
- * adoption whose rows do not fit: no later pass could tell which of the two it was. */
+/* Creates or updates the object. A full pass still commits, so this discards a creation, an
+ * adoption or a tracked update whose rows do not fit: no later pass could tell which it was. */
 static int write_object(struct stack_pass *stack, struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
 {
     const struct tt_pass_savepoint before = tt_pass_save(stack->pass);
     bool is_creation = change->kind == TT_STACK_CREATE;
     int r = is_creation ? create(stack, change, state, err) : update(stack, change, state, err);
-    if (r != TT_EBUSY || !(is_creation || change->is_adoption) ||
+    if (r != TT_EBUSY ||
+        !(is_creation || change->is_adoption || tt_rollback_tracks(&stack->world, change)) ||
         stack->pass->write_count == before.write_count) {
         return r;
     }
@@ -543,8 +551,10 @@ static void refine_state(const struct stack_pass *stack, const struct tt_stack_c
     if (state->has_failed_output) {
         state->step = STACK_FAILED;
     } else if (change->is_kept && state->step == STACK_READY) {
-        state->message = stack_printf(
-            stack, "the rollback kept %s, because the resource is protected", change->why);
+        state->message =
+            stack_printf(stack, "the rollback kept %s, because %s", change->why,
+                         change->resource->is_protected ? "the resource is protected"
+                                                        : "a replacement could delete data");
     }
 }
 
