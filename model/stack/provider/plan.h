@@ -46,7 +46,8 @@ int tt_stack_change_refine(const struct tt_stack_world *world, struct tt_stack_c
 /* Makes the change a REPLACE, with a successor's name for CreateFirst, or REJECTED if the object is
  * protected, is being adopted or is outside a Stack. During a rollback, a protected resource with
  * dependencies, references or computed values becomes UNCHANGED with is_kept instead, as does
- * one that tt_rollback_keeps selects. `fields` names the fields that force the replacement. Defined in change.c. */
+ * one that tt_rollback_keeps selects. `fields` names the fields that force the replacement.
+ * Defined in change.c. */
 int tt_stack_change_replace(const struct tt_stack_world *world, struct tt_stack_change *change,
                             struct tt_str fields, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the change replaces a managed resource by deleting it first. */

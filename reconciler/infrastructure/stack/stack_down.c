@@ -17,7 +17,7 @@
 #include "base/digraph.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
-#include "model/stack/rollback.h"
+#include "model/stack/policy/rollback.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_authorize.h"
 #include "reconciler/infrastructure/stack/stack_import.h"

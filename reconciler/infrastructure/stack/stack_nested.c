@@ -1,6 +1,6 @@
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
-#include "model/stack/rollback.h"
+#include "model/stack/policy/rollback.h"
 #include "model/stack/settled.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"

@@ -16,7 +16,7 @@
 
 #include "base/hash.h"
 #include "lib/json/build.h"
-#include "model/stack/rollback.h"
+#include "model/stack/policy/rollback.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "reconciler/infrastructure/stack/stack_order.h"

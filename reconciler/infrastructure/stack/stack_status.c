@@ -299,6 +299,14 @@ static bool put_update_start(const struct stack_pass *stack, struct tt_object *o
                        yyjson_mut_sint(object->doc, (int64_t)view->item->mod_revision));
 }
 
+static bool put_generation(const struct stack_pass *stack, struct tt_object *object)
+{
+    int64_t generation = tt_view_i64(&stack->view, "metadata.generation", 0);
+    return put_update_start(stack, object) &&
+           tt_json_set(object->doc, object->root, "status.observedGeneration",
+                       yyjson_mut_sint(object->doc, generation));
+}
+
 static const char *idle_reason(const struct stack_pass *stack)
 {
     bool is_suspended = yyjson_is_true(tt_json_get(stack->view.root, "spec.suspend"));
@@ -333,7 +341,6 @@ static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_
 {
     struct tt_object object;
     struct tt_condition ready = {"Ready", "False", idle_reason(stack), idle};
-    int64_t generation = tt_view_i64(&stack->view, "metadata.generation", 0);
     char since[TT_TIME_TEXT_SIZE];
     int r = tt_pass_edit_status(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
@@ -353,11 +360,10 @@ static int write_status(struct stack_pass *stack, struct tt_str idle, struct tt_
         }
     }
     bool ok = (idle.len == 0 || put_checkpoint(&object, 0)) &&
-              put_conditions(stack, &object, &ready) && put_update_start(stack, &object) &&
+              put_conditions(stack, &object, &ready) &&
               tt_json_set_str(object.doc, object.root, "status.observedSince",
                               tt_str(since, tt_time_format(stack_start_time(stack), since))) &&
-              tt_json_set(object.doc, object.root, "status.observedGeneration",
-                          yyjson_mut_sint(object.doc, generation));
+              put_generation(stack, &object);
     if (r != TT_OK || !ok) {
         return r != TT_OK ? r : TT_TOO_LARGE(err, "the stack status");
     }

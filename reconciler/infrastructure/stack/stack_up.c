@@ -7,7 +7,7 @@
 #include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
-#include "model/stack/rollback.h"
+#include "model/stack/policy/rollback.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"

@@ -1,4 +1,4 @@
-#include "model/stack/rollback.h"
+#include "model/stack/policy/rollback.h"
 
 #include "model/kinds/storage/stateful.h"
 

@@ -4,8 +4,8 @@
  * Ownership: arguments are borrowed.
  * Thread: that of the world's arena.
  * Errors: an object that cannot be read counts as such data. */
-#ifndef MODEL_STACK_ROLLBACK_H
-#define MODEL_STACK_ROLLBACK_H
+#ifndef MODEL_STACK_POLICY_ROLLBACK_H
+#define MODEL_STACK_POLICY_ROLLBACK_H
 
 #include "model/stack/change.h"
 
