@@ -4,12 +4,18 @@
  * therefore recomputed only when it is new or changed, when an object in its namespace is deleted,
  * and periodically. An object that was admitted just before the quota existed is counted a few
  * seconds later. Admission and this controller both write the quota with a compare, so neither
- * loses the other's update. */
+ * loses the other's update.
+ *
+ * A pod is stranded if its grace period has expired and its node is not ready. No agent confirms
+ * its termination, so it does not count, or it would block its replacement (ADR 0687). */
+#include "base/map.h"
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/resize.h"
+#include "reconciler/engine/pass_capacity.h"
 
-enum { BATCH_DELAY_MS = 100, RECHECK_MS = 10000, RESYNC_MS = 300000 };
+enum { BATCH_DELAY_MS = 100, RECHECK_MS = 10000, RESYNC_MS = 300000, NODES_MAX = 1 << 16 };
 
 /* The usage of one resource name in spec.hard. */
 struct sum {
@@ -22,7 +28,32 @@ struct quota_pass {
     struct sum *sums; /* in the arena */
     size_t sum_count;
     struct tt_str resource; /* the resource being scanned */
+    struct tt_map *nodes;   /* owned; name → bool, the results of check_node */
 };
+
+/* Sets *ret_is_down to whether the Node exists and is not ready. Invalidates peeked views. */
+static int check_node(struct quota_pass *rec, struct tt_str name, bool *ret_is_down,
+                      struct tt_err *err)
+{
+    const bool *cached = tt_map_get(rec->nodes, name);
+    if (cached != NULL) {
+        *ret_is_down = *cached;
+        return TT_OK;
+    }
+    TT_AUTO_FREE char *copy = tt_str_xdup(name);
+    const struct tt_object_ref ref = {.resource = TT_STR("nodes"), .name = tt_str_c(copy)};
+    struct tt_view node;
+    int r = tt_pass_peek_object(rec->pass, &ref, &node, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    bool *is_down = TT_NEW(bool);
+    *ret_is_down = *is_down = node.item != NULL && !tt_view_condition_true(&node, "Ready", NULL);
+    if (tt_map_set(rec->nodes, ref.name, is_down, NULL) != TT_OK) {
+        tt_free(is_down);
+    }
+    return TT_OK;
+}
 
 static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
@@ -42,6 +73,32 @@ static int add_object(void *ctx, const struct tt_view *view, struct tt_err *err)
         }
     }
     return TT_OK;
+}
+
+/* Adds a pod unless it is stranded, and requeues the quota while that can change. */
+static int add_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct quota_pass *rec = ctx;
+    struct tt_str node = tt_view_str(view, "spec.nodeName");
+    const struct tt_item *item = view->item;
+    uint64_t deletion_ms;
+    if (node.len == 0 ||
+        !tt_time_parse(tt_view_str(view, "metadata.deletionTimestamp"), &deletion_ms)) {
+        return add_object(rec, view, err);
+    }
+    if (deletion_ms > rec->pass->now_ms) {
+        tt_pass_requeue_after(rec->pass, deletion_ms - rec->pass->now_ms);
+        return add_object(rec, view, err);
+    }
+    tt_pass_requeue_after(rec->pass, RECHECK_MS); /* the controller does not watch nodes */
+    bool is_down = false;
+    int r = check_node(rec, node, &is_down, err);
+    if (r != TT_OK || is_down) {
+        return r;
+    }
+    struct tt_view pod;
+    r = tt_pass_peek(rec->pass, item, &pod, err);
+    return r != TT_OK ? r : add_object(rec, &pod, err);
 }
 
 /* Computes an object-count quota from the keys alone. Does nothing for other resource names. */
@@ -88,7 +145,8 @@ static int compute_usage(struct quota_pass *rec, struct tt_err *err)
     for (i = 0; r == TT_OK && tt_quota_metered_resource(i) != NULL; i++) {
         rec->resource = tt_str_c(tt_quota_metered_resource(i));
         const struct tt_object_ref all = {.resource = rec->resource, .ns = rec->quota.ref.ns};
-        r = tt_pass_each(rec->pass, &all, add_object, rec, err);
+        r = tt_pass_each(rec->pass, &all, tt_str_eq_c(rec->resource, "pods") ? add_pod : add_object,
+                         rec, err);
     }
     return r;
 }
@@ -120,20 +178,21 @@ static int write_usage(struct quota_pass *rec, struct tt_err *err)
 static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
                            const struct tt_view *view, struct tt_err *err)
 {
-    struct quota_pass rec = {.pass = pass, .quota = *view};
+    struct quota_pass rec = {.pass = pass, .quota = *view, .nodes = tt_map_new(NODES_MAX, tt_free)};
     (void)self; /* the controller has no state */
     /* That quota limits nothing until it has a status, which a full share must not prevent. */
     pass->is_essential = tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME);
     int r = compute_usage(&rec, err);
+    tt_map_free(TT_TAKE(rec.nodes));
     if (r == TT_OK) {
         r = write_usage(&rec, err);
     }
-    pass->requeue_after_ms = pass->write_count > 0 ? RECHECK_MS : RESYNC_MS;
+    tt_pass_requeue_after(pass, pass->write_count > 0 ? RECHECK_MS : RESYNC_MS);
     return r;
 }
 
-/* Reports whether a change may release quota: any deletion, a pod that has terminated, a resized
- * pod, whose node may have applied a decrease, or an update of a Service. */
+/* Reports whether a change may release quota: any deletion, a terminating or terminated pod, a
+ * resized pod, whose node may have applied a decrease, or an update of a Service. */
 static bool releases_quota(const struct tt_change *change, const struct tt_object_ref *ref,
                            struct tt_observer *observer)
 {
@@ -149,7 +208,9 @@ static bool releases_quota(const struct tt_change *change, const struct tt_objec
     struct tt_str phase =
         tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase"));
     return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed") ||
-           tt_pod_may_be_resized(change->item);
+           tt_pod_may_be_resized(change->item) ||
+           tt_observe_text(observer, change->item, TT_STR("metadata"), TT_STR("deletionTimestamp"))
+                   .len > 0;
 }
 
 static const struct tt_controller declaration = {

@@ -42,6 +42,22 @@ static inline void add_node(struct world *world, const char *name, const char *m
     add_labelled_node(world, name, "", more);
 }
 
+static inline void set_ready_status(struct tt_object *node, const char *status)
+{
+    yyjson_mut_val *ready = yyjson_mut_arr_get(tt_json_mut_get(node->root, "status.conditions"), 0);
+    assert_true(tt_json_set_str(node->doc, ready, "status", tt_str_c(status)));
+}
+
+static inline void mark_node_unreachable(struct tt_object *node)
+{
+    set_ready_status(node, "Unknown");
+}
+
+static inline void mark_node_ready(struct tt_object *node)
+{
+    set_ready_status(node, "True");
+}
+
 /* Creates a pod. `requests` and `more` are JSON members for the container's resources and for the
  * pod's spec. */
 static inline void add_pod(struct world *world, const char *name, const char *requests,

@@ -1,6 +1,6 @@
 /* Tests the user-visible behaviour of namespace limits: admission, and the controller that totals
  * usage. */
-#include "tests/unit/reconciler/settle.h"
+#include "tests/unit/reconciler/containers/nodes.h"
 
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
@@ -113,6 +113,31 @@ static void quota_limits_namespace_usage(void **state)
     world_delete(world, world_ref("", "pods", NS, "b"));
     settle_usage(world);
     assert_text(world, "resourcequotas", "q", "status.used.cpu", "0");
+}
+
+static void assert_pods_after(struct world *world, uint64_t seconds, const char *expected)
+{
+    world_run(world);
+    world->now_ms += seconds * 1000;
+    world_run(world);
+    assert_text(world, "resourcequotas", "q", "status.used.pods", expected);
+}
+
+static void stranded_pod_does_not_count(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    add_node(world, "n", "");
+    assert_int_equal(try_pod(world, "a", "{}", "\"nodeName\":\"n\",", &err), 0);
+    world_create(world, "v1", "ResourceQuota", NS,
+                 "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"pods\":\"1\"}}}");
+    world_edit(world, world_ref("", "nodes", "", "n"), mark_node_unreachable);
+    assert_pods_after(world, 20, "1");
+    world_delete(world, world_ref("", "pods", NS, "a"));
+    assert_pods_after(world, 20, "1");
+    assert_pods_after(world, 11, "0");
+    world_edit(world, world_ref("", "nodes", "", "n"), mark_node_ready);
+    assert_pods_after(world, 11, "1");
 }
 
 static void scoped_quota_counts_only_matching_pods(void **state)
@@ -410,6 +435,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(runtime_class_is_applied_to_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(limit_range_bounds_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(quota_counts_the_class_annotation, setup, teardown),
+        cmocka_unit_test_setup_teardown(stranded_pod_does_not_count, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
