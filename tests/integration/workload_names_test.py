@@ -16,8 +16,8 @@ class WorkloadNamesTest(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(1))
         cls.cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n"}}, codes=(201,))
 
-    def create(self, plural, name, code=201, **spec):
-        labels = {"app": plural}
+    def create(self, plural, name, code=201, app=None, **spec):
+        labels = {"app": app or plural}
         pod = {"containers": [{"name": "c", "image": "i"}], "tolerations": [{"operator": "Exists"}]}
         spec["template"] = {"metadata": {"labels": labels}, "spec": pod}
         group = "batch" if plural.endswith("jobs") else "apps"
@@ -45,6 +45,19 @@ class WorkloadNamesTest(unittest.TestCase):
                 self.create(plural, prefix + "x")
                 self.create(plural, prefix + "y")
                 self.wait_pods(plural, 2)
+
+    def test_existing_revision_with_an_overlong_name(self):
+        call, apps, name = self.cluster.call, "/apis/apps/v1/namespaces/default/", "s" * 53
+        self.create("statefulsets", name, app="old", replicas=0)
+        revisions = apps + "controllerrevisions"
+        selected = revisions + "?labelSelector=app%3Dold"
+        revision = wait_for("the revision", lambda: call("GET", selected)["items"])[0]
+        owners = revision["metadata"]["ownerReferences"]
+        revision["metadata"] = {"name": name + "-bcdfghjklm", "ownerReferences": owners}
+        call("POST", revisions, dict(revision, revision=2), codes=(201,))
+        merge = {"Content-Type": "application/merge-patch+json"}
+        call("PATCH", f"{apps}statefulsets/{name}", {"spec": {"replicas": 1}}, merge)
+        self.wait_pods("old", 1)
 
     def test_longest_job_names(self):
         self.create("jobs", "a" * 61, **INDEXED)

@@ -80,7 +80,8 @@ static int collect_revision(void *ctx, const struct tt_view *view, struct tt_err
         .name = copy_str(history->pass, view->ref.name),
         .hash = copy_str(history->pass, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
         .number = tt_json_get_i64(view->root, "revision", 0),
-        .template = tt_json_get(kept, "spec.template")};
+        .template = tt_json_get(kept, "spec.template"),
+        .is_name_too_long = view->ref.name.len > name_size_max(history->owner)};
     if (revision->hash.len == 0) { /* created by another client */
         revision->hash = revision->name;
     }
@@ -195,8 +196,8 @@ static int create(struct history *history, int64_t number, struct tt_err *err)
     if (!put_metadata_entry(doc, "labels", REVISION_LABEL, hash)) {
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
-    history->found->newest = (struct revision){tt_str_c(name), hash, number,
-                                               tt_json_get(history->desired, "spec.template")};
+    history->found->newest = (struct revision){
+        tt_str_c(name), hash, number, tt_json_get(history->desired, "spec.template"), false};
     struct tt_view existing;
     int r = view_revision(history, &history->found->newest, &existing, err);
     if (r != TT_OK || existing.item != NULL) {
@@ -236,6 +237,9 @@ static int find_current(struct history *history, const struct tt_object_ref *all
     struct revisions *found = history->found;
     qsort(found->items, found->count, sizeof found->items[0], newest_first);
     for (size_t i = 0; i < found->count; i++) {
+        if (found->items[i].is_name_too_long) {
+            continue;
+        }
         bool is_same = false;
         int r = compare_template(history, found->items[i].template, &is_same, err);
         if (is_same) {
@@ -312,7 +316,7 @@ const struct revision *revisions_find(const struct revisions *revisions, struct 
         return &revisions->newest;
     }
     for (size_t i = 0; i < revisions->count; i++) {
-        if (tt_str_eq(revisions->items[i].name, name)) {
+        if (tt_str_eq(revisions->items[i].name, name) && !revisions->items[i].is_name_too_long) {
             return &revisions->items[i];
         }
     }
