@@ -134,6 +134,8 @@ class PreemptionTest(unittest.TestCase):
         self.post("/api/v1/nodes", {"metadata": {"name": "tainted"}, "spec": spec})
         status = {"status": {"allocatable": {"cpu": "9999"}}}
         self.cluster.call("PATCH", "/api/v1/nodes/tainted/status", status, MERGE)
+        neighbour = {"name": "neighbour", "annotations": {"tutti.dev/tenants": "true"}}
+        self.post("/api/v1/namespaces", {"metadata": neighbour})
         set_default_quota("enabled")
         quota = namespace + "/resourcequotas/tutti-default"
         wait_for("the quota", lambda: self.status(quota, "used"))

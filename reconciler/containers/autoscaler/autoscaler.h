@@ -11,10 +11,13 @@
 #include "model/cost/price.h"
 #include "reconciler/containers/scheduler/cache.h"
 
+struct default_quotas;
+
 struct autoscaler {
     struct tt_pass *pass;           /* borrowed */
     struct sched_cache *cache;      /* borrowed */
     const struct tt_prices *prices; /* borrowed */
+    struct default_quotas *quotas;  /* borrowed; only autoscaler_reconcile needs it */
 };
 
 /* Enqueues the keys that a change affects, all longer than one character: that of a ServerPool

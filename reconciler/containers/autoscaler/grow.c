@@ -15,6 +15,8 @@
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/containers/autoscaler/growth.h"
 #include "reconciler/containers/scheduler/claims.h"
+#include "reconciler/containers/scheduler/headroom.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/ranking.h"
 #include "reconciler/engine/attempt/attempt.h"
@@ -241,6 +243,7 @@ static void add_daemon_pod(struct node_info *node, const struct daemon *daemon)
     resources_of_pod(pod, &requests);
     if (resources_check(&node->allocatable, &node->requested, &requests, &extra) == RESOURCES_FIT) {
         resources_add(&node->requested, &requests);
+        basic_amounts_add(&node->ordinary, &requests);
     }
     resources_fini(&requests);
 }
@@ -347,6 +350,18 @@ static int64_t headroom_of(const struct node_pool *pool, int64_t location, const
     return pool->active < pool->size ? 0 : most.count - pool->size;
 }
 
+/* Returns why the pod's namespace may not add the last simulated node, or NULL if it may. */
+static const char *check_new_node(struct growth *growth, struct pod_info *pod,
+                                  const struct samples *samples, int64_t added)
+{
+    if (!tenant_may_add_node(growth, pod, samples, added)) {
+        return "the namespace has reached its share of the pool's maxReplicas; an administrator "
+               "can annotate it with " TT_DEFAULT_QUOTA_ANNOTATION "=disabled";
+    }
+    return tenant_keeps_headroom(growth, pod, samples) ? NULL
+                                                       : "a simulated node " HEADROOM_MESSAGE;
+}
+
 static struct growth_option pack(struct growth *growth, const struct node_pool *pool,
                                  int64_t location, int64_t headroom)
 {
@@ -364,13 +379,11 @@ static struct growth_option pack(struct growth *growth, const struct node_pool *
             continue;
         }
         bool is_first = has_spare && pod->info->node == growth->nodes[growth->node_count - 1];
-        const char *obstacle =
-            tenant_is_displaced(growth, pod, &samples)
-                ? "DaemonSet pods leave no room for the pod on new nodes"
-            : is_first && !tenant_may_add_node(growth, pod->info, &samples, option.nodes)
-                ? "the namespace has reached its share of the pool's maxReplicas; an administrator "
-                  "can annotate it with " TT_DEFAULT_QUOTA_ANNOTATION "=disabled"
-                : NULL;
+        const char *obstacle = tenant_is_displaced(growth, pod, &samples)
+                                   ? "DaemonSet pods leave no room for the pod on new nodes"
+                               : is_first
+                                   ? check_new_node(growth, pod->info, &samples, option.nodes)
+                                   : NULL;
         if (obstacle != NULL) {
             growth->obstacles[i] = obstacle;
             sched_cache_move(growth->scaler->cache, pod->info, NULL);

@@ -120,5 +120,9 @@ int tenant_reserve_nodes(struct growth *growth, struct tt_err *err) TT_MUST_USE;
  * `added` other new members at the location of `samples` (ADR 0607). */
 bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
                          const struct samples *samples, int64_t added);
+/* Reports whether the headroom (ADR 0685) would let the scheduler bind the pod to its simulated
+ * node, which has the location of `samples`. Visits every node. */
+bool tenant_keeps_headroom(struct growth *growth, struct pod_info *pod,
+                           const struct samples *samples);
 
 #endif

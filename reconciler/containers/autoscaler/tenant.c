@@ -5,6 +5,7 @@
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/containers/autoscaler/growth.h"
 #include "reconciler/containers/scheduler/default_quota.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/containers/scheduler/nominations.h"
 #include "reconciler/containers/scheduler/reservation.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -257,9 +258,6 @@ bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
     const struct node_pool *pool = samples->pool;
     struct tenant *tenant = tenant_of(growth, pod->ns);
     int64_t share = share_of(pool, added);
-    if (pod->lacks_headroom && pod->node->capacity.of[BASIC_CPU] > 0) {
-        return false; /* the headroom already includes the new node */
-    }
     if (pool->size + added < share || tenant->is_trusted || tt_str_eq(pod->ns, pool->view.ref.ns)) {
         return true;
     }
@@ -278,4 +276,42 @@ bool tenant_may_add_node(struct growth *growth, const struct pod_info *pod,
     }
     tenant_charge(growth, tenant);
     return !tenant->has_share || count < share;
+}
+
+/* ---- the headroom for other namespaces ---- */
+
+static void add_own_daemons(struct basic_amounts *sum, const struct node_info *node,
+                            struct tt_str ns)
+{
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (pod->is_daemon && pod->priority >= 0 && tt_str_eq(pod->ns, ns)) {
+            basic_amounts_add(sum, &pod->requests);
+        }
+    }
+}
+
+bool tenant_keeps_headroom(struct growth *growth, struct pod_info *pod,
+                           const struct samples *samples)
+{
+    const struct autoscaler *scaler = growth->scaler;
+    struct node_info *node = pod->node;
+    struct basic_amounts requests = basic_amounts_of(&pod->requests);
+    struct headroom headroom;
+    if (pod->priority < 0 || headroom_capacity_of(node, HEADROOM_SHARED) == 0) {
+        return true;
+    }
+    if (pod->lacks_headroom) {
+        return false; /* the scheduler's measurement already includes the new node */
+    }
+    if (samples->count > 0) { /* the simulation omits the DaemonSets of tenants */
+        add_own_daemons(&requests, samples->items[0].node, pod->ns);
+    }
+    sched_cache_move(scaler->cache, pod, NULL);
+    bool is_allowed =
+        default_quotas_load_headroom(scaler->quotas, scaler, pod->ns, &headroom, NULL) == TT_OK &&
+        headroom_allows(&headroom, node, &requests);
+    sched_cache_move(scaler->cache, pod, node);
+    tenant_charge(growth, tenant_of(growth, pod->ns));
+    return is_allowed;
 }

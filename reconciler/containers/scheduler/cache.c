@@ -253,7 +253,7 @@ static bool read_node(struct node_info *node, const struct tt_pass_seal *seal,
     node->backoff = tt_json_get_str(
         tt_condition_with_status(node->view.root, TT_NODE_NAMESPACE_BACKOFF, "True"), "message");
     resources_of_node(&node->view, &node->allocatable);
-    node->capacity = headroom_capacity_of(node);
+    headroom_read_node(node);
     node_usage_recount_slots(node);
     return true;
 }

@@ -41,6 +41,7 @@ struct node_info {
     struct tt_view view;     /* root only; as last observed */
     bool is_ready;           /* Ready and not being deleted */
     bool is_cordoned;        /* spec.unschedulable */
+    bool is_tainted;         /* see headroom_read_node */
     yyjson_val *taints;      /* NULL: none */
     struct tt_str dedicated; /* the only namespace that it accepts; "": all */
     struct tt_str backoff;   /* see TT_NODE_NAMESPACE_BACKOFF */
@@ -50,7 +51,7 @@ struct node_info {
      * because the agent starts no further ones, and may not even reject them. */
     struct resources requested;
     struct basic_amounts ordinary; /* requested by its pods without a negative priority */
-    struct basic_amounts capacity; /* see headroom_capacity_of */
+    struct basic_amounts capacity; /* see headroom_read_node */
     struct tt_map *namespaces;     /* owned; the sums of each namespace (node_usage.h) */
     size_t pod_count;              /* the length of `pods` */
     size_t index;                  /* in `nodes`, while the Node exists */
@@ -88,8 +89,10 @@ struct pod_info {
     bool is_gated;        /* some of its requests await approval, and are not charged (gate.h) */
     bool lacks_headroom;  /* only headroom_allows kept it off some node in its last attempt */
     uint64_t growth_note; /* hash of the node autoscaler's last Event about it */
-    struct tt_str ns;     /* part of `key` */
-    struct tt_str key;    /* the store key, stored after the struct */
+    const char *gate_obstacle; /* static; why its gate last remained; NULL: not checked yet */
+    uint64_t gate_attempts;    /* consecutive checks with that result */
+    struct tt_str ns;          /* part of `key` */
+    struct tt_str key;         /* the store key, stored after the struct */
 };
 struct sched_cache {
     struct tt_map *pods_by_key;   /* owned; key to struct pod_info */

@@ -13,11 +13,11 @@
 #include "model/kinds/core/system_namespace.h"
 #include "model/schema/format.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
+#include "reconciler/containers/scheduler/node_usage.h"
 #include "reconciler/engine/pass_capacity.h"
 
 #define KEY_SUFFIX  "/*quota" /* no object has this name */
 #define PEAK_PREFIX "tutti.dev/peak-"
-#define USABLE_PEAK PEAK_PREFIX "usable-capacity"
 #define NO_LIMIT    (-1)
 
 enum {
@@ -27,6 +27,7 @@ enum {
     RESOURCES_MAX = STANDARD_RESOURCES + 32,
     NAME_SIZE = 336,           /* more than the longest qualified name */
     PEAK_SUFFIX_SIZE_MAX = 58, /* what "peak-" leaves of an annotation's name */
+    RETRY_MS = 10000,
     PERIOD_MS = 1000,
     PERIOD_MS_PER_NAMESPACE = 20, /* at most 50 passes per second */
     PODS_PER_PERIOD_MS = 20,      /* a measurement visits every pod */
@@ -47,6 +48,11 @@ static const struct resource standard_resources[STANDARD_RESOURCES] = {
      TT_QUANTITY_ONE, true},
 };
 
+static const char *const usable_peak_names[HEADROOM_SCOPES] = {
+    [HEADROOM_UNTAINTED] = PEAK_PREFIX "usable-capacity",
+    [HEADROOM_SHARED] = PEAK_PREFIX "usable-capacity-with-taints",
+};
+
 /* Millicores, bytes and devices, in the order of `resources`. */
 struct amounts {
     tt_i128 of[RESOURCES_MAX];
@@ -62,21 +68,23 @@ struct default_quotas {
     uint64_t due_ms;                /* monotonic; when the batched changes are reconciled */
     bool is_outdated;               /* the measurement must be repeated at due_ms */
     bool has_blocked;               /* see default_quotas_take_blocked */
+    uint64_t retry_ms;              /* monotonic; see default_quotas_retry_blocked; 0: none */
     /* The last measurement: */
     struct tt_map *usage; /* owned; namespace → struct namespace_usage; NULL: none yet */
     struct amounts capacity, requested;       /* of the shared nodes */
     struct resource resources[RESOURCES_MAX]; /* the standard ones, then those of shared nodes */
     size_t resource_count;                    /* 0: none yet */
-    int64_t usable_of_nodes, usable_of_pools; /* of empty nodes (headroom.h): present and future */
+    int64_t usable_of_nodes[HEADROOM_SCOPES]; /* if they were empty (headroom.h) */
+    int64_t usable_of_pools[HEADROOM_SCOPES]; /* the same for future nodes */
 };
 struct quota_pass {
-    const struct resource *resources; /* borrowed from the measurement */
-    size_t resource_count;            /* 0: the namespace needs no default quota */
-    struct tt_pass *pass;             /* borrowed */
-    struct tt_view quota;             /* the default quota; item NULL: none */
-    bool is_limited[RESOURCES_MAX];   /* by another quota */
-    struct amounts hard, peak;        /* desired; NO_LIMIT: omitted */
-    tt_i128 usable_peak;              /* desired; see struct headroom */
+    const struct resource *resources;      /* borrowed from the measurement */
+    size_t resource_count;                 /* 0: the namespace needs no default quota */
+    struct tt_pass *pass;                  /* borrowed */
+    struct tt_view quota;                  /* the default quota; item NULL: none */
+    bool is_limited[RESOURCES_MAX];        /* by another quota */
+    struct amounts hard, peak;             /* desired; NO_LIMIT: omitted */
+    int64_t usable_peaks[HEADROOM_SCOPES]; /* desired; see struct headroom */
 };
 
 struct default_quotas *default_quotas_new(void)
@@ -262,14 +270,20 @@ static struct namespace_usage *usage_of(struct default_quotas *quotas, struct tt
     return usage;
 }
 
-static void measure_node(struct default_quotas *quotas, const struct node_info *node)
+static void measure_node(struct default_quotas *quotas, const struct node_info *node,
+                         uint64_t now_ms)
 {
     bool is_shared = node->dedicated.len == 0;
     add(quotas, is_shared ? &quotas->capacity : &usage_of(quotas, node->dedicated)->dedicated,
         &node->allocatable);
-    quotas->usable_of_nodes += (int64_t)node->capacity.of[BASIC_CPU];
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        quotas->usable_of_nodes[scope] += headroom_capacity_of(node, scope);
+    }
     for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
         const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (pod_info_is_expired(pod, now_ms)) {
+            continue; /* it may be outside its quota, so it must not lower those of others */
+        }
         struct namespace_usage *usage = usage_of(quotas, pod->ns);
         add(quotas, &usage->requested, &pod->requests);
         if (is_shared && pod->priority >= 0) { /* an ordinary pod can preempt the others */
@@ -289,7 +303,7 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
 {
     const struct pool_scan *scan = ctx;
     struct amounts largest = {0};
-    tt_i128 usable = 0;
+    tt_i128 usable[HEADROOM_SCOPES] = {0};
     struct node_pool pool;
     (void)err; /* the node autoscaler cannot grow a pool that fails to load either */
     if (tt_view_is_deleting(view) || node_pool_load(scan->scaler, view, &pool, NULL) != TT_OK) {
@@ -305,7 +319,9 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
         if (node != NULL) {
             discover(scan->quotas, node);
             add(scan->quotas, &one, &node->allocatable);
-            usable = larger(usable, node->capacity.of[BASIC_CPU]);
+            for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+                usable[scope] = larger(usable[scope], headroom_capacity_of(node, scope));
+            }
             sched_cache_remove_simulated(scan->scaler->cache, node);
         }
         for (size_t i = 0; i < RESOURCES_MAX; i++) {
@@ -315,7 +331,9 @@ static int measure_pool(void *ctx, const struct tt_view *view, struct tt_err *er
     for (size_t i = 0; i < RESOURCES_MAX; i++) {
         scan->quotas->capacity.of[i] += largest.of[i] * missing;
     }
-    scan->quotas->usable_of_pools += (int64_t)usable * missing;
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        scan->quotas->usable_of_pools[scope] += (int64_t)usable[scope] * missing;
+    }
     return TT_OK;
 }
 
@@ -333,7 +351,8 @@ static int measure(struct default_quotas *quotas, const struct autoscaler *scale
     int r = TT_OK;
     tt_map_free(TT_TAKE(quotas->usage));
     quotas->capacity = quotas->requested = (struct amounts){0};
-    quotas->usable_of_nodes = quotas->usable_of_pools = 0;
+    memset(quotas->usable_of_nodes, 0, sizeof quotas->usable_of_nodes);
+    memset(quotas->usable_of_pools, 0, sizeof quotas->usable_of_pools);
     quotas->resource_count = STANDARD_RESOURCES;
     for (size_t i = 0; i < scaler->cache->node_count; i++) {
         if (scaler->cache->nodes[i]->dedicated.len == 0) {
@@ -352,7 +371,7 @@ static int measure(struct default_quotas *quotas, const struct autoscaler *scale
     }
     quotas->usage = tt_map_new(USAGES_MAX, tt_free);
     for (size_t i = 0; i < scaler->cache->node_count; i++) {
-        measure_node(quotas, scaler->cache->nodes[i]);
+        measure_node(quotas, scaler->cache->nodes[i], scaler->pass->now_ms);
     }
     quotas->is_outdated = false;
     return TT_OK;
@@ -378,12 +397,13 @@ static tt_i128 stored_peak(const struct quota_pass *rec, size_t i)
 }
 
 /* Returns the peak for the headroom, which has the unit of CPU, or 0 if there is none. */
-static int64_t stored_usable_peak(const struct tt_view *quota)
+static int64_t stored_usable_peak(const struct tt_view *quota, enum headroom_scope scope)
 {
     struct tt_quantity quantity;
     int64_t peak = 0;
-    bool is_valid = tt_quantity_parse(tt_node_annotation(quota->root, USABLE_PEAK), &quantity) &&
-                    tt_quantity_milli(&quantity, &peak);
+    bool is_valid =
+        tt_quantity_parse(tt_node_annotation(quota->root, usable_peak_names[scope]), &quantity) &&
+        tt_quantity_milli(&quantity, &peak);
     return is_valid ? peak : 0;
 }
 
@@ -447,8 +467,11 @@ static int fill(const struct quota_pass *rec, struct tt_object *object, struct t
     yyjson_mut_val *spec = TT_JSON_BUILD(object->doc, "{hard: %}", TT_IN(hard));
     bool ok = spec != NULL && tt_json_put(object->doc, object->root, TT_STR("spec"), spec);
     char text[TT_QUANTITY_TEXT_SIZE];
-    ok = ok && tt_object_annotate(object, TT_STR(USABLE_PEAK),
-                                  format_amount(rec, 0, rec->usable_peak, text), NULL) == TT_OK;
+    for (enum headroom_scope scope = 0; ok && scope < HEADROOM_SCOPES; scope++) {
+        ok = tt_object_annotate(object, tt_str_c(usable_peak_names[scope]),
+                                format_amount(rec, 0, rec->usable_peaks[scope], text),
+                                NULL) == TT_OK;
+    }
     for (size_t i = 0; ok && i < rec->resource_count; i++) {
         ok = tt_object_annotate(object, tt_str_c(rec->resources[i].peak),
                                 format_amount(rec, i, rec->peak.of[i], text), NULL) == TT_OK &&
@@ -531,10 +554,13 @@ static int compute_limits(struct quota_pass *rec, struct default_quotas *quotas,
     for (size_t i = 0; r == TT_OK && i < rec->resource_count; i++) {
         decide(rec, quotas, i);
     }
-    const struct headroom now =
-        headroom_measure(scaler->cache, rec->pass->ns, tt_json_get(rec->quota.root, "spec.hard"));
-    rec->usable_peak = larger(stored_usable_peak(&rec->quota),
-                              now.consumed < now.available ? now.consumed : now.available);
+    struct headroom now;
+    if (r == TT_OK) {
+        r = default_quotas_load_headroom(quotas, scaler, rec->pass->ns, &now, err);
+    }
+    for (enum headroom_scope scope = 0; r == TT_OK && scope < HEADROOM_SCOPES; scope++) {
+        rec->usable_peaks[scope] = headroom_next_peak(&now, scope);
+    }
     return r;
 }
 
@@ -567,7 +593,9 @@ int default_quotas_reconcile(struct default_quotas *quotas, const struct autosca
                        differs(stored_peak(&rec, i), rec.peak.of[i]);
     }
     has_changed |= limit_count != yyjson_obj_size(tt_json_get(rec.quota.root, "spec.hard"));
-    has_changed |= rec.usable_peak > stored_usable_peak(&rec.quota);
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        has_changed |= rec.usable_peaks[scope] > stored_usable_peak(&rec.quota, scope);
+    }
     if (limit_count == 0) {
         return rec.quota.item != NULL ? tt_pass_delete(pass, &rec.quota, -1, err) : TT_OK;
     }
@@ -644,6 +672,28 @@ int default_quotas_check(struct default_quotas *quotas, const struct autoscaler 
     return TT_OK;
 }
 
+static uint64_t count_pods(const struct tt_pass *pass, struct tt_str ns)
+{
+    TT_AUTO_FREE char *from = tt_xasprintf("o/core/pods/%.*s/", TT_STR_ARG(ns));
+    TT_AUTO_FREE char *to = tt_xasprintf("o/core/pods/%.*s0", TT_STR_ARG(ns)); /* '/' + 1 */
+    return tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to));
+}
+
+/* Reports whether a namespace other than `ns` and kube-system has tenants or pods. */
+static bool has_neighbours(const struct default_quotas *quotas, const struct tt_pass *pass,
+                           struct tt_str ns)
+{
+    struct tt_str other;
+    void *value;
+    bool found =
+        tt_version_count_range(pass->version, TT_STR("o/core/pods/"), TT_STR("o/core/pods0")) >
+        count_pods(pass, ns) + count_pods(pass, TT_STR(TT_SYSTEM_NAMESPACE));
+    for (size_t at = 0; !found && tt_map_next(quotas->candidates, &at, &other, &value);) {
+        found = !tt_str_eq(other, ns) && tt_pass_has_tenants(pass, other);
+    }
+    return found;
+}
+
 int default_quotas_load_headroom(struct default_quotas *quotas, const struct autoscaler *scaler,
                                  struct tt_str ns, struct headroom *ret_headroom,
                                  struct tt_err *err)
@@ -655,22 +705,45 @@ int default_quotas_load_headroom(struct default_quotas *quotas, const struct aut
     if (r != TT_OK) {
         return r;
     }
-    struct headroom headroom =
-        headroom_measure(scaler->cache, ns, tt_json_get(quota.root, "spec.hard"));
-    headroom.peak = stored_usable_peak(&quota);
+    struct headroom headroom = headroom_measure(
+        scaler->cache, ns, tt_json_get(quota.root, "spec.hard"), scaler->pass->now_ms);
+    headroom.is_enforced = headroom.is_enforced && has_neighbours(quotas, scaler->pass, ns);
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        headroom.in[scope].peak = stored_usable_peak(&quota, scope);
+    }
     if (quota.item != NULL && quotas->resource_count == 0) {
         TT_IGNORE(measure(quotas, scaler, NULL)); /* the quota's pass repeats it after a failure */
     }
     /* A node that has joined since the measurement must not also count as a future one. */
-    tt_i128 joined = larger(headroom.capacity - quotas->usable_of_nodes, 0);
-    headroom.available += (int64_t)larger(quotas->usable_of_pools - joined, 0);
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        struct headroom_sums *sums = &headroom.in[scope];
+        tt_i128 joined = larger(sums->capacity - quotas->usable_of_nodes[scope], 0);
+        int64_t future = (int64_t)larger(quotas->usable_of_pools[scope] - joined, 0);
+        sums->capacity += future;
+        sums->available += future;
+    }
     *ret_headroom = headroom;
     return TT_OK;
 }
 
-void default_quotas_set_blocked(struct default_quotas *quotas)
+void default_quotas_set_blocked(struct default_quotas *quotas, struct tt_pass *pass)
 {
     quotas->has_blocked = true;
+    if (quotas->retry_ms == 0) {
+        quotas->retry_ms = pass->monotonic_ms + RETRY_MS;
+        tt_pass_requeue_after(pass, RETRY_MS);
+    }
+}
+
+void default_quotas_retry_blocked(struct default_quotas *quotas, struct sched_cache *cache,
+                                  struct tt_pass *pass)
+{
+    if (quotas->retry_ms > pass->monotonic_ms) {
+        tt_pass_requeue_after(pass, quotas->retry_ms - pass->monotonic_ms);
+    } else if (quotas->retry_ms != 0) {
+        quotas->retry_ms = 0;
+        (void)sched_cache_retry_all(cache); /* the caller processes the queue */
+    }
 }
 
 bool default_quotas_take_blocked(struct default_quotas *quotas)

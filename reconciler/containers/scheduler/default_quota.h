@@ -40,7 +40,11 @@ int default_quotas_load_headroom(struct default_quotas *quotas, const struct aut
                                  struct tt_str ns, struct headroom *ret_headroom,
                                  struct tt_err *err) TT_MUST_USE;
 /* Records that a pod is pending because of the headroom. */
-void default_quotas_set_blocked(struct default_quotas *quotas);
+void default_quotas_set_blocked(struct default_quotas *quotas, struct tt_pass *pass);
+/* Retries such pods periodically, because the expiry of a grace period causes no change. Call it at
+ * the start of each scheduling pass. */
+void default_quotas_retry_blocked(struct default_quotas *quotas, struct sched_cache *cache,
+                                  struct tt_pass *pass);
 /* Reports whether a default quota has kept a pod pending since the previous call. */
 bool default_quotas_take_blocked(struct default_quotas *quotas);
 

@@ -12,7 +12,11 @@
 
 #define KEY_SUFFIX "*gate" /* no name contains it */
 
-enum { RETRY_MS = 5000 };
+enum {
+    BACKOFF_STEP_MS = 5000,
+    BACKOFF_MS_MAX = 60000,
+    ATTEMPTS_PER_EVENT = 32, /* take less than the lifetime of an Event */
+};
 
 bool gate_needs_approval(const struct tt_view *pod)
 {
@@ -88,6 +92,23 @@ static int remove_gate(struct tt_pass *pass, const struct tt_view *view, struct 
     return r ? r : tt_pass_update(pass, view, &pod, TT_PART_MAIN, err);
 }
 
+/* Requeues a pod whose gate remains, and records an Event unless it repeats a recent one. */
+static void back_off(struct tt_pass *pass, struct pod_info *pod, const struct tt_view *view,
+                     const char *obstacle)
+{
+    if (pod->gate_obstacle != obstacle) {
+        pod->gate_obstacle = obstacle;
+        pod->gate_attempts = 0;
+    }
+    if (pod->gate_attempts++ % ATTEMPTS_PER_EVENT == 0) {
+        tt_pass_event(pass, view, TT_EVENT_WARNING, "FailedScheduling",
+                      "The %s is waiting, because node %.*s %s",
+                      pod->node != NULL ? "resize" : "pod",
+                      TT_STR_ARG(tt_view_str(view, "spec.nodeName")), obstacle);
+    }
+    tt_pass_requeue_after(pass, tt_u64_min(pod->gate_attempts * BACKOFF_STEP_MS, BACKOFF_MS_MAX));
+}
+
 int gate_reconcile(struct default_quotas *quotas, const struct autoscaler *scaler,
                    struct tt_str key, struct tt_err *err)
 {
@@ -111,11 +132,7 @@ int gate_reconcile(struct default_quotas *quotas, const struct autoscaler *scale
     }
     const char *obstacle = find_obstacle(scaler, &headroom, pod, &view);
     if (obstacle != NULL) {
-        tt_pass_event(pass, &view, TT_EVENT_WARNING, "FailedScheduling",
-                      "The %s is waiting, because node %.*s %s",
-                      pod->node != NULL ? "resize" : "pod",
-                      TT_STR_ARG(tt_view_str(&view, "spec.nodeName")), obstacle);
-        tt_pass_requeue_after(pass, RETRY_MS);
+        back_off(pass, pod, &view, obstacle);
         return TT_OK;
     }
     sched_cache_approve(scaler->cache, pod, &view);

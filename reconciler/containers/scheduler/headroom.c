@@ -11,17 +11,25 @@ enum {
     OVERCOMMIT_MAX = 1 << 10,
 };
 
-struct basic_amounts headroom_capacity_of(const struct node_info *node)
+void headroom_read_node(struct node_info *node)
 {
-    bool is_open = node->dedicated.len == 0 && node->allocatable.cpu_milli <= CPU_MILLI_MAX;
+    bool is_measured = node->dedicated.len == 0 && node->allocatable.cpu_milli <= CPU_MILLI_MAX;
     yyjson_val *taint;
     size_t i, count;
+    node->capacity = is_measured ? basic_amounts_of(&node->allocatable) : (struct basic_amounts){0};
+    node->is_tainted = false;
     yyjson_arr_foreach(node->taints, i, count, taint)
     {
-        is_open &= tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") ||
-                   tt_str_starts(tt_json_get_str(taint, "key"), TT_STR("node.kubernetes.io/"));
+        node->is_tainted |=
+            !tt_str_eq_c(tt_json_get_str(taint, "effect"), "PreferNoSchedule") &&
+            !tt_str_starts(tt_json_get_str(taint, "key"), TT_STR("node.kubernetes.io/"));
     }
-    return is_open ? basic_amounts_of(&node->allocatable) : (struct basic_amounts){0};
+}
+
+int64_t headroom_capacity_of(const struct node_info *node, enum headroom_scope scope)
+{
+    return scope == HEADROOM_SHARED || !node->is_tainted ? (int64_t)node->capacity.of[BASIC_CPU]
+                                                         : 0;
 }
 
 static int64_t usable_capacity(const struct node_info *node, const struct basic_amounts *used)
@@ -42,34 +50,55 @@ static void add_node(struct headroom *headroom, const struct node_info *node,
                      const struct basic_amounts *requests, int sign)
 {
     const struct basic_amounts own = node_usage_of(node, headroom->ns);
+    const struct basic_amounts stranded = node_usage_stranded(node, headroom->ns, headroom->now_ms);
     struct basic_amounts total, others;
     for (size_t i = 0; i < BASIC_RESOURCES; i++) {
-        total.of[i] = node->ordinary.of[i] + requests->of[i];
+        total.of[i] = node->ordinary.of[i] - stranded.of[i] + requests->of[i];
         others.of[i] = headroom->is_limited[i] ? node->ordinary.of[i] - own.of[i] : total.of[i];
     }
     int64_t available = usable_capacity(node, &others);
-    headroom->available += available > 0 ? sign * available : 0;
-    headroom->consumed += sign * (available - usable_capacity(node, &total));
-}
-
-static bool is_enforced(const struct headroom *headroom)
-{
-    return headroom->is_limited[BASIC_CPU] || headroom->is_limited[BASIC_MEMORY];
+    int64_t consumed = available - usable_capacity(node, &total);
+    for (enum headroom_scope scope = 0; scope < HEADROOM_SCOPES; scope++) {
+        struct headroom_sums *sums = &headroom->in[scope];
+        int64_t capacity = headroom_capacity_of(node, scope);
+        if (capacity > 0) {
+            sums->capacity += sign * capacity;
+            sums->available += available > 0 ? sign * available : 0;
+            sums->consumed += sign * consumed;
+        }
+    }
 }
 
 struct headroom headroom_measure(const struct sched_cache *cache, struct tt_str ns,
-                                 yyjson_val *hard)
+                                 yyjson_val *hard, uint64_t now_ms)
 {
-    struct headroom headroom = {.ns = ns};
+    struct headroom headroom = {.ns = ns, .now_ms = now_ms};
     headroom.is_limited[BASIC_CPU] = yyjson_obj_get(hard, "requests.cpu") != NULL;
     headroom.is_limited[BASIC_MEMORY] = yyjson_obj_get(hard, "requests.memory") != NULL;
     /* The quota omits ephemeral storage if the capacity of a single node or template is unknown. */
     headroom.is_limited[BASIC_STORAGE] = headroom.is_limited[BASIC_PODS] = true;
-    for (size_t i = 0; is_enforced(&headroom) && i < cache->node_count; i++) {
-        headroom.capacity += (int64_t)cache->nodes[i]->capacity.of[BASIC_CPU];
+    headroom.is_enforced = headroom.is_limited[BASIC_CPU] || headroom.is_limited[BASIC_MEMORY];
+    for (size_t i = 0; headroom.is_enforced && i < cache->node_count; i++) {
         add_node(&headroom, cache->nodes[i], &(struct basic_amounts){0}, 1);
     }
     return headroom;
+}
+
+static int64_t limit_of(int64_t available)
+{
+    return available - available / HEADROOM_DIVISOR;
+}
+
+int64_t headroom_next_peak(const struct headroom *headroom, enum headroom_scope scope)
+{
+    const struct headroom_sums *sums = &headroom->in[scope];
+    int64_t peak = sums->consumed < sums->available ? sums->consumed : sums->available;
+    /* The scheduler approves no more than this. An excess appears when a node recovers or loses a
+     * taint, and must not become permanent. The first peak includes pods that precede the limit. */
+    if (headroom->is_enforced && sums->peak > 0 && peak > limit_of(sums->capacity)) {
+        peak = limit_of(sums->capacity);
+    }
+    return peak > sums->peak ? peak : sums->peak;
 }
 
 bool headroom_allows(const struct headroom *headroom, const struct node_info *node,
@@ -77,14 +106,25 @@ bool headroom_allows(const struct headroom *headroom, const struct node_info *no
 {
     struct headroom next = *headroom;
     headroom_charge(&next, node, requests);
-    return next.consumed <= headroom->consumed || next.consumed <= headroom->peak ||
-           next.consumed <= next.available - next.available / HEADROOM_DIVISOR;
+    const struct headroom_sums *untainted = &next.in[HEADROOM_UNTAINTED];
+    const struct headroom_sums *shared = &next.in[HEADROOM_SHARED];
+    if (shared->consumed <= headroom->in[HEADROOM_SHARED].consumed) {
+        return true;
+    }
+    bool fits_shared =
+        shared->consumed <= limit_of(shared->available) || shared->consumed <= shared->peak;
+    if (node->is_tainted) {
+        return fits_shared;
+    }
+    /* A new taint hides the pods on its node, which must not make room below the peak. */
+    return untainted->consumed <= limit_of(untainted->available) ||
+           (untainted->consumed <= untainted->peak && fits_shared);
 }
 
 void headroom_charge(struct headroom *headroom, const struct node_info *node,
                      const struct basic_amounts *requests)
 {
-    if (is_enforced(headroom)) {
+    if (headroom->is_enforced) {
         add_node(headroom, node, &(struct basic_amounts){0}, -1);
         add_node(headroom, node, requests, 1);
     }

@@ -37,6 +37,14 @@ struct basic_amounts basic_amounts_of(const struct resources *res)
     }};
 }
 
+void basic_amounts_add(struct basic_amounts *sum, const struct resources *res)
+{
+    const struct basic_amounts part = basic_amounts_of(res);
+    for (size_t i = 0; i < BASIC_RESOURCES; i++) {
+        sum->of[i] += part.of[i];
+    }
+}
+
 /* Adds the pod to (sign 1) or subtracts it from (sign -1) its namespace and node->ordinary. */
 static void count_pod(struct node_info *node, const struct pod_info *pod, int sign)
 {
@@ -100,4 +108,25 @@ struct basic_amounts node_usage_of(const struct node_info *node, struct tt_str n
 {
     const struct namespace_sum *sum = tt_map_get(node->namespaces, ns);
     return sum != NULL ? sum->ordinary : (struct basic_amounts){0};
+}
+
+bool pod_info_is_expired(const struct pod_info *pod, uint64_t now_ms)
+{
+    return pod->deletion_ms != 0 && pod->deletion_ms <= now_ms;
+}
+
+struct basic_amounts node_usage_stranded(const struct node_info *node, struct tt_str ns,
+                                         uint64_t now_ms)
+{
+    struct basic_amounts sum = {0};
+    if (node->is_ready || pod_count_of(node, ns) == 0) {
+        return sum;
+    }
+    for (const struct tt_list *at = node->pods.next; at != &node->pods; at = at->next) {
+        const struct pod_info *pod = TT_CONTAINER_OF(at, struct pod_info, on_node);
+        if (pod_info_is_expired(pod, now_ms) && pod->priority >= 0 && tt_str_eq(pod->ns, ns)) {
+            basic_amounts_add(&sum, &pod->requests);
+        }
+    }
+    return sum;
 }

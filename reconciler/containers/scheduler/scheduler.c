@@ -285,12 +285,12 @@ static int choose_node(struct schedule_pass *rec, struct demand *demand,
             return r;
         }
     }
-    demand->headroom = pod->priority >= 0 && rec->headroom.capacity > 0 ? &rec->headroom : NULL;
+    demand->headroom = pod->priority >= 0 && rec->headroom.is_enforced ? &rec->headroom : NULL;
     *ret_node = rankings_choose(rec->rankings, rec->cache, demand, &rec->ranking, &rec->work);
     demand->topology = rec->ranking->topology;
     pod->lacks_headroom = *ret_node == NULL && rec->ranking->rejections[NO_HEADROOM] > 0;
     if (pod->lacks_headroom) {
-        default_quotas_set_blocked(rec->quotas);
+        default_quotas_set_blocked(rec->quotas, rec->pass);
     }
     return TT_OK;
 }
@@ -610,8 +610,8 @@ static int reconcile_other(struct scheduler *self, struct tt_pass *pass, struct 
     if (tt_str_eq_c(key, RESERVATIONS_KEY)) {
         return reservations_reconcile(pass, self->cache, err);
     }
-    const struct autoscaler scaler = {pass, self->cache,
-                                      tt_price_cache_get(&self->prices, pass->version)};
+    const struct autoscaler scaler = {
+        pass, self->cache, tt_price_cache_get(&self->prices, pass->version), self->quotas};
     if (gate_is_key(key)) {
         return gate_reconcile(self->quotas, &scaler, key, err);
     }
@@ -637,6 +637,7 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass, 
     uint64_t used_ns = 0;
     self->cache->shares.now_ms = pass->monotonic_ms;
     sched_cache_begin(self->cache, rec.run);
+    default_quotas_retry_blocked(self->quotas, self->cache, pass);
     nominations_update(self->cache, pass);
     rankings_begin(self->rankings);
     update_price_scores(self, pass);

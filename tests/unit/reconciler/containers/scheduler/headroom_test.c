@@ -18,6 +18,13 @@ static void settle(struct world *world)
     world_run(world);
 }
 
+static void advance(struct world *world, int seconds)
+{
+    for (int i = 0; i < seconds; i += 5) {
+        settle(world);
+    }
+}
+
 static void add_tenant(struct tt_object *ns)
 {
     assert_int_equal(tt_object_annotate(ns, TT_STR("tutti.dev/tenants"), TT_STR("true"), NULL), 0);
@@ -31,6 +38,8 @@ static int setup(void **state)
     world_add(world, tt_scheduler_controller_new());
     add_labelled_node(world, "a", "\"n\":\"a\"", ",\"ephemeral-storage\":\"1Gi\"");
     add_labelled_node(world, "b", "\"n\":\"b\"", ",\"ephemeral-storage\":\"1Gi\"");
+    world_create(world, "v1", "Namespace", "", "{\"metadata\":{\"name\":\"team\"}}");
+    world_edit(world, world_ref("", "namespaces", "", "team"), add_tenant);
     add_pod(world, "idle", "", "");
     world_edit(world, world_ref("", "namespaces", "", "default"), add_tenant);
     settle(world);
@@ -247,6 +256,100 @@ static void future_nodes_of_a_shared_pool_are_headroom(void **state)
         "[{\"allocatable\":{\"cpu\":\"1\",\"memory\":\"1Gi\"}}]}}}");
 }
 
+static void remove_tenant(struct tt_object *ns)
+{
+    assert_int_equal(tt_object_annotate(ns, TT_STR("tutti.dev/tenants"), TT_STR("false"), NULL), 0);
+}
+
+static void finish(struct tt_object *pod)
+{
+    assert_true(tt_json_set_str(pod->doc, pod->root, "status.phase", TT_STR("Succeeded")));
+}
+
+static void sole_tenant_needs_no_headroom(void **state)
+{
+    add_pod(*state, "cpu", CPU("1"), ON("a"));
+    add_pod(*state, "memory", MEMORY("1Gi"), ON("b"));
+    add_neighbour(*state, "idle", "");
+    world_edit(*state, world_ref("", "namespaces", "", "team"), remove_tenant);
+    advance(*state, 15);
+    assert_string_equal(node_of(*state, "memory"), "");
+    world_edit(*state, world_ref("", "pods", "other", "idle"), finish);
+    world_delete(*state, world_ref("", "pods", "other", "idle"));
+    advance(*state, 15);
+    assert_string_equal(node_of(*state, "memory"), "b");
+}
+
+static void pod_on_a_failed_node_is_replaced(void **state)
+{
+    add_labelled_node(*state, "c", "\"n\":\"c\"", "");
+    add_pod(*state, "cpu", CPU("1"), ON("a"));
+    add_pod(*state, "old", MEMORY("1Gi"), ON("b"));
+    settle(*state);
+    world_edit(*state, world_ref("", "nodes", "", "b"), mark_node_unreachable);
+    world_delete(*state, world_ref("", "pods", "default", "old"));
+    add_pod(*state, "new", MEMORY("1Gi"), ON("c"));
+    advance(*state, 25);
+    assert_string_equal(node_of(*state, "new"), "");
+    advance(*state, 20);
+    assert_string_equal(node_of(*state, "new"), "c");
+    /* After a recovery, the old pod counts again, and the overlap does not become the peak. */
+    world_edit(*state, world_ref("", "nodes", "", "b"), mark_node_ready);
+    settle(*state);
+    force_delete_pod(*state, "new");
+    add_pod(*state, "new", MEMORY("1Gi"), ON("c"));
+    settle(*state);
+    assert_string_equal(node_of(*state, "new"), "");
+}
+
+static void taint_opens_no_gate(void **state)
+{
+    add_pod(*state, "cpu", CPU("1"), BOUND("a"));
+    settle(*state);
+    add_pod(*state, "memory", MEMORY("1Gi"), BOUND("b"));
+    for (char name[] = "a"; name[0] <= 'b'; name[0]++) {
+        world_edit(*state, world_ref("", "nodes", "", name), taint);
+        advance(*state, 60);
+        assert_true(is_gated(*state, "memory"));
+    }
+}
+
+static void pod_can_fill_a_tainted_node(void **state)
+{
+    world_edit(*state, world_ref("", "nodes", "", "b"), taint);
+    add_pod(*state, "cpu", CPU("1"), ON("b") "\"tolerations\":[{\"operator\":\"Exists\"}],");
+    settle(*state);
+    assert_string_equal(node_of(*state, "cpu"), "b");
+}
+
+static void gate_does_not_repeat_its_event(void **state)
+{
+    struct world *world = *state;
+    add_node(world, "c", "");
+    add_pod(world, "early", "", BOUND("c"));
+    world_delete(world, world_ref("", "nodes", "", "c"));
+    world_run(world);
+    assert_true(world_has_event(world, "was not registered"));
+    tt_buf_reset(&world->events);
+    advance(world, 600);
+    assert_false(world_has_event(world, "was not registered"));
+    add_node(world, "c", "");
+    advance(world, 60);
+    assert_false(is_gated(world, "early"));
+}
+
+static void pool_grows_only_within_the_headroom(void **state)
+{
+    future_nodes_of_a_shared_pool_are_headroom(state);
+    add_pod(*state, "whole", CPU("1") "," MEMORY("1Mi"), "");
+    advance(*state, 10);
+    assert_false(world_has_event(*state, "ScaledUp"));
+    assert_true(world_has_event(*state, "no node is added: a simulated node had only"));
+    add_pod(*state, "half", CPU("500m") "," MEMORY("1Mi"), "");
+    advance(*state, 10);
+    assert_true(world_has_event(*state, "ScaledUp"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +365,12 @@ int main(void)
         TEST(preemption_evicts_no_pod_in_vain),
         TEST(explicit_quota_removes_the_limit),
         TEST(future_nodes_of_a_shared_pool_are_headroom),
+        TEST(sole_tenant_needs_no_headroom),
+        TEST(pod_on_a_failed_node_is_replaced),
+        TEST(taint_opens_no_gate),
+        TEST(pod_can_fill_a_tainted_node),
+        TEST(gate_does_not_repeat_its_event),
+        TEST(pool_grows_only_within_the_headroom),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
