@@ -454,7 +454,8 @@ class Reserved(unittest.TestCase):
         added, *others = node_ports(update(web, tcp, udp))
         self.assertEqual(others, [dns, dns, health])
         self.assertNotIn(added, others)
-        self.expect(update(web, {**tcp, "nodePort": added}), 422, "spec.ports[1].nodePort")
+        self.expect(update({**web, "nodePort": added}, {**tcp, "nodePort": added}), 422,
+                    "spec.ports[1].nodePort")  # fmt: skip
 
     def test_labels_do_not_hide_or_claim_allocations(self):
         labels = {"clusterIP": "10.96.7.7"}
