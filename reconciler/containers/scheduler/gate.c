@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "base/crash.h"
 #include "model/kinds/infra/node_pool.h"
 #include "model/kinds/workloads/node_reservation.h"
 #include "reconciler/containers/scheduler/node_usage.h"
@@ -122,6 +123,7 @@ int gate_reconcile(struct default_quotas *quotas, const struct autoscaler *scale
     if (r != TT_OK || view.item == NULL) {
         return r;
     }
+    tt_crash_set_object(view.item->key);
     struct pod_info *pod = tt_map_get(scaler->cache->pods_by_key, view.item->key);
     if (pod == NULL || !pod->is_gated) {
         return remove_gate(pass, &view, err);
