@@ -145,7 +145,8 @@ class Imports(ProvidersTest):
             return top, stack("module", *resources(deep))
 
         path = self.create_stack("upgrade", *objects("data"))
-        self.roll_back(path, *objects("upgraded"))
+        self.roll_back(path, *objects("upgraded"), file("group"))
+        self.assertTrue(self.read("group"), "the kept arguments may refer to it")
         self.patch(path, attempt=1)
         self.wait(path, "RolledBack")
         for name in "top", "deep":

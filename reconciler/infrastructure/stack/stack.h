@@ -83,6 +83,7 @@ struct stack_pass {
     bool is_replacing;       /* idle during deletions across nested Stacks */
     bool has_queried_nested; /* waits for a provider's plan in a nested Stack */
     bool has_moved;          /* a resource changed objects: prune the old one next pass */
+    bool keeps_arguments;    /* a rollback has left a Terraform resource with its failed spec */
     bool awaits_parent;      /* deletions wait for a parent Stack */
     bool is_acceptable;      /* all resources are settled, except isolated ones */
     bool has_omitted_write;  /* an object waits for its turn (stack_isolation.h) */

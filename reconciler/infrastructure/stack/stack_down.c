@@ -190,7 +190,7 @@ static enum disposition disposition_of(const struct stack_pass *stack,
         return removal->has_objects ? RELEASED : DELETED;
     }
     if (!removal->has_objects && !entry->is_protected && !holds_protected(stack, removal, object) &&
-        !stack_is_counted_import(stack, &entry->ref) &&
+        !stack_is_counted_import(stack, &entry->ref) && !stack_may_be_used(stack, &entry->ref) &&
         !tt_rollback_loses_volume(&stack->world, &entry->ref)) {
         return DELETED;
     }
@@ -260,7 +260,7 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
             stack_printf(stack, "kept: the active spec does not list it, but %s",
                          removal->has_objects ? "it has custom resources"
                                               : "it or a nested resource is protected or imported, "
-                                                "or uses an existing volume");
+                                                "or existing data may depend on it");
         return TT_OK;
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;

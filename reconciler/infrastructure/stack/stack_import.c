@@ -73,3 +73,9 @@ int stack_prepare_deletion(const struct stack_pass *stack, const struct tt_view 
                ? tt_retention_record_deletion(stack->pass->version, stack->pass->kinds, object, err)
                : TT_OK;
 }
+
+bool stack_may_be_used(const struct stack_pass *stack, const struct tt_object_ref *ref)
+{
+    return stack->keeps_arguments &&
+           (tt_str_eq_c(ref->group, TT_MANAGED_GROUP) || is_resource(ref, "", "secrets"));
+}

@@ -18,5 +18,7 @@ bool stack_is_counted_import(const struct stack_pass *stack, const struct tt_obj
  * nested Stack or GitRepository. In a rollback, sets the deletion policy of an import to Retain. */
 int stack_prepare_deletion(const struct stack_pass *stack, const struct tt_view *view,
                            struct tt_object *object, struct tt_err *err) TT_MUST_USE;
+/* Reports whether a Terraform resource that a rollback could not revert may use the object. */
+bool stack_may_be_used(const struct stack_pass *stack, const struct tt_object_ref *ref);
 
 #endif

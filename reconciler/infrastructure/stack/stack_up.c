@@ -544,9 +544,10 @@ static bool has_failed_output(const struct tt_stack_change *change)
 }
 
 /* Adds to the resource's state what its readiness does not show. */
-static void refine_state(const struct stack_pass *stack, const struct tt_stack_change *change,
+static void refine_state(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state)
 {
+    stack->keeps_arguments |= change->is_kept && tt_str_eq_c(state->ref.group, TT_MANAGED_GROUP);
     state->has_failed_output = has_failed_output(change);
     if (state->has_failed_output) {
         state->step = STACK_FAILED;
