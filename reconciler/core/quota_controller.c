@@ -6,8 +6,8 @@
  * seconds later. Admission and this controller both write the quota with a compare, so neither
  * loses the other's update.
  *
- * A pod is stranded if its grace period has expired and its node is not ready. No agent confirms
- * its termination, so it does not count, or it would block its replacement (ADR 0687). */
+ * A pod is stranded if its grace period has expired and its node has failed since its creation. No
+ * agent confirms its termination, so counting it would block its replacement (ADR 0687). */
 #include "base/map.h"
 #include "model/kinds/core/quota_usage.h"
 #include "reconciler/core/core.h"
@@ -28,16 +28,28 @@ struct quota_pass {
     struct sum *sums; /* in the arena */
     size_t sum_count;
     struct tt_str resource; /* the resource being scanned */
-    struct tt_map *nodes;   /* owned; name → bool, the results of check_node */
+    struct tt_map *nodes;   /* owned; name → uint64_t, the results of check_node */
 };
 
-/* Sets *ret_is_down to whether the Node exists and is not ready. Invalidates peeked views. */
-static int check_node(struct quota_pass *rec, struct tt_str name, bool *ret_is_down,
+/* Returns the Unix time at which the node failed: 0 if it has not, and UINT64_MAX if unknown. */
+static uint64_t failure_time(const struct tt_view *node)
+{
+    yyjson_val *ready = node->item != NULL ? tt_view_condition(node, "Ready") : NULL;
+    uint64_t failed_ms;
+    if (ready == NULL || tt_str_eq_c(tt_json_get_str(ready, "status"), "True")) {
+        return 0;
+    }
+    return tt_time_parse(tt_json_get_str(ready, "lastTransitionTime"), &failed_ms) ? failed_ms
+                                                                                   : UINT64_MAX;
+}
+
+/* Stores the failure_time of the Node in *ret_failed_ms. Invalidates peeked views. */
+static int check_node(struct quota_pass *rec, struct tt_str name, uint64_t *ret_failed_ms,
                       struct tt_err *err)
 {
-    const bool *cached = tt_map_get(rec->nodes, name);
+    const uint64_t *cached = tt_map_get(rec->nodes, name);
     if (cached != NULL) {
-        *ret_is_down = *cached;
+        *ret_failed_ms = *cached;
         return TT_OK;
     }
     TT_AUTO_FREE char *copy = tt_str_xdup(name);
@@ -47,10 +59,10 @@ static int check_node(struct quota_pass *rec, struct tt_str name, bool *ret_is_d
     if (r != TT_OK) {
         return r;
     }
-    bool *is_down = TT_NEW(bool);
-    *ret_is_down = *is_down = node.item != NULL && !tt_view_condition_true(&node, "Ready", NULL);
-    if (tt_map_set(rec->nodes, ref.name, is_down, NULL) != TT_OK) {
-        tt_free(is_down);
+    uint64_t *failed_ms = TT_NEW(uint64_t);
+    *ret_failed_ms = *failed_ms = failure_time(&node);
+    if (tt_map_set(rec->nodes, ref.name, failed_ms, NULL) != TT_OK) {
+        tt_free(failed_ms);
     }
     return TT_OK;
 }
@@ -81,8 +93,9 @@ static int add_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
     struct quota_pass *rec = ctx;
     struct tt_str node = tt_view_str(view, "spec.nodeName");
     const struct tt_item *item = view->item;
-    uint64_t deletion_ms;
+    uint64_t creation_ms, deletion_ms;
     if (node.len == 0 ||
+        !tt_time_parse(tt_view_str(view, "metadata.creationTimestamp"), &creation_ms) ||
         !tt_time_parse(tt_view_str(view, "metadata.deletionTimestamp"), &deletion_ms)) {
         return add_object(rec, view, err);
     }
@@ -91,9 +104,9 @@ static int add_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
         return add_object(rec, view, err);
     }
     tt_pass_requeue_after(rec->pass, RECHECK_MS); /* the controller does not watch nodes */
-    bool is_down = false;
-    int r = check_node(rec, node, &is_down, err);
-    if (r != TT_OK || is_down) {
+    uint64_t failed_ms = 0;
+    int r = check_node(rec, node, &failed_ms, err);
+    if (r != TT_OK || (failed_ms > 0 && creation_ms <= failed_ms)) {
         return r;
     }
     struct tt_view pod;

@@ -123,6 +123,14 @@ static void assert_pods_after(struct world *world, uint64_t seconds, const char 
     assert_text(world, "resourcequotas", "q", "status.used.pods", expected);
 }
 
+static void backdate_failure(struct tt_object *node)
+{
+    yyjson_mut_val *ready = yyjson_mut_arr_get(tt_json_mut_get(node->root, "status.conditions"), 0);
+    mark_node_unreachable(node);
+    assert_true(
+        tt_json_set_str(node->doc, ready, "lastTransitionTime", TT_STR("1970-01-01T00:00:01Z")));
+}
+
 static void stranded_pod_does_not_count(void **state)
 {
     struct world *world = *state;
@@ -138,6 +146,8 @@ static void stranded_pod_does_not_count(void **state)
     assert_pods_after(world, 11, "0");
     world_edit(world, world_ref("", "nodes", "", "n"), mark_node_ready);
     assert_pods_after(world, 11, "1");
+    world_edit(world, world_ref("", "nodes", "", "n"), backdate_failure);
+    assert_pods_after(world, 11, "1"); /* it was created on a failed node */
 }
 
 static void scoped_quota_counts_only_matching_pods(void **state)
