@@ -85,6 +85,8 @@ class CustomKinds(unittest.TestCase):
             self.assertEqual(response.json["spec"], {"cron": "* * * * *", "replicas": 2})
         self.run_kubectl(first, "wait", "--for=condition=Established", f"crd/{NAME}",
                          f"--timeout={HANG_S}s")  # fmt: skip
+        self.run_kubectl(first, "patch", f"crd/{NAME}", "--subresource=status", "--type=merge",
+                         "-p", '{"status":{"acceptedNames":{"kind":"","plural":""}}}')  # fmt: skip
         with self.cluster.client(third) as client:  # discovery may lag, but this read catches up
             self.assertEqual(client.call("GET", f"{PATH}/early").code, 200)
         self.rejected("spec.replicas: Invalid value: 11", third, "apply", "-f", "-",

@@ -30,6 +30,11 @@ static bool default_crd(struct rule_default *ctx, yyjson_mut_val *val)
     yyjson_mut_val *names = tt_json_mut_get(val, "spec.names");
     struct tt_str kind = tt_json_mut_get_text(names, "kind");
     char text[NAME_SIZE_MAX + 8];
+    /* A Go client sends these required fields as "" until the controller has set them. */
+    if (tt_json_mut_get_str(val, "status.acceptedNames.kind").len == 0 &&
+        tt_json_mut_get_str(val, "status.acceptedNames.plural").len == 0) {
+        (void)tt_json_remove_path(val, "status.acceptedNames");
+    }
     if (kind.len == 0) {
         return true; /* the schema reports the missing field */
     }
