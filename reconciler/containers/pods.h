@@ -10,6 +10,9 @@
 #include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
 
+#define POD_REVISION_LABEL   "controller-revision-hash" /* also on ControllerRevisions */
+#define POD_COMPLETION_INDEX "batch.kubernetes.io/job-completion-index" /* label and annotation */
+
 /* Reports whether the pod is not being deleted and its phase is neither Succeeded nor Failed. */
 bool pod_is_active(const struct tt_view *pod);
 /* Reports whether the pod has been Ready for min_ready_seconds at the Unix time now_ms.

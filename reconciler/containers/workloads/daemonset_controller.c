@@ -111,7 +111,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     rec->pods[rec->pod_count++] = (struct member){
         .item = pod->item,
         .node = copy_str(rec, tt_view_str(pod, "spec.nodeName")),
-        .hash = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .hash = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, POD_REVISION_LABEL))),
         .is_deleting = tt_view_is_deleting(pod),
         .is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
         .is_ready = tt_view_condition_true(pod, "Ready", NULL),
@@ -249,7 +249,7 @@ static int create(struct daemonset_pass *rec, struct tt_str node, struct tt_err 
     if (root == NULL || prefix == NULL ||
         !tt_json_set_str(pod, root, "metadata.generateName", tt_str_c(prefix)) ||
         !tt_json_set_str(pod, root, "spec.nodeName", node) ||
-        !put_metadata_entry(pod, "labels", REVISION_LABEL, rec->revisions.newest.hash) ||
+        !put_metadata_entry(pod, "labels", POD_REVISION_LABEL, rec->revisions.newest.hash) ||
         !add_tolerations(pod)) {
         return TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");
     }

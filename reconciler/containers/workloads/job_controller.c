@@ -17,7 +17,6 @@
 #include "reconciler/engine/time/downtime.h"
 
 #define COUNTED "tutti.dev/counted"
-#define INDEX   "batch.kubernetes.io/job-completion-index"
 #define TRIES   "batch.kubernetes.io/job-index-failure-count"
 
 enum {
@@ -88,7 +87,8 @@ static uint32_t record_failure(struct job_pass *rec, const struct tt_view *pod)
 {
     uint64_t index;
     uint64_t before = 0;
-    if (!tt_str_to_u64(annotation_of(pod, INDEX), &index) || index >= rec->done.size) {
+    if (!tt_str_to_u64(annotation_of(pod, POD_COMPLETION_INDEX), &index) ||
+        index >= rec->done.size) {
         return 0;
     }
     (void)tt_str_to_u64(annotation_of(pod, TRIES), &before); /* absent on the first attempt */
@@ -104,7 +104,8 @@ static int count_finished(struct job_pass *rec, const struct tt_view *pod, bool 
     int64_t tries_max = tt_json_get_i64(rec->spec, "backoffLimitPerIndex", INT64_MAX);
     enum job_failure_action verdict =
         has_succeeded ? JOB_COUNT : job_match_failure_policy(rec->spec, pod);
-    (void)tt_str_to_u64(annotation_of(pod, INDEX), &index); /* absent unless the Job is indexed */
+    (void)tt_str_to_u64(annotation_of(pod, POD_COMPLETION_INDEX),
+                        &index); /* absent unless the Job is indexed */
     rec->failed += !has_succeeded && verdict != JOB_IGNORE;
     if (has_succeeded) {
         indexes_add(&rec->done, index);
@@ -169,7 +170,7 @@ static void count_restarts(struct job_pass *rec, const struct tt_view *pod)
 static int visit_active(struct job_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     uint64_t index;
-    if (tt_str_to_u64(annotation_of(pod, INDEX), &index)) {
+    if (tt_str_to_u64(annotation_of(pod, POD_COMPLETION_INDEX), &index)) {
         indexes_add(&rec->busy, index);
     }
     count_restarts(rec, pod);
@@ -196,7 +197,8 @@ static bool is_surplus(const struct job_pass *rec, const struct tt_view *pod)
 {
     uint64_t index;
     return rec->is_indexed && rec->surplus < CHANGES_MAX && !tt_pass_is_full(rec->pass) &&
-           tt_str_to_u64(annotation_of(pod, INDEX), &index) && index >= rec->done.size;
+           tt_str_to_u64(annotation_of(pod, POD_COMPLETION_INDEX), &index) &&
+           index >= rec->done.size;
 }
 
 /* Deletes an active pod and increments *deleted, unless admission blocks the deletion. */
@@ -239,7 +241,7 @@ static int claim_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
         uint64_t index;
         bool keeps_index =
             tt_str_eq_c(tt_json_get_str(rec->spec, "podReplacementPolicy"), "Failed");
-        if (keeps_index && tt_str_to_u64(annotation_of(pod, INDEX), &index)) {
+        if (keeps_index && tt_str_to_u64(annotation_of(pod, POD_COMPLETION_INDEX), &index)) {
             indexes_add(&rec->busy, index);
         }
         rec->terminating++;
@@ -361,8 +363,8 @@ static bool set_pod_index(struct job_pass *rec, yyjson_mut_doc *doc, size_t inde
         tt_arena_printf(rec->pass->arena, "%.*s-%zu", TT_STR_ARG(rec->job.ref.name), index);
     bool ok = number != NULL && host != NULL && tries != NULL &&
               put_metadata_entry(doc, "annotations", TRIES, tt_str_c(tries)) &&
-              put_metadata_entry(doc, "annotations", INDEX, tt_str_c(number)) &&
-              put_metadata_entry(doc, "labels", INDEX, tt_str_c(number)) &&
+              put_metadata_entry(doc, "annotations", POD_COMPLETION_INDEX, tt_str_c(number)) &&
+              put_metadata_entry(doc, "labels", POD_COMPLETION_INDEX, tt_str_c(number)) &&
               tt_json_set_str(doc, root, "spec.hostname", tt_str_c(host));
     for (size_t k = 0; ok && k < 2; k++) {
         yyjson_mut_val *container;
@@ -375,9 +377,10 @@ static bool set_pod_index(struct job_pass *rec, yyjson_mut_doc *doc, size_t inde
                 env = yyjson_mut_arr(doc);
                 ok = ok && tt_json_put(doc, container, TT_STR("env"), env);
             }
-            yyjson_mut_val *variable = TT_JSON_BUILD(
-                doc, "{name: %, valueFrom: {fieldRef: {fieldPath: %}}}",
-                TT_IN("JOB_COMPLETION_INDEX"), TT_IN("metadata.annotations['" INDEX "']"));
+            yyjson_mut_val *variable =
+                TT_JSON_BUILD(doc, "{name: %, valueFrom: {fieldRef: {fieldPath: %}}}",
+                              TT_IN("JOB_COMPLETION_INDEX"),
+                              TT_IN("metadata.annotations['" POD_COMPLETION_INDEX "']"));
             ok = ok && variable != NULL && yyjson_mut_arr_append(env, variable);
         }
     }

@@ -78,7 +78,7 @@ static int collect_revision(void *ctx, const struct tt_view *view, struct tt_err
     struct revision *revision = &found->items[found->count++];
     *revision = (struct revision){
         .name = copy_str(history->pass, view->ref.name),
-        .hash = copy_str(history->pass, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .hash = copy_str(history->pass, tt_json_str_of(yyjson_obj_get(labels, POD_REVISION_LABEL))),
         .number = tt_json_get_i64(view->root, "revision", 0),
         .template = tt_json_get(kept, "spec.template"),
         .is_name_too_long = view->ref.name.len > name_size_max(history->owner)};
@@ -114,8 +114,8 @@ static int find_orphan(void *ctx, const struct tt_view *view, struct tt_err *err
 {
     struct history *history = ctx;
     struct tt_str kind, name, uid, owner = history->owner->ref.name;
-    struct tt_str hash =
-        tt_json_str_of(yyjson_obj_get(tt_json_get(view->root, "metadata.labels"), REVISION_LABEL));
+    struct tt_str hash = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(view->root, "metadata.labels"), POD_REVISION_LABEL));
     bool is_same = false;
     if (tt_view_controller(view, &kind, &name, &uid) || tt_view_is_deleting(view) ||
         hash.len != HASH_SIZE || view->ref.name.len != owner.len + 1 + HASH_SIZE ||
@@ -193,7 +193,7 @@ static int create(struct history *history, int64_t number, struct tt_err *err)
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     yyjson_mut_doc_set_root(doc, root);
-    if (!put_metadata_entry(doc, "labels", REVISION_LABEL, hash)) {
+    if (!put_metadata_entry(doc, "labels", POD_REVISION_LABEL, hash)) {
         return TT_FAIL(err, TT_ETOOLARGE, "build revision: memory limit exceeded");
     }
     history->found->newest = (struct revision){

@@ -12,11 +12,9 @@
 
 #include "reconciler/engine/pass.h"
 
-#define REVISION_LABEL "controller-revision-hash" /* on revisions and pods */
-
 struct revision {
     struct tt_str name;    /* "<owner>-<hash>" */
-    struct tt_str hash;    /* value of REVISION_LABEL */
+    struct tt_str hash;    /* value of POD_REVISION_LABEL */
     int64_t number;        /* highest for the newest */
     yyjson_val *template;  /* the pod template */
     bool is_name_too_long; /* for the label of a pod, so the revision is never selected */

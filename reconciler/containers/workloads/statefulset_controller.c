@@ -84,7 +84,7 @@ static int add_member(struct statefulset_pass *rec, const struct tt_view *pod, i
     *member = (struct member){
         .item = pod->item,
         .ordinal = ordinal,
-        .revision = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, REVISION_LABEL))),
+        .revision = copy_str(rec, tt_json_str_of(yyjson_obj_get(labels, POD_REVISION_LABEL))),
         .is_unscheduled = tt_view_str(pod, "spec.nodeName").len == 0,
         .is_deleting = tt_view_is_deleting(pod),
         .is_finished = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed"),
@@ -265,7 +265,7 @@ static int create(struct statefulset_pass *rec, int64_t ordinal, struct tt_err *
               (service.len == 0 || tt_json_set_str(pod, root, "spec.subdomain", service)) &&
               put_metadata_entry(pod, "labels", POD_NAME, text) &&
               put_metadata_entry(pod, "labels", POD_INDEX, index) &&
-              put_metadata_entry(pod, "labels", REVISION_LABEL, revision->name) &&
+              put_metadata_entry(pod, "labels", POD_REVISION_LABEL, revision->name) &&
               add_claims(rec, pod, text);
     return ok ? pod_create(rec->pass, &rec->set, pod, err)
               : TT_FAIL(err, TT_ETOOLARGE, "create pod: memory limit exceeded");

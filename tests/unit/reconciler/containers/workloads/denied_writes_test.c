@@ -125,14 +125,14 @@ static void enforce(struct world *world, const char *operation, const char *reso
 }
 
 /* Creates a policy that replaces the value at `pointer` in new objects. */
-static void mutate(struct world *world, const char *resource, const char *pointer)
+static void mutate(struct world *world, const char *resource, const char *op, const char *pointer)
 {
     TT_AUTO_FREE char *policy = tt_xasprintf(
         SPEC("'matchConstraints':{'resourceRules':[{'apiGroups':['*'],'apiVersions':['*'],"
              "'operations':['CREATE'],'resources':['%s']}]},'reinvocationPolicy':'Never',"
              "'mutations':[{'patchType':'JSONPatch','jsonPatch':{'expression':"
-             "'[JSONPatch{op: \\'replace\\', path: \\'%s\\', value: \\'other\\'}]'}}]"),
-        resource, pointer);
+             "'[JSONPatch{op: \\'%s\\', path: \\'%s\\', value: \\'other\\'}]'}}]"),
+        resource, op, pointer);
     create(world, ADMISSION "/v1", "MutatingAdmissionPolicy", "", policy);
     create(world, ADMISSION "/v1", "MutatingAdmissionPolicyBinding", "", SPEC("'policyName':'x'"));
 }
@@ -433,7 +433,7 @@ static void denied_set_is_reported_and_keeps_the_old_pods(void **state)
 static void pod_that_leaves_the_selector_is_not_created(void **state)
 {
     struct world *world = *state;
-    mutate(world, "pods", "/metadata/labels/app");
+    mutate(world, "pods", "replace", "/metadata/labels/app");
     create(world, "v1", "ResourceQuota", NS, SPEC("'hard':{'pods':'9'}"));
     set_field(world, world_ref("", "resourcequotas", NS, "x"), "status",
               "{'hard':{'pods':'9'},'used':{'pods':'0'}}");
@@ -442,6 +442,31 @@ static void pod_that_leaves_the_selector_is_not_created(void **state)
     assert_int_equal(pods(world), 0);
     assert_int_equal(count(world, "apps", "replicasets", "do not match spec.selector"), 1);
     assert_int_equal(count(world, "", "resourcequotas", "'used':{'pods':'0'}"), 1);
+}
+
+static void pod_that_loses_its_revision_is_not_created(void **state)
+{
+    struct world *world = *state;
+    mutate(world, "pods", "remove", "/metadata/labels/controller-revision-hash");
+    create(world, "apps/v1", "StatefulSet", NS, SPEC(TEMPLATE));
+    run(world, 1);
+    assert_int_equal(pods(world), 0);
+    assert_true(world_has_event(world, "admission removed controller-revision-hash"));
+    set_field(world, world_ref("apps", "statefulsets", NS, "x"), "spec.updateStrategy",
+              "{'type':'OnDelete'}");
+    run(world, 20);
+    assert_int_equal(pods(world), 1);
+}
+
+static void pod_that_loses_its_completion_index_is_not_created(void **state)
+{
+    struct world *world = *state;
+    mutate(world, "pods", "remove", "/metadata/annotations");
+    create(world, "batch/v1", "Job", NS,
+           SPEC("'completionMode':'Indexed','completions':2," JOB_TEMPLATE));
+    run(world, 1);
+    assert_int_equal(pods(world), 0);
+    assert_true(world_has_event(world, "admission removed batch.kubernetes.io/job-completion"));
 }
 
 static void replica_set_backs_off_while_new_pods_fail(void **state)
@@ -584,6 +609,8 @@ int main(void)
         TEST(unready_pods_do_not_prevent_a_stop),
         TEST(terminating_pod_does_not_delay_a_safety_stop),
         TEST(pod_that_leaves_the_selector_is_not_created),
+        TEST(pod_that_loses_its_revision_is_not_created),
+        TEST(pod_that_loses_its_completion_index_is_not_created),
         TEST(replica_set_backs_off_while_new_pods_fail),
         TEST(stateful_set_delays_the_replacement_of_a_young_pod),
     };
