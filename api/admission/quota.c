@@ -128,13 +128,30 @@ static int check_list(const struct charge *charge, yyjson_val *quota, const char
     return TT_OK;
 }
 
+/* Rejects a storage limit of 0, which means no limit and evades the default of a LimitRange. An
+ * omitted limit is allowed, as in Kubernetes. */
+static int check_storage_limit(const struct charge *charge, yyjson_val *quota, struct tt_err *err)
+{
+    struct tt_quantity limit;
+    if (yyjson_obj_get(tt_json_get(quota, "spec.hard"), "limits.ephemeral-storage") == NULL ||
+        !tt_pod_amount(yyjson_obj_get(charge->now.root, "spec"), "limits",
+                       TT_STR("ephemeral-storage"), &limit) ||
+        limit.nano > 0) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: failed quota: %.*s: limits.ephemeral-storage must be above 0",
+                   admission_title(charge->object, charge->admission->arena),
+                   TT_STR_ARG(tt_json_get_str(quota, "metadata.name")));
+}
+
 /* A quota on CPU or memory requires every container to specify that resource. */
 static int check_specified(const struct charge *charge, yyjson_val *quota, struct tt_err *err)
 {
     static const char *const names[] = {"cpu",        "memory",          "requests.cpu",
                                         "limits.cpu", "requests.memory", "limits.memory"};
     yyjson_val *hard = tt_json_get(quota, "spec.hard");
-    int r = TT_OK;
+    int r = check_storage_limit(charge, quota, err);
     for (size_t i = 0; r == TT_OK && i < sizeof names / sizeof names[0]; i++) {
         if (yyjson_obj_get(hard, names[i]) != NULL) {
             r = check_list(charge, quota, names[i], "spec.containers", err);

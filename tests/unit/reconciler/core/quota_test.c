@@ -115,6 +115,23 @@ static void quota_limits_namespace_usage(void **state)
     assert_text(world, "resourcequotas", "q", "status.used.cpu", "0");
 }
 
+static void storage_quota_rejects_a_limit_of_zero(void **state)
+{
+    struct world *world = *state;
+    struct tt_err err;
+    const char zero[] = "{\"limits\":{\"ephemeral-storage\":\"0\"}}";
+    assert_int_equal(try_pod(world, "early", zero, "", &err), 0);
+    world_create(world, "v1", "ResourceQuota", NS,
+                 "{\"metadata\":{\"name\":\"q\"},"
+                 "\"spec\":{\"hard\":{\"limits.ephemeral-storage\":\"1Gi\"}}}");
+    world_settle(world);
+    assert_int_equal(try_pod(world, "zero", zero, "", &err), TT_EFORBIDDEN);
+    assert_non_null(strstr(tt_err_cause(&err), "must be above 0"));
+    assert_int_equal(try_pod(world, "omitted", "{}", "", &err), 0);
+    assert_int_equal(try_pod(world, "a", "{\"limits\":{\"ephemeral-storage\":\"1Mi\"}}", "", &err),
+                     0);
+}
+
 static void assert_pods_after(struct world *world, uint64_t seconds, const char *expected)
 {
     world_run(world);
@@ -446,6 +463,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(limit_range_bounds_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(quota_counts_the_class_annotation, setup, teardown),
         cmocka_unit_test_setup_teardown(stranded_pod_does_not_count, setup, teardown),
+        cmocka_unit_test_setup_teardown(storage_quota_rejects_a_limit_of_zero, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
