@@ -175,6 +175,7 @@ tests:
       - {series: 'tutti_raft_term{job="tutti"}', values: 0+1x70}
       - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1801x70}
       - {series: 'tutti_memory_headroom_bytes{job="tutti"}', values: 0x70}
+      - {series: 'tutti_memory_read_error{job="tutti"}', values: 1x70}
       - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 98x70}
       - {series: 'tutti_store_limit_bytes{job="tutti"}', values: 100x70}
       - {series: 'tutti_build_info{job="tutti", version="1"}', values: 1x70}
@@ -229,6 +230,7 @@ tests:
           - {labels: '{alertname="TuttiRequestsFail"}', value: 1}
           - {labels: '{alertname="TuttiServerBehind"}', value: 1}
           - {labels: '{alertname="TuttiMemoryLow"}', value: 1}
+          - {labels: '{alertname="TuttiMemoryUnknown"}', value: 1}
           - {labels: '{alertname="TuttiServerDown"}', value: 1}
           - {labels: '{alertname="TuttiSiteUnreachable"}', value: 1}
           - {labels: '{alertname="TuttiSlowCommits"}', value: 1}
@@ -257,6 +259,7 @@ tests:
       - {series: 'tutti_raft_term{job="tutti"}', values: 2x70}
       - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1800x70}
       - {series: 'tutti_memory_headroom_bytes{job="tutti"}', values: 1x70}
+      - {series: 'tutti_memory_read_error{job="tutti"}', values: 0x70}
       - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 80x70}
       - {series: 'tutti_store_limit_bytes{job="tutti"}', values: 100x70}
       - {series: 'tutti_build_info{job="tutti", version="1"}', values: 1x70}

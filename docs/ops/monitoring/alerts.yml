@@ -210,6 +210,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is low on memory and is shedding load."
+      - alert: TuttiMemoryUnknown
+        expr: tutti_memory_read_error == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read its memory limit or usage."
       - alert: TuttiStoreFilling
         expr: max by (job) (tutti_store_usage_bytes / tutti_store_limit_bytes) > 0.8
         for: 5m

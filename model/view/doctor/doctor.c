@@ -186,6 +186,10 @@ static void check_memory(struct findings *findings, struct tt_str name, struct t
         add_finding(findings, "%.*s is low on memory and is shedding load", TT_STR_ARG(name));
         add_hint(findings, "docs/ops/capacity.md, \"When memory is low\"");
     }
+    if (tt_str_find_str(metrics, TT_STR("\ntutti_memory_read_error 1\n")) >= 0) {
+        add_finding(findings, "%.*s cannot read its memory limit or usage", TT_STR_ARG(name));
+        add_hint(findings, "give the server read access to /proc and /sys/fs/cgroup");
+    }
 }
 
 static void check_ca(struct findings *findings, struct tt_str name, struct tt_str metrics)

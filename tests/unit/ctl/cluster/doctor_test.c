@@ -47,7 +47,7 @@ static void healthy_cluster_has_no_findings(void **state)
 static void findings_suggest_next_command(void **state)
 {
     (void)state;
-    assert_findings("doctor_ill", 9);
+    assert_findings("doctor_ill", 10);
 }
 
 static void leaderless_cluster_reports_what_is_missing(void **state)
