@@ -45,7 +45,7 @@ enum { FOREIGN_ORPHAN_MS = 5 * 60 * 1000 }; /* outlasts a leader change; see ski
  * cluster-scoped ones. */
 enum { INDEXED_OWNERS_MAX = 4, SCOPE_TERM_SIZE = 80 };
 enum { CYCLE_OWNERS_MAX = 32, CYCLE_SIZE_MAX = 256 << 10 }; /* read by find_waiting_owners */
-enum { DELETED_UIDS_MAX = 1 << 16 };
+enum { DELETED_UIDS_MAX = 1 << 16, OVERDUE_MS = 60000 };
 
 struct gc_controller {
     struct tt_controller base; /* first member */
@@ -147,6 +147,13 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
                   TT_STR_ARG(misplaced ? dependent->ref.ns : TT_STR("")), misplaced ? "\"" : "");
 }
 
+/* Returns the kind of the referenced owner, or NULL if it is unknown. */
+static const struct tt_kind *kind_of(const struct gc_pass *rec, yyjson_val *reference)
+{
+    return tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
+                         tt_json_get_str(reference, "kind"));
+}
+
 static enum owner classify_existing(const struct tt_view *owner, yyjson_val *reference)
 {
     if (owner->root == NULL || !tt_view_is_deleting(owner)) {
@@ -180,9 +187,7 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                           yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
     struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
-    const struct tt_kind *kind =
-        tt_kinds_kind(rec->pass->kinds, tt_json_str_of(yyjson_obj_get(reference, "apiVersion")),
-                      tt_json_str_of(yyjson_obj_get(reference, "kind")));
+    const struct tt_kind *kind = kind_of(rec, reference);
     *ret_owner = OWNER_EXISTS;
     if (kind == NULL || (kind->namespaced && dependent->ref.ns.len == 0)) {
         report_unresolved(rec, dependent, reference, kind);
@@ -277,8 +282,23 @@ static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent
     return r == TT_OK ? tt_authorize_placement(&identity.admission, &object, err) : r;
 }
 
+/* Reports whether the foreground deletion of the referenced owner, which must be resolvable, also
+ * waits for the dependents of `dependent`. A tenant must not delay a cluster-scoped owner. */
+static bool propagates(const struct gc_pass *rec, const struct tt_view *dependent,
+                       yyjson_val *reference)
+{
+    char term[SCOPE_TERM_SIZE];
+    const struct tt_index *owners = rec->self->owners;
+    struct tt_str ns = dependent->ref.ns;
+    bool may_be_owner = tt_index_count(owners, tt_view_uid(dependent)) > 0 ||
+                        tt_index_count(owners, scope_term(ns, term)) > 0;
+    return may_be_owner && (ns.len == 0 || kind_of(rec, reference)->namespaced ||
+                            !tt_pass_has_tenants(rec->pass, ns));
+}
+
 /* Deletes a dependent, or reports why it stays. */
-static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct tt_err *err)
+static int collect(struct gc_pass *rec, const struct tt_view *dependent, bool is_foreground,
+                   struct tt_err *err)
 {
     struct tt_err why;
     tt_err_init(&why);
@@ -290,7 +310,8 @@ static int collect(struct gc_pass *rec, const struct tt_view *dependent, struct 
         r = tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why);
     }
     if (r == TT_OK) {
-        return tt_pass_delete(rec->pass, dependent, -1, err);
+        return is_foreground ? tt_pass_delete_foreground(rec->pass, dependent, err)
+                             : tt_pass_delete(rec->pass, dependent, -1, err);
     }
     if (r == TT_EPENDING) {
         tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
@@ -313,6 +334,7 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
     struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
     size_t left_count = 0;
     size_t held = 0;
+    bool is_foreground = false;
     struct tt_str orphaning = TT_STR("");
     size_t i;
     size_t count;
@@ -329,6 +351,7 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
             return r;
         }
         held += owner == OWNER_EXISTS || owner == OWNER_ORPHANS ? 1 : 0;
+        is_foreground |= owner == OWNER_WAITS && propagates(rec, dependent, reference);
         struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
         if (owner == OWNER_ORPHANS) {
             orphaning = uid;
@@ -343,7 +366,7 @@ static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *depend
         return TT_OK;
     }
     return held > 0 ? drop_references(rec->pass, dependent, left, left_count, err)
-                    : collect(rec, dependent, err);
+                    : collect(rec, dependent, is_foreground, err);
 }
 
 static bool is_waiting(const struct gc_pass *rec, struct tt_str key)
@@ -372,9 +395,7 @@ static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
 static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
 {
     const struct tt_object_ref *owner = &rec->object.ref;
-    const struct tt_kind *kind =
-        tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
-                      tt_json_get_str(reference, "kind"));
+    const struct tt_kind *kind = kind_of(rec, reference);
     return owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
                                  tt_str_eq(kind->plural, owner->resource) &&
                                  tt_str_eq(tt_json_get_str(reference, "name"), owner->name));
@@ -384,9 +405,7 @@ static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
  * number of bytes read. */
 static size_t add_waiting_owner(struct gc_pass *rec, struct tt_str ns, yyjson_val *reference)
 {
-    const struct tt_kind *kind =
-        tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
-                      tt_json_get_str(reference, "kind"));
+    const struct tt_kind *kind = kind_of(rec, reference);
     if (kind == NULL || kind->namespaced != (ns.len > 0)) {
         return 0; /* a cycle cannot leave its scope */
     }
@@ -419,6 +438,17 @@ static void find_waiting_owners(struct gc_pass *rec)
     }
 }
 
+/* Reports whether an indirect dependent is a pod that has long outlived its grace period, as on a
+ * failed node. Such a pod would block the replacement of its Deployment indefinitely (ADR 0718). */
+static bool is_overdue(const struct gc_pass *rec, const struct tt_view *dependent)
+{
+    uint64_t deletion_ms;
+    return dependent->ref.group.len == 0 && tt_str_eq_c(dependent->ref.resource, "pods") &&
+           yyjson_arr_size(tt_json_get(rec->object.root, "metadata.ownerReferences")) > 0 &&
+           tt_time_parse(tt_view_str(dependent, "metadata.deletionTimestamp"), &deletion_ms) &&
+           rec->pass->now_ms >= deletion_ms + OVERDUE_MS;
+}
+
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
 static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
 {
@@ -442,7 +472,7 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
         }
         bool blocks =
             names_owner && yyjson_is_true(yyjson_obj_get(reference, "blockOwnerDeletion"));
-        rec->left += rec->orphan || blocks ? 1 : 0;
+        rec->left += rec->orphan || (blocks && !is_overdue(rec, dependent)) ? 1 : 0;
         if (rec->pass->write_count >= WRITES_MAX) {
             return TT_OK;
         }

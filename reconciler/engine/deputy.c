@@ -530,11 +530,9 @@ int tt_pass_review_delete(struct tt_pass *pass, const struct tt_view *view,
 
 /* Deletes an object unless it is protected. */
 static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struct tt_arena *scratch,
-                         int64_t grace_seconds, struct tt_err *err)
+                         struct tt_deletion_options options, struct tt_err *err)
 {
     enum { PROTECTED_RETRY_MS = 60000 };
-    const struct tt_deletion_options options = {.now_ms = pass->now_ms,
-                                                .grace_seconds = grace_seconds};
     struct tt_object object;
     enum tt_deletion deletion = TT_DELETION_UNCHANGED;
     struct tt_err why;
@@ -552,6 +550,8 @@ static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struc
     }
     int r = tt_object_parsed(kind, scratch, view->root, 0, &object, err);
     if (r == TT_OK) {
+        options.now_ms = pass->now_ms;
+        options.propagation = tt_object_propagation(&object, options.propagation);
         r = tt_object_prepare_delete(&object, &options, &deletion, err);
     }
     if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
@@ -562,8 +562,8 @@ static int delete_parsed(struct tt_pass *pass, const struct tt_view *view, struc
 }
 
 /* In the pass's arena, a few large objects would make every pass that deletes them fail. */
-int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
-                   struct tt_err *err)
+static int delete_stored(struct tt_pass *pass, const struct tt_view *view,
+                         struct tt_deletion_options options, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = tt_arena_new(16 << 10, TT_PASS_ARENA_MAX);
     struct tt_str text;
@@ -577,5 +577,19 @@ int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t gra
     }
     const struct tt_view parsed = {
         .item = view->item, .ref = view->ref, .root = yyjson_doc_get_root(doc), .arena = scratch};
-    return delete_parsed(pass, &parsed, scratch, grace_seconds, err);
+    return delete_parsed(pass, &parsed, scratch, options, err);
+}
+
+int tt_pass_delete(struct tt_pass *pass, const struct tt_view *view, int64_t grace_seconds,
+                   struct tt_err *err)
+{
+    const struct tt_deletion_options options = {.grace_seconds = grace_seconds};
+    return delete_stored(pass, view, options, err);
+}
+
+int tt_pass_delete_foreground(struct tt_pass *pass, const struct tt_view *view, struct tt_err *err)
+{
+    const struct tt_deletion_options options = {.grace_seconds = -1,
+                                                .propagation = TT_PROPAGATE_FOREGROUND};
+    return delete_stored(pass, view, options, err);
 }

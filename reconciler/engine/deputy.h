@@ -79,6 +79,9 @@ struct tt_map *tt_pass_protection_cache(struct tt_pass *pass);
  * (api/admission/protection.h). Returns TT_OK for an object that is already being deleted. */
 int tt_pass_check_protection(struct tt_pass *pass, const struct tt_view *view,
                              struct tt_err *err) TT_MUST_USE;
+/* Deletes an object like tt_pass_delete, but defaults to foreground propagation. */
+int tt_pass_delete_foreground(struct tt_pass *pass, const struct tt_view *view,
+                              struct tt_err *err) TT_MUST_USE;
 /* Submits the deletion of an existing object to the admission policies and webhooks as a request of
  * `deputy`, or of the control plane if that is NULL. Returns TT_ECONFLICT and the reason for a
  * denial, and TT_EBUSY if the pass must commit first. If a webhook must be called, returns TT_OK
