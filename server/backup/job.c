@@ -135,20 +135,29 @@ static int prune(const struct backup_s3 *s3, const struct backup_catalog *earlie
     return TT_OK;
 }
 
-/* Verifies the object at `index`, and sets job->is_stored if it is intact. Otherwise deletes it, so
- * that corrupt uploads cannot displace earlier backups. The only backup is never deleted, because
+static int verify(const struct backup_job *job, const struct backup_s3 *s3,
+                  const struct backup_catalog *catalog, const char *name, struct tt_err *err)
+{
+    if (s3->options->dir != NULL) {
+        struct ctl_stream_info info;
+        TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", s3->options->dir, name);
+        return ctl_backup_verify(path, &info, NULL, err);
+    }
+    TT_AUTO_FREE char *part = part_path(job->options->data_dir, catalog);
+    int r = check_space(job, job->options->data_dir, err);
+    return r == TT_OK ? backup_s3_verify(s3, name, part, err) : r;
+}
+
+/* Verifies the backup at `index`, and sets job->is_stored if it is intact. Otherwise deletes it, so
+ * that corrupt backups cannot displace earlier ones. The only backup is never deleted, because
  * the fault may be in the download. */
-static int verify_object(struct backup_job *job, const struct backup_s3 *s3,
-                         struct backup_catalog *catalog, size_t index, struct tt_err *err)
+static int verify_existing(struct backup_job *job, const struct backup_s3 *s3,
+                           struct backup_catalog *catalog, size_t index, struct tt_err *err)
 {
     char name[BACKUP_NAME_SIZE];
     struct backup_entry *entry = &catalog->entries[index];
-    TT_AUTO_FREE char *part = part_path(job->options->data_dir, catalog);
     backup_catalog_name(catalog, entry, name);
-    int r = check_space(job, job->options->data_dir, err);
-    if (r == TT_OK) {
-        r = backup_s3_verify(s3, name, part, err);
-    }
+    int r = verify(job, s3, catalog, name, err);
     job->is_stored = r == TT_OK;
     if (r != TT_ECORRUPT) {
         return r;
@@ -160,11 +169,10 @@ static int verify_object(struct backup_job *job, const struct backup_s3 *s3,
     }
     catalog->count--;
     memmove(entry, entry + 1, (catalog->count - index) * sizeof *entry);
-    return backup_s3_delete(s3, name, err);
+    return remove_backup(s3, name, err);
 }
 
-/* Sets the job's results from the backups that already exist. A file gets its name only after its
- * verification, but an object can be left over from an upload that was not verified. */
+/* Sets the job's results from the backups that already exist. */
 static int find_existing(struct backup_job *job, const struct backup_s3 *s3,
                          struct backup_catalog *catalog, struct tt_err *err)
 {
@@ -182,8 +190,7 @@ static int find_existing(struct backup_job *job, const struct backup_s3 *s3,
     if (current_s == 0) {
         return TT_OK;
     }
-    job->is_stored = s3->options->dir != NULL;
-    int r = job->is_stored ? TT_OK : verify_object(job, s3, catalog, current, err);
+    int r = verify_existing(job, s3, catalog, current, err);
     job->newest_s = job->is_stored ? current_s : job->newest_s;
     return r;
 }

@@ -72,6 +72,9 @@ class Backups(unittest.TestCase):
             wait_for("the age of the existing backup", lambda: gauge(server, "age_seconds") >= 0)
             self.assertEqual(server.log().count(STORED), count)
 
+            os.truncate(f"{out}/{present}", 100)
+            present = next_backup(server)
+
             last = next_backup(server, "+400d")
             expected = others | {present, last}
             wait_for("the retention", lambda: set(os.listdir(out)) == expected)
