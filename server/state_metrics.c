@@ -68,7 +68,7 @@ struct counts {
 
 struct object_state {
     uint64_t revision;
-    uint32_t since_s; /* Unix time of the Ready condition's last transition; 0: unknown */
+    uint32_t since_s; /* see not_ready_since */
     uint8_t state;    /* enum state */
     uint8_t flags;    /* one bit for each flag */
 };
@@ -116,7 +116,7 @@ static struct tt_str label_of(const struct tt_kind *kind)
     const struct tt_readiness *readiness = &kind->hooks->readiness;
     bool has_readiness =
         readiness->is_ready != NULL || tt_str_eq_c(kind->kind, "Pod") ||
-        tt_str_eq_c(kind->kind, "Node") ||
+        tt_str_eq_c(kind->kind, "Node") || tt_str_eq_c(kind->kind, "Namespace") ||
         (tt_str_ends(kind->group, TT_STR(".tutti.dev")) && !readiness->has_no_condition);
     return has_readiness ? kind->kind : TT_STR("");
 }
@@ -166,6 +166,8 @@ static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjs
         }
         is_ready =
             tt_str_eq_c(phase, "Succeeded") || ready_is_true(tt_condition_find(root, "Ready"));
+    } else if (tt_str_eq_c(label, "Namespace")) {
+        is_ready = tt_json_get(root, "metadata.deletionTimestamp") == NULL;
     } else if (tt_kind_runs_to_completion(kind->group, kind->kind)) {
         is_ready = !tt_object_has_failed(kind->group, kind->kind, root);
     } else {
@@ -206,6 +208,22 @@ static void add_failing_source(struct count *count, yyjson_val *root)
     TT_IGNORE(r); /* the count stops at FAILING_SOURCES_MAX */
 }
 
+/* Returns the Unix time since which an unready object has not been ready, or 0 if that is unknown.
+ * A workload without conditions counts from `now_ms`, when its revision is first read. */
+static uint64_t not_ready_since(struct tt_str label, yyjson_val *root, uint64_t now_ms)
+{
+    if (tt_str_eq_c(label, "StatefulSet") || tt_str_eq_c(label, "DaemonSet")) {
+        return now_ms;
+    }
+    yyjson_val *ready =
+        tt_condition_find(root, tt_str_eq_c(label, "Deployment") ? "Available" : "Ready");
+    struct tt_str since = tt_str_eq_c(label, "Namespace")
+                              ? tt_json_get_str(root, "metadata.deletionTimestamp")
+                              : tt_json_get_str(ready, "lastTransitionTime");
+    uint64_t since_ms;
+    return !ready_is_true(ready) && tt_time_parse(since, &since_ms) ? since_ms : 0;
+}
+
 static struct object_state read_state(struct count *count, const struct tt_kind *kind,
                                       struct tt_str label, const struct tt_item *item)
 {
@@ -227,17 +245,12 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
     if (tt_item_json(collector->config.seal, item, count->arena, &text) &&
         tt_renames_read(count->arena, text, &doc, NULL) == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        yyjson_val *ready =
-            tt_condition_find(root, tt_str_eq_c(label, "Deployment") ? "Available" : "Ready");
-        uint64_t since_ms;
+        uint64_t since_ms = not_ready_since(label, root, tt_clock_wall_ms(collector->config.clock));
+        object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
         object.state = (uint8_t)state_of(kind, label, root);
         object.flags = (uint8_t)flags_of(label, root);
         if (has_failing_source(object.state)) {
             add_failing_source(count, root);
-        }
-        if (!ready_is_true(ready) &&
-            tt_time_parse(tt_json_get_str(ready, "lastTransitionTime"), &since_ms)) {
-            object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
         }
     }
     tt_arena_reset(count->arena);
@@ -404,7 +417,7 @@ void server_state_metrics_write(struct server_state_metrics *collector, struct t
         {"tutti_objects", "gauge", "Objects of the kinds that have a readiness.", "kind"},
         {"tutti_objects_not_ready", "gauge", "Objects that are not ready.", "kind"},
         {"tutti_objects_longest_not_ready_seconds", "gauge",
-         "Longest time for which a Ready condition has not been True.", "kind"},
+         "Longest time for which an object has not been ready.", "kind"},
     };
     static const struct tt_metric executions = {"tutti_executions", "gauge",
                                                 "Stored workflow executions.", "phase"};

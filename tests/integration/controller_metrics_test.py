@@ -81,6 +81,16 @@ class Controllers(unittest.TestCase):
         self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Deployment"}', bool)
         self.cluster.call("DELETE", f"{path}/unavailable")
 
+    def test_stuck_objects_without_conditions_have_an_age(self):
+        sets, call = "/apis/apps/v1/namespaces/stuck/statefulsets", self.cluster.call
+        stuck = {"metadata": {"name": "stuck", "finalizers": ["test.dev/hold"]}}
+        call("POST", "/api/v1/namespaces", stuck, codes=(201,))
+        spec = {**deployment("s")["spec"], "replicas": 1}
+        call("POST", sets, {"metadata": {"name": "s"}, "spec": spec}, codes=(201,))
+        self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="StatefulSet"}', bool)
+        call("DELETE", "/api/v1/namespaces/stuck")
+        self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Namespace"}', bool)
+
     def test_guides_name_every_controller_and_effect_class(self):
         for guide, pattern in (("quarantine.md", r'workqueue_depth{controller="(.*)"'),
                                ("controllers.md", r'effect_queue_depth{class="(.*)"')):  # fmt: skip
