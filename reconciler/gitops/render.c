@@ -525,10 +525,26 @@ static bool part_may_hold_secret(const struct gitops_rendering *rendering, size_
     return is_found;
 }
 
+/* Returns the part of a message that precedes any value. An issue in a Stack's template can repeat
+ * text without quotes, such as what follows "${" in a password, so only its path is kept. */
+static struct tt_str without_values(struct tt_str message)
+{
+    static const char *const value_starts[] = {"\"", "'", "${", " value:"};
+    static const char *const templates[] = {".stringData", ".data", ".object.spec.parameter",
+                                            "spec.locals"};
+    for (size_t i = 0; i < sizeof value_starts / sizeof value_starts[0]; i++) {
+        message = before(message, tt_str_c(value_starts[i]));
+    }
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
+        size_t at = before(message, tt_str_c(templates[i])).len;
+        message.len = at + before(tt_str_skip(message, at), TT_STR(": ")).len;
+    }
+    return message;
+}
+
 void gitops_explain(const struct gitops_rendering *rendering, size_t part, struct tt_str resource,
                     struct tt_str why, struct tt_buf *out)
 {
-    static const char *const value_starts[] = {"\"", "'", "${", " value:"};
     why = before(why, TT_STR("; spec.resources[")); /* further issues concern other objects */
     const struct gitops_resource *culprit = find_culprit(rendering, part, resource, &why);
     if (culprit != NULL && culprit->origin != NULL) {
@@ -546,9 +562,7 @@ void gitops_explain(const struct gitops_rendering *rendering, size_t part, struc
     size_t size = shown.len;
     if (!is_denial && (culprit != NULL ? may_hold_secret(culprit->json)
                                        : part_may_hold_secret(rendering, part))) {
-        for (size_t i = 0; i < sizeof value_starts / sizeof value_starts[0]; i++) {
-            shown = before(shown, tt_str_c(value_starts[i]));
-        }
+        shown = without_values(shown);
     }
     tt_buf_str(out, tt_str_trim(shown));
     tt_buf_c(out, shown.len < size ? " (details hidden because of a Secret)" : "");

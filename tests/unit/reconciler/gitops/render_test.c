@@ -134,6 +134,8 @@ static void rejections_name_the_line_and_hide_secrets(void **state)
          "a.yaml:4: data: Invalid (details hidden because of a Secret)"},
         {"configmaps \"a\" is forbidden", "a.yaml:2: configmaps \"a\" is forbidden"},
         {"a policy rejects 'hidden'", "a policy rejects (details hidden because of a Secret)"},
+        {"spec.resources[1].object.spec.resources[0].object.stringData.p: hidden: invalid",
+         "a.yaml:4: spec.resources[0].object.stringData.p (details hidden because of a Secret)"},
         {"spec.resources[", "spec.resources["},
     };
     struct fixture *f = *state;
