@@ -366,7 +366,7 @@ static int op_remove(struct patching *p, struct tt_str path)
         return op_fail(p, TT_EINVALID, path, "does not exist");
     }
     remove_at(p, &loc);
-    return TT_OK;
+    return p->root != NULL ? TT_OK : no_memory(p->err); /* a new null replaces the root */
 }
 
 static int op_copy(struct patching *p, struct tt_str path, struct tt_str from, bool move)

@@ -140,8 +140,8 @@ static int adopt(struct tt_object *object, enum tt_field_validation validation,
 int tt_object_adopt(struct tt_object *object, enum tt_field_validation validation,
                     struct tt_issues *ret_issues, struct tt_err *err)
 {
-    TT_ASSERT(object->root != NULL);
-    return adopt(object, validation, ret_issues, err);
+    /* The root is NULL if the arena was exhausted while the caller built it. */
+    return object->root != NULL ? adopt(object, validation, ret_issues, err) : no_memory(err);
 }
 
 int tt_object_decode(const struct tt_kind *kind, struct tt_str json,

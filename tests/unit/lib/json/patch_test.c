@@ -1,4 +1,4 @@
-/* Tests that a merge patch on a very large object is correct and fast. */
+/* Tests merge patches on very large objects, and a JSON patch that runs out of memory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -88,11 +88,32 @@ static void many_members_are_merged(void **state)
     assert_merges(MEMBERS);
 }
 
+static void removing_the_root_without_memory_fails(void **state)
+{
+    (void)state;
+    struct tt_arena *arena = tt_arena_new(4 << 10, 64 << 10);
+    yyjson_mut_doc *doc = NULL;
+    yyjson_mut_val *result = NULL;
+    struct tt_buf text;
+    tt_buf_init(&text, 64);
+    tt_buf_c(&text, "[{\"op\":\"remove\",\"path\":\"\"}]");
+    yyjson_mut_val *patch = read(arena, &text, &doc), *target = yyjson_mut_obj(doc);
+    assert_int_equal(tt_json_patch(doc, target, patch, &result, NULL), TT_OK);
+    assert_true(yyjson_mut_is_null(result));
+    while (yyjson_mut_null(doc) != NULL) {
+        /* Exhaust the arena. */
+    }
+    assert_int_equal(tt_json_patch(doc, target, patch, &result, NULL), TT_ETOOLARGE);
+    tt_buf_fini(&text);
+    tt_arena_free(arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_members_are_merged),
         cmocka_unit_test(many_members_are_merged),
+        cmocka_unit_test(removing_the_root_without_memory_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

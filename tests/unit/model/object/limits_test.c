@@ -110,12 +110,20 @@ static void excess_finalizers_are_not_compared(void **state)
     assert_true(tt_str_starts(f->issues.items[0].message, TT_STR("Too many")));
 }
 
+static void an_object_without_a_root_is_too_large(void **state)
+{
+    (void)state;
+    struct tt_object object = {.root = NULL};
+    assert_int_equal(tt_object_adopt(&object, TT_FIELDS_IGNORE, NULL, NULL), TT_ETOOLARGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(selectors_are_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(excess_finalizers_are_not_compared, setup, teardown),
         cmocka_unit_test_setup_teardown(routed_ports_are_limited, setup, teardown),
+        cmocka_unit_test(an_object_without_a_root_is_too_large),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
