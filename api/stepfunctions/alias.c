@@ -50,7 +50,7 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
     }
     const struct tt_workflow_target target =
         tt_workflow_target(tt_str_starts(arn, prefix) ? tt_str_skip(arn, prefix.len) : arn);
-    if (target.version == 0) {
+    if (target.version == 0 || target.title.len == 0) {
         states_fail(call, "ValidationException",
                     "Routing configuration must contain state machine version ARNs. Received: "
                     "[%.*s]",
@@ -68,7 +68,8 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
                                                        TT_IN(target.version), TT_IN(weight)));
 }
 
-/* Parses routingConfiguration. Returns NULL after responding with an error. */
+/* Parses routingConfiguration. Returns NULL after responding with an error. It must accept the
+ * same request again, because send_create and is_same do not expect a response. */
 static yyjson_mut_val *read_routes(struct states_call *call)
 {
     yyjson_val *given = yyjson_obj_get(call->in, "routingConfiguration"), *item;

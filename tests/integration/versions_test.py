@@ -166,6 +166,17 @@ class VersionsTest(unittest.TestCase):
                 "ResourceNotFound" if missing else "ValidationException",
             )
 
+    def test_route_without_a_machine_name_is_rejected(self):
+        arn = self.machine("named", returning(1), publish=True)
+        routing = [
+            {"stateMachineVersionArn": version, "weight": 50}
+            for version in (f"{arn.removesuffix('named')}:2", f"{arn}:1")
+        ]
+        self.assertEqual(
+            self.states.error("CreateStateMachineAlias", name="bad", routingConfiguration=routing),
+            "ValidationException",
+        )
+
     def test_versions_and_aliases_are_api_objects(self):
         self.machine("plain", returning("a"))
         ctl = self.cluster.ctl
