@@ -8,6 +8,7 @@
 #include "api/vault/call.h"
 #include "api/vault/record.h"
 #include "lib/json/patch.h"
+#include "model/patch/three_way.h"
 
 enum { TRIES_MAX = 64 };
 
@@ -293,6 +294,9 @@ static void run_undelete(struct vault_call *call, struct operation *op)
 
 static void run_destroy(struct vault_call *call, struct operation *op)
 {
+    /* kubectl apply copies the values into this annotation, which may be absent. */
+    (void)tt_json_remove(tt_json_mut_get(op->record.secret, "metadata.annotations"),
+                         TT_STR(TT_LAST_APPLIED));
     change_versions(call, op, yyjson_mut_obj_get(call->in, "versions"), destroy_version);
 }
 

@@ -180,9 +180,13 @@ class KeyValue(VaultTest):
         self.assertEqual((found["data"]["a"], found["metadata"]["version"]), ("3", 3))
         self.assertEqual(self.call("PUT", "secret/data/shop/db",
                                    {"data": {}, "options": {"cas": 2}})[0], 400)  # fmt: skip
+        applied = {"kubectl.kubernetes.io/last-applied-configuration": '{"a": "hunter2"}'}
+        self.cluster.call("PATCH", f"{self.core}/secrets/shop.db",
+                          {"metadata": {"annotations": applied}}, MERGE)
         self.call("PUT", "secret/destroy/shop/db", {"versions": [2]})
         data = self.cluster.call("GET", f"{self.core}/secrets/shop.db")["data"]
         self.assertNotIn(b"hunter2", b"".join(map(base64.b64decode, data.values())))
+        self.assertNotIn("hunter2", str(self.cluster.call("GET", f"{self.core}/secrets/shop.db")))
 
     def test_concurrent_writers_get_distinct_versions(self):
         def write(options):
