@@ -169,6 +169,8 @@ class Terraform(unittest.TestCase):
         self.expect(LOCKED, "POST", f"{BACKEND}/contended", state(1))
         self.expect(LOCKED, "POST", f"{BACKEND}/contended?ID=other", state(1))
         self.expect(200, "POST", f"{BACKEND}/contended?ID={mine}", state(1))
+        self.expect(200, "POST", f"{BACKEND}/unlocked", state(1))
+        self.expect(409, "POST", f"{BACKEND}/unlocked?ID=removed", state(2))
         self.expect(LOCKED, "UNLOCK", f"{BACKEND}/contended", {"ID": "other"})
         self.expect(409, "DELETE", f"{BACKEND}/contended")
         self.expect(200, "DELETE", f"{BACKEND}/contended/lock", {"ID": mine})

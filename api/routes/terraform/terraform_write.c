@@ -417,6 +417,11 @@ static int admit_write(struct api_request *rq, struct api_write *op, struct tt_e
                   tt_json_mut_get_str(revision.root, "digest"))) {
         return TT_OK; /* a retry after a lost response */
     }
+    if (rq->query.lock_id.len > 0 && tt_json_mut_get(state.root, "status.lock") == NULL) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "the lock of this run was removed, so another run may have changed the "
+                       "state; compare both versions, then use \"terraform state push\"");
+    }
     /* Names keep increasing, even after a restore or when the state is recreated. */
     const char *name = tt_arena_printf(rq->worker->scratch, "%.*s-%llu", TT_STR_ARG(rq->path.name),
                                        (unsigned long long)op->seen_revision);
