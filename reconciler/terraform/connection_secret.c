@@ -37,12 +37,32 @@ static int decrypt(struct writer *writer, struct tt_err *err)
     return r;
 }
 
+/* Reports whether `value` is a whole sensitive attribute of a data source with the text "null". The
+ * Vault provider reports a deleted version in this way. */
+static bool is_json_null(const struct writer *writer, yyjson_val *value)
+{
+    if (!yyjson_equals_str(value, "null") || !resource_is_data(writer->res)) {
+        return false;
+    }
+    yyjson_obj_iter attributes = yyjson_obj_iter_with(writer->sensitive);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&attributes)) != NULL;) {
+        if (yyjson_obj_iter_get_val(name) == value) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds a key with a string as it is, or with any other value as JSON. */
 static int add_key(struct writer *writer, struct tt_str key, yyjson_val *value, struct tt_err *err)
 {
     enum { KEYS_MAX = 1000 }; /* adding a key searches the others */
     if (yyjson_mut_obj_size(writer->data) >= KEYS_MAX) {
         return TT_FAIL(err, TT_EINVALID, "a connection Secret may have at most %d keys", KEYS_MAX);
+    }
+    if (is_json_null(writer, value)) {
+        return TT_FAIL(err, TT_EINVALID, "the attribute for the key \"%.*s\" is null",
+                       TT_STR_ARG(tt_utf8_head(key, 100)));
     }
     TT_AUTO_BUF struct tt_buf json;
     tt_buf_init(&json, TT_EFFECT_RESULT_SIZE_MAX);

@@ -50,12 +50,20 @@ class Syncing:
         self.cluster.call("DELETE", path)
         self.wait_values("db", {})
 
+    def test_a_whole_attribute_survives_a_deletion_in_the_store(self):
+        self.put("whole", {"a": "null"})
+        path = self.sync("whole", keys={"config.json": self.attribute})
+        self.ready(path)
+        self.remove("whole")
+        self.wait_problem(path)
+        self.assertEqual(json.loads(self.values("whole")["config.json"]), {"a": "null"})
+
     def test_members_are_selected_and_a_missing_one_changes_nothing(self):
-        self.put("nested", {"db": {"password": "p"}, "tls.crt": "c", "not a key": "x",
+        self.put("nested", {"db": {"password": "null"}, "tls.crt": "c", "not a key": "x",
                             "many": {f"k{i}": 1 for i in range(1001)}})  # fmt: skip
         path = self.sync("nested", keys={"PASSWORD": f"{self.attribute}.db.password",
                                          "crt": f"{self.attribute}[tls.crt]"})  # fmt: skip
-        self.wait_values("nested", {"PASSWORD": "p", "crt": "c"})
+        self.wait_values("nested", {"PASSWORD": "null", "crt": "c"})
         for change, problem in [({"extract": self.attribute}, "not a key"),
                                 ({"extract": f"{self.attribute}[tls.crt]"}, "not a JSON object"),
                                 ({"extract": f"{self.attribute}.many"}, "at most 1000 keys"),
@@ -63,7 +71,7 @@ class Syncing:
             patch = {"spec": {"writeConnectionSecretToRef": change}}
             self.cluster.call("PATCH", path, patch, MERGE)
             self.wait_problem(path, problem)
-            self.assertEqual(self.values("nested"), {"PASSWORD": "p", "crt": "c"})
+            self.assertEqual(self.values("nested"), {"PASSWORD": "null", "crt": "c"})
 
 
 class SecretsManager(Syncing, PublishedTest):
