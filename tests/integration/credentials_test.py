@@ -212,6 +212,23 @@ class Credentials(Base):
             logs = log.read() + self.cluster.first[0].log() + str(self.items("events"))
         self.assertNotIn(secret["password"], logs)
 
+    def test_revocation_ends_only_the_users_starting_sessions(self):
+        self.database()
+        secrets, sessions = [self.claim("db"), self.claim("other")], []
+        for secret in secrets:
+            login = f"{self.db.login(secret)} options='-c post_auth_delay=600'"
+            sessions.append(self.enterContext(subprocess.Popen(self.db.command(login, "SELECT 1"))))
+            self.addCleanup(sessions[-1].kill)
+        starting = ("SELECT pid FROM pg_locks WHERE classid = 'pg_database'::regclass "
+                    "EXCEPT SELECT pid FROM pg_stat_activity WHERE usesysid > 0")  # fmt: skip
+        wait_for("the sessions", lambda: len(self.db.sql(starting)) == 2)
+        self.delete("credentialclaims", "db")
+        self.assertNotEqual(sessions[0].wait(HANG_S), 0)
+        wait_for("the revocation", lambda: len(self.items("credentialleases")) == 1)
+        self.assertIsNone(sessions[1].poll())
+        self.delete("credentialclaims", "other")
+        self.wait_revoked()
+
     def test_claim_renews_and_survives_an_outage_of_the_database(self):
         self.database(ttl="3s")
         secret = self.claim()

@@ -79,6 +79,22 @@ static void create(struct pq *pq, const struct user *user, const char *until)
     }
 }
 
+/* Terminates the user's backends that pg_stat_activity does not list yet. A client can prolong that
+ * phase with post_auth_delay. Only the permission check of pg_terminate_backend knows the user of
+ * such a backend, so each one is signalled with the user's privileges. */
+static void terminate_starting(struct pq *pq, const struct user *user)
+{
+    static const char starting[] = "SELECT pid FROM pg_locks WHERE locktype = 'virtualxid' EXCEPT "
+                                   "SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL";
+    if (*pq_run(pq, "%s", starting) != '\0') {
+        pq_run(pq,
+               "SET LOCAL ROLE %s; DO $$ DECLARE backend int; BEGIN FOR backend IN %s LOOP "
+               "BEGIN PERFORM pg_terminate_backend(backend); "
+               "EXCEPTION WHEN insufficient_privilege THEN END; END LOOP; END $$",
+               user->id, starting);
+    }
+}
+
 static void terminate_sessions(struct pq *pq, const struct user *user)
 {
     for (int i = 0; i < TERMINATE_TRIES_MAX; i++) {
@@ -100,10 +116,15 @@ static void disown(struct pq *pq, const struct user *user)
 
 static void lock_out(struct pq *pq, const struct user *user)
 {
+    /* Another administrator may have created the user. */
+    if (*pq_run(pq, "SELECT pg_has_role(%s, 'MEMBER')", user->literal) == 'f') {
+        pq_run(pq, "GRANT %s TO CURRENT_USER", user->id);
+    }
     /* A session can lock its own role and so block NOLOGIN. */
     pq_run(pq, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s",
            user->literal);
     pq_run(pq, "ALTER ROLE %s NOLOGIN", user->id);
+    terminate_starting(pq, user);
     terminate_sessions(pq, user);
 }
 
