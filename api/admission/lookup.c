@@ -2,6 +2,7 @@
 #include "api/admission/context.h"
 
 #include "base/share.h"
+#include "model/object/count.h"
 #include "model/object/renames.h"
 
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,
@@ -76,15 +77,7 @@ static uint64_t count_objects(const struct tt_admission *admission, const struct
                               struct tt_str ns)
 {
     const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural, .ns = ns};
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
-    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
-        return 0; /* an invalid namespace, which validation rejects */
-    }
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    return tt_version_count_range(admission->version, tt_buf_view(&from), tt_buf_view(&to));
+    return tt_object_count(admission->version, &ref);
 }
 
 int admission_check_share(struct tt_admission *admission, const struct tt_object *object,

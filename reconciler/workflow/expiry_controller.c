@@ -17,6 +17,7 @@
 #include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "model/object/count.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -210,17 +211,9 @@ static void drop_stale(struct ns_queue *queue, struct heap *heap, const struct t
 /* Counts the running and finished executions of a namespace, or of all if ns is "". */
 static size_t count_executions(const struct tt_pass *pass, struct tt_str ns)
 {
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
     const struct tt_object_ref list = {
         .group = TT_STR(WORKFLOW_GROUP), .resource = TT_STR("executions"), .ns = ns};
-    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_list_prefix(&from, &list, NULL) != TT_OK) {
-        return 0;
-    }
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    return tt_version_count_range(pass->version, tt_buf_view(&from), tt_buf_view(&to));
+    return tt_object_count(pass->version, &list);
 }
 
 static uint64_t beyond(uint64_t all, uint64_t all_max, uint64_t own, uint64_t share)

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "base/digraph.h"
+#include "model/object/count.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
 #include "model/stack/policy/rollback.h"
@@ -743,16 +744,7 @@ static bool has_remaining_objects(const struct stack_pass *stack, const struct p
                          !pruning->all[i].is_in_use && !is_managed_elsewhere(stack, entry) &&
                          is_owned(stack, &entry->ref);
     }
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
-    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_list_prefix(&from, &objects, NULL) != TT_OK) {
-        return true;
-    }
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    return tt_version_count_range(stack->pass->version, tt_buf_view(&from), tt_buf_view(&to)) >
-           deleted_count;
+    return tt_object_count(stack->pass->version, &objects) > deleted_count;
 }
 
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)

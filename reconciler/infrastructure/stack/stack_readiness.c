@@ -10,6 +10,7 @@
 #include "base/intmath.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
+#include "model/object/count.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/object/selector.h"
@@ -215,15 +216,7 @@ static bool exceeds_limit(const struct stack_pass *stack, const struct placement
 static bool has_nodes(const struct stack_pass *stack)
 {
     const struct tt_object_ref nodes = {.group = TT_STR(""), .resource = TT_STR("nodes")};
-    TT_AUTO_BUF struct tt_buf from;
-    TT_AUTO_BUF struct tt_buf to;
-    tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
-    tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_key_list_prefix(&from, &nodes, NULL) != TT_OK) {
-        return true;
-    }
-    tt_key_prefix_end(tt_buf_view(&from), &to);
-    return tt_version_count_range(stack->pass->version, tt_buf_view(&from), tt_buf_view(&to)) > 0;
+    return tt_object_count(stack->pass->version, &nodes) > 0;
 }
 
 static bool has_observed(struct stack_pass *stack, yyjson_val *placement, yyjson_val *object)
