@@ -52,6 +52,7 @@ struct tt_stack_world {
     bool shows_unknown_outputs;    /* tt_stack_outputs includes them, as TT_UNKNOWN */
     bool replaces;                 /* the desired object is written as by PUT, without a merge */
     bool is_rollback;              /* this Stack or a parent Stack is rolling back */
+    bool is_rolled_back;           /* rollback: it has finished, so later changes revert nothing */
     uint64_t ready_revision;       /* rollback: store revision at which the spec was ready */
     uint64_t update_revision;      /* rollback: store revision at which the failed update began */
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption

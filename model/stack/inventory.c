@@ -29,6 +29,7 @@ static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t 
     ret_entry->is_retained = yyjson_is_true(yyjson_obj_get(root, "retain"));
     ret_entry->flags =
         (yyjson_is_true(yyjson_obj_get(root, "adopted")) ? TT_INVENTORY_ADOPTED : 0) |
+        (yyjson_is_true(yyjson_obj_get(root, "kept")) ? TT_INVENTORY_KEPT : 0) |
         (yyjson_is_true(yyjson_obj_get(root, "replaced")) ? TT_INVENTORY_REPLACED : 0);
     ret_entry->is_protected = yyjson_is_true(yyjson_obj_get(root, "protect"));
     ret_entry->item = item;
@@ -293,6 +294,9 @@ void tt_inventory_write(const struct tt_stack_id *stack, const struct tt_graph *
     }
     if (flags & TT_INVENTORY_ADOPTED) {
         tt_json_bool(&w, "adopted", true);
+    }
+    if (flags & TT_INVENTORY_KEPT) {
+        tt_json_bool(&w, "kept", true);
     }
     if (flags & TT_INVENTORY_REPLACED) {
         tt_json_bool(&w, "replaced", true);

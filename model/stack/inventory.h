@@ -26,6 +26,7 @@ enum tt_inventory_flag {
     TT_INVENTORY_REPLACED = 2, /* the Stack deleted it or is about to create it */
     TT_INVENTORY_CREATED = 4,  /* just created; not stored, as it is the default */
     TT_INVENTORY_UPDATED = 8,  /* just updated; not stored, but rewrites the row (rollback.h) */
+    TT_INVENTORY_KEPT = 16,    /* a rollback did not delete or replace it, to keep its data */
 };
 struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */

@@ -51,8 +51,9 @@ static yyjson_mut_val *approval_spec(const struct sync *sync, yyjson_mut_doc *do
         tt_arena_printf(arena, "Apply commit %.*s of GitRepository %.*s", GITOPS_SHORT_HASH_SIZE,
                         fetch->commit.hash, TT_STR_ARG(sync->view->ref.name));
     const char *reason = tt_arena_printf(
-        arena, "%s%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
+        arena, "%s%s%s%.*s", fetch->is_rewritten ? "the history was rewritten: " : "",
         rollout->loses_data ? "a replacement may delete data or a retained object: " : "",
+        rollout->loses_kept_data ? "the commit may delete data that a rollback has kept: " : "",
         TT_STR_ARG(rollout->summary));
     char text[TT_DIGEST_TEXT_SIZE];
     tt_digest_format(&rollout->digest, text);
@@ -166,6 +167,15 @@ static int require_approval(struct sync *sync, enum gitops_decision *ret_decisio
                : TT_TOO_LARGE(err, "the status");
 }
 
+static bool is_required(const struct sync *sync)
+{
+    const struct gitops_rollout *rollout = sync->repository->rollout;
+    const struct gitops_fetch *fetch = sync->repository->owner.fetch;
+    return yyjson_is_true(tt_json_get(sync->view->root, "spec.requireApproval")) ||
+           (fetch->is_rewritten && rollout->deletes) || rollout->loses_data ||
+           rollout->loses_kept_data;
+}
+
 int gitops_check_approval(struct sync *sync, enum gitops_decision *ret_decision, struct tt_buf *why,
                           struct tt_err *err)
 {
@@ -184,9 +194,7 @@ int gitops_check_approval(struct sync *sync, enum gitops_decision *ret_decision,
         !tt_json_set(sync->status.doc, sync->status.root, "status.plan", plan)) {
         return TT_TOO_LARGE(err, "the status");
     }
-    bool is_required = yyjson_is_true(tt_json_get(sync->view->root, "spec.requireApproval")) ||
-                       (fetch->is_rewritten && rollout->deletes) || rollout->loses_data;
-    if (is_required && rollout->has_changes && approver.len == 0) {
+    if (is_required(sync) && rollout->has_changes && approver.len == 0) {
         return require_approval(sync, ret_decision, why, err);
     }
     *ret_decision = GITOPS_PROCEED;

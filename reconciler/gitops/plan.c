@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "lib/json/build.h"
+#include "model/stack/provider/plan.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
@@ -23,6 +24,7 @@
 enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 128 << 20, LISTED_MAX = 100, SUMMARY_SIZE_MAX = 256 };
 /* The stored objects of one other namespace can use this part of a plan's limits. */
 enum { COMPARED_SIZE_MAX = 8 << 20, NAMESPACES_MAX = 1 << 20 };
+enum { KEPT_SIZE_MAX = 200 }; /* a longer list of kept arguments may be truncated */
 #define NAMESPACE_PATH "object.metadata.namespace"
 #define UNCOMPARED     "the objects of its namespace are too large to plan"
 
@@ -197,6 +199,62 @@ static bool loses_data(const struct sync *sync, yyjson_mut_val *line)
     return is_found;
 }
 
+/* Returns the name of the Terraform argument that contains the field `path`, or "". */
+static struct tt_str argument_of(struct tt_str path)
+{
+    const struct tt_str prefix = TT_STR("spec.arguments.");
+    struct tt_str name = TT_STR("");
+    path = tt_str_starts(path, prefix) ? tt_str_skip(path, prefix.len) : TT_STR("");
+    return tt_path_next(&path, &name) ? name : TT_STR("");
+}
+
+/* Reports whether the line may change an argument of the Terraform resource `ref` that a rollback
+ * could not revert in place. The provider's last plan names those arguments. */
+static bool changes_kept_argument(const struct tt_stack_world *world,
+                                  const struct tt_object_ref *ref, yyjson_mut_val *line)
+{
+    const struct tt_item *item = NULL;
+    yyjson_val *stored = NULL;
+    yyjson_doc *response = NULL;
+    if (tt_world_get(world, ref, &item, &stored, NULL) != TT_OK ||
+        tt_json_read(world->arena, tt_managed_annotation(stored, TT_PLAN_RESPONSE), &response,
+                     NULL) != TT_OK) {
+        return true;
+    }
+    struct tt_str kept = tt_json_get_str(yyjson_doc_get_root(response), "plan.why");
+    bool is_found = argument_of(kept).len == 0 || kept.len > KEPT_SIZE_MAX ||
+                    tt_json_mut_get_i64(line, "moreFields", 0) > 0;
+    yyjson_mut_arr_iter fields = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(line, "fields"));
+    for (yyjson_mut_val *field; !is_found && (field = yyjson_mut_arr_iter_next(&fields)) != NULL;) {
+        struct tt_str path = tt_json_mut_get_text(field, "path"), name = argument_of(path);
+        is_found =
+            name.len > 0 ? tt_str_find_str(kept, name) >= 0 : tt_str_starts(path, TT_STR("spec"));
+    }
+    return is_found;
+}
+
+/* Reports whether the line may delete an object that a rollback has kept (ADR 0711). */
+static bool loses_kept_data(struct planner *planner, yyjson_mut_val *line,
+                            const struct action *action)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    const struct tt_stack_world world = {
+        .version = planner->sync->pass->version, .arena = arena, .text = text_of, .ctx = planner};
+    struct tt_stack_id id = {.name = tt_json_mut_get_text(line, "stack")};
+    struct tt_inventory_entry entry;
+    if (!action->deletes && strcmp(action->name, "update") != 0) {
+        return false;
+    }
+    if (!tt_str_cut(&id.name, '/', &id.ns) ||
+        tt_inventory_get(world.version, arena, &id, tt_json_mut_get_text(line, "resource"), &entry,
+                         NULL) != TT_OK) {
+        return true;
+    }
+    return entry.item != NULL && (entry.flags & TT_INVENTORY_KEPT) &&
+           (action->deletes || (tt_str_eq_c(entry.ref.group, TT_MANAGED_GROUP) &&
+                                changes_kept_argument(&world, &entry.ref, line)));
+}
+
 /* Counts a line of the plan and lists it if there is room. Returns false if the arena is full. */
 static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t action)
 {
@@ -213,6 +271,8 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
     if (!rollout->loses_data && tt_str_eq_c(texts[0], "replace")) {
         rollout->loses_data = loses_data(planner->sync, line);
     }
+    rollout->loses_kept_data =
+        rollout->loses_kept_data || loses_kept_data(planner, line, &actions[action]);
     if (yyjson_mut_arr_size(rollout->changes) == LISTED_MAX) {
         rollout->is_truncated = true;
         if (!actions[action].deletes) {

@@ -45,6 +45,7 @@ struct gitops_rollout {
     bool has_changes;                              /* a spec differs, and not only an author */
     bool deletes;                                  /* the plan may delete or replace an object */
     bool loses_data;                               /* it replaces a stateful or preserved object */
+    bool loses_kept_data;                          /* it may delete data that a rollback has kept */
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */
     bool is_truncated;                             /* `changes` omits some */
@@ -132,7 +133,7 @@ enum gitops_decision {
     GITOPS_REJECTED,
 };
 /* Records the plan in the status if it has changes, and determines whether it may be applied.
- * Changes need an Approval if spec.requireApproval is set, if rollout->loses_data is, or if they
+ * Changes need an Approval if spec.requireApproval is set, if they may lose data, or if they
  * may delete objects after the Git history was rewritten. Creates, replaces or deletes the Approval
  * as needed. Appends the reason for GITOPS_PENDING or GITOPS_REJECTED to `why`. */
 int gitops_check_approval(struct sync *sync, enum gitops_decision *ret_decision, struct tt_buf *why,

@@ -370,6 +370,17 @@ class FaultTest(Base):
         self.push({"g.json": self.gadget("g", size=1)})
         self.push({"g.json": self.gadget("g", size=2)}, "AwaitingApproval")
 
+    def test_pruning_what_a_rollback_has_kept_requires_approval(self):
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        self.post(f"{self.core}/persistentvolumeclaims", "d-db-0", spec=spec)
+        self.start({"a.json": config("a")}, progressDeadlineSeconds=1)
+        self.push({"s.json": manifest("StatefulSet", "db", "apps/v1", spec={
+            **json.loads(deployment(1))["spec"],
+            "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
+            "volumeClaimTemplates": [{"metadata": {"name": "d"}, "spec": spec}]})}, "RolledBack")
+        self.decide(self.push({"s.json": None}, "AwaitingApproval"))
+        self.wait("Synced")
+
     def test_a_replacement_does_not_delete_the_claims_of_a_statefulset(self):
         def files(size, policy):
             claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}

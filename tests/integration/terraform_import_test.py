@@ -20,6 +20,13 @@ def file(name, source=None, provider="fixture", content="data"):
                  spec=spec | ({"import": source} if source else {}))  # fmt: skip
 
 
+def replaceable(name, content, provider="fixture", **arguments):
+    manifest = file(name, provider=provider, content=content)
+    manifest["spec"]["replace"] = "WhenNeeded"
+    manifest["spec"]["arguments"].update(arguments)
+    return manifest
+
+
 def resources(*objects):
     return [{"name": each["metadata"]["name"], "object": each} for each in objects]
 
@@ -151,6 +158,59 @@ class Imports(ProvidersTest):
         self.wait(path, "RolledBack")
         for name in "top", "deep":
             self.assertEqual((self.read(name), self.read(f"{name}.made")), ("upgraded", "made\n"))
+
+    def test_a_reverted_resource_is_renewed(self):
+        def objects(content, version):
+            return (replaceable("cert", content), replaceable("db", version),
+                    stack("certs", *resources(replaceable("inner", content))))  # fmt: skip
+
+        path = self.create_stack("renewal", *objects("1", "1"))
+        self.roll_back(path, *objects("2", "upgraded"))
+        for name in "cert", "inner":
+            open(f"{self.files}/{name}.outdated", "w").close()
+        wait_for("the renewals",
+                 lambda: self.read("cert.made") == self.read("inner.made") == "made\n" * 2)
+        self.assertEqual(self.read("db"), "upgraded")
+
+    def test_a_rollback_waits_for_a_failed_plan(self):
+        self.provide("fixture", [], "flaky", configuration={"folder": self.files}, secrets=[TOKEN])
+        path = self.create_stack("flaky", replaceable("disk", "1", "flaky"))
+        waiting = config_map("waiting")
+        waiting["object"]["metadata"]["labels"] = {"a": "${configmap/absent:data.a}"}
+        self.patch(path, resources=[*resources(replaceable("disk", "upgraded", "flaky")), waiting])
+        wait_for("the update", lambda: self.read("disk") == "upgraded")
+        self.patch("/apis/infra.tutti.dev/v1/providers/flaky", namespaces=["none"])
+        self.patch(path, progressDeadlineSeconds=1)
+
+        def is_waiting():
+            spec = self.call("GET", "fixturefiles/disk")["spec"]
+            self.assertEqual(spec["arguments"]["content"], "upgraded")
+            return "the provider's plan: " in json.dumps(self.cluster.call("GET", path))
+
+        wait_for("the failed plan", is_waiting)
+
+    def test_reverting_a_kept_argument_requires_approval(self):
+        git = self.git.create("revert")
+        self.post("/api/v1/namespaces/default/serviceaccounts", named("revert"))
+        self.post(f"{RBAC}/clusterrolebindings", named(
+            "revert", roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+            subjects=[{"kind": "ServiceAccount", "name": "revert", "namespace": "default"}]))
+        path = self.post("/apis/delivery.tutti.dev/v1/namespaces/default/gitrepositories", named(
+            "revert", spec={"url": git.url, "serviceAccountName": "revert", "suspend": True}))
+
+        def push(reason, manifest, *others):
+            module = stack("revert", *resources(manifest), *others)
+            commit = git.commit({"s.json": json.dumps(module)})
+            self.patch(path, suspend=False, ref={"commit": commit})
+            self.wait(path, reason)
+
+        invalid = config_map("invalid", dependsOn=["sql"])
+        invalid["object"]["metadata"]["labels"] = {"a": "${new.metadata.uid}!"}
+        push("Synced", replaceable("sql", "1"))
+        push("RolledBack", replaceable("sql", "upgraded"), config_map("new"), invalid)
+        push("a rollback has kept", replaceable("sql", "1"))
+        push("Synced", replaceable("sql", "upgraded", ratio=2))
+        self.assertEqual(self.read("sql.made"), "made\n")
 
     def test_a_shared_provider_requires_a_grant(self):
         provider = "/apis/infra.tutti.dev/v1/providers/shared"

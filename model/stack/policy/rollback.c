@@ -1,6 +1,7 @@
 #include "model/stack/policy/rollback.h"
 
 #include "model/kinds/storage/stateful.h"
+#include "model/stack/provider/plan.h"
 
 #define CLAIMS       "persistentvolumeclaims"
 #define WHEN_DELETED "spec.persistentVolumeClaimRetentionPolicy.whenDeleted"
@@ -42,6 +43,22 @@ static bool was_updated(const struct tt_stack_world *world,
     int r =
         tt_inventory_get(world->version, world->arena, &world->stack, resource->name, &entry, NULL);
     return r != TT_OK || entry.item == NULL || entry.item->mod_revision > world->ready_revision;
+}
+
+/* Reports whether the change may revert an update of the failed spec. A rollback can finish before
+ * a reverted value arrives through an external reference. */
+static bool may_revert(const struct tt_stack_world *world, const struct tt_stack_change *change)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    struct tt_inventory_entry entry;
+    int r =
+        tt_inventory_get(world->version, world->arena, &world->stack, resource->name, &entry, NULL);
+    if (r != TT_OK || entry.item == NULL || (entry.flags & TT_INVENTORY_KEPT)) {
+        return true;
+    }
+    bool may_be_late =
+        resource->has_external_refs && !tt_managed_awaits_replacement(change->stored);
+    return (!world->is_rolled_back || may_be_late) && was_updated(world, resource);
 }
 
 /* Reports whether the StatefulSet `set` has a claim outside `kept` that predates the update. */
@@ -107,7 +124,7 @@ bool tt_rollback_keeps(const struct tt_stack_world *world, const struct tt_stack
         return false;
     }
     return predates_update(world, change->item)
-               ? was_updated(world, change->resource)
+               ? may_revert(world, change)
                : tt_rollback_loses_volume(world, &change->resource->ref);
 }
 

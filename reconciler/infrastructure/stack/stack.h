@@ -150,7 +150,7 @@ int stack_prune(struct stack_pass *stack, size_t *ret_left, struct tt_err *err) 
  * last ready StackRevision, if that exists. Also sets `generation`, `last_ready` and `failure` in
  * `stack`. */
 int stack_choose_spec(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
-/* Sets ready_revision and update_revision in stack->world if stack->is_rollback is set. */
+/* Sets is_rolled_back and the revisions in stack->world if stack->is_rollback is set. */
 int stack_find_rollback_revisions(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Saves a StackRevision once stack->is_acceptable is set, updates stack->last_ready and deletes all
  * but the newest five revisions. Otherwise starts a rollback, by setting stack->failure, if a

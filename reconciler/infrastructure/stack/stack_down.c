@@ -262,7 +262,7 @@ static int prune_entry(struct stack_pass *stack, struct removal *removal, bool *
                          removal->has_objects ? "it has custom resources"
                                               : "it or a nested resource is protected or imported, "
                                                 "or existing data may depend on it");
-        return TT_OK;
+        return removal->has_objects ? TT_OK : stack_mark_kept(stack, entry, err);
     }
     *ret_left = tt_json_get(object, "metadata.deletionTimestamp") != NULL;
     return *ret_left ? TT_OK : delete (stack, removal, item, ret_left, err);

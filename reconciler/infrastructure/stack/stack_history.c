@@ -69,6 +69,8 @@ int stack_find_rollback_revisions(struct stack_pass *stack, struct tt_err *err)
         }
         if (is_rolling_back) { /* the previous release does not record the update */
             world->update_revision = update > 0 ? update : ready;
+            world->is_rolled_back = tt_view_i64(&view, "status.rolledBackGeneration", 0) ==
+                                    tt_view_i64(&view, "metadata.generation", -1);
         }
         is_rolling_back &= tt_stack_is_rolling_back(view.root);
         struct tt_object_ref parent = view.ref;

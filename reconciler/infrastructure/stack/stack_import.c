@@ -79,3 +79,18 @@ bool stack_may_be_used(const struct stack_pass *stack, const struct tt_object_re
     return stack->keeps_arguments &&
            (tt_str_eq_c(ref->group, TT_MANAGED_GROUP) || is_resource(ref, "", "secrets"));
 }
+
+int stack_mark_kept(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                    struct tt_err *err)
+{
+    if ((entry->flags & TT_INVENTORY_KEPT) || tt_pass_has_written(stack->pass, entry->item->key) ||
+        (stack_may_be_used(stack, &entry->ref) && !stack_is_counted_import(stack, &entry->ref))) {
+        return TT_OK;
+    }
+    struct tt_str row = entry->item->value.bytes;
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, TT_VALUE_SIZE_MAX);
+    tt_buf_str(&json, tt_str_head(row, row.len - 1));
+    tt_buf_c(&json, ",\"kept\":true}");
+    return tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
+}

@@ -20,5 +20,9 @@ int stack_prepare_deletion(const struct stack_pass *stack, const struct tt_view 
                            struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Reports whether a Terraform resource that a rollback could not revert may use the object. */
 bool stack_may_be_used(const struct stack_pass *stack, const struct tt_object_ref *ref);
+/* Sets TT_INVENTORY_KEPT in the row of an object that a rollback does not prune, unless the object
+ * is new and remains only for stack_may_be_used. */
+int stack_mark_kept(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                    struct tt_err *err) TT_MUST_USE;
 
 #endif

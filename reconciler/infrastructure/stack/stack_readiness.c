@@ -14,6 +14,7 @@
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/object/selector.h"
+#include "model/stack/provider/plan.h"
 #include "reconciler/engine/time/downtime.h"
 
 enum {
@@ -271,6 +272,34 @@ static bool is_interrupted(const struct tt_stack_change *change, bool has_failed
            tt_condition_is_true(change->stored, TT_CONDITION_INTERRUPTED);
 }
 
+/* Reports whether the object is a Stack with an output that fails for its current spec. */
+static bool has_failed_output(const struct tt_stack_change *change)
+{
+    yyjson_val *root = change->stored;
+    return tt_kind_is_stack(change->resource->kind) &&
+           tt_json_get_i64(root, "status.observedGeneration", 0) ==
+               tt_json_get_i64(root, "metadata.generation", -1) &&
+           tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(tt_json_get(root, "status.conditions")),
+                                       "reason"),
+                       STACK_OUTPUT_FAILED);
+}
+
+/* Adds to the resource's state what its readiness does not show. */
+static void refine_state(struct stack_pass *stack, const struct tt_stack_change *change,
+                         struct stack_state *state)
+{
+    stack->keeps_arguments |= change->is_kept && tt_str_eq_c(state->ref.group, TT_MANAGED_GROUP);
+    state->has_failed_output = has_failed_output(change);
+    if (state->has_failed_output) {
+        state->step = STACK_FAILED;
+    } else if (change->is_kept && state->step == STACK_READY) {
+        state->message =
+            stack_printf(stack, "the rollback kept %s, because %s", change->why,
+                         change->resource->is_protected ? "the resource is protected"
+                                                        : "a replacement could delete data");
+    }
+}
+
 int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_change *change,
                              struct stack_state *state, bool *ret_is_stable, struct tt_err *err)
 {
@@ -286,6 +315,7 @@ int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_cha
         state->step = STACK_PROGRESSING;
         state->message = TT_STR("matching the stack's Placements with its objects exceeds the "
                                 "limit of a pass; if this persists, split the stack");
+        refine_state(stack, change, state);
         return TT_OK;
     }
     bool is_ready = tt_object_is_ready(group, kind, change->stored, missing);
@@ -307,5 +337,6 @@ int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_cha
                                           ? "; it has expired: edit its object to run it again"
                                           : "");
     }
+    refine_state(stack, change, state);
     return TT_OK;
 }

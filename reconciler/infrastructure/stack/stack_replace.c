@@ -707,19 +707,26 @@ void stack_inherit_teardown(const struct stack_pass *stack,
 }
 
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
-                         bool *ret_pending, struct tt_err *err)
+                         struct tt_str *ret_pending, struct tt_err *err)
 {
     const struct tt_stack_resource *resource = change->resource;
     yyjson_val *response = NULL;
-    *ret_pending = false;
+    *ret_pending = TT_STR("");
     if (stack->replacements == NULL || stack->replacements->is_planning ||
         change->kind != TT_STACK_UPDATE || change->is_drift || change->unknown_count > 0 ||
         !is_plannable(change) || stack->states[resource - stack->graph.resources].blocker.len > 0 ||
         !(resource->is_protected || tt_rollback_keeps(&stack->world, change))) {
         return TT_OK;
     }
-    int r = query_provider(stack, change, false, &response, err);
-    *ret_pending = response == NULL;
+    bool must_succeed = tt_rollback_keeps(&stack->world, change);
+    int r = query_provider(stack, change, must_succeed, &response, err);
+    struct tt_str error = tt_json_get_str(response, "error");
+    if (response == NULL) {
+        *ret_pending = TT_STR("for the providers' plans");
+    } else if (must_succeed && error.len > 0) {
+        *ret_pending = stack_printf(stack, "for the provider's plan: %.*s", TT_STR_ARG(error));
+        return ret_pending->len > 0 ? r : TT_TOO_LARGE(err, "the stack");
+    }
     return r == TT_OK && tt_str_eq_c(tt_json_get_str(response, "plan.action"), "replace")
                ? tt_stack_change_refine(&stack->world, change, yyjson_obj_get(response, "plan"),
                                         err)

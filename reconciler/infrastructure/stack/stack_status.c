@@ -161,6 +161,12 @@ static bool put_states(const struct stack_pass *stack, struct tt_object *object)
     return ok && tt_json_set(object->doc, object->root, "status.resources", list);
 }
 
+static bool was_rolled_back(const struct stack_pass *stack)
+{
+    return tt_str_eq_c(tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason"),
+                       "RolledBack");
+}
+
 /* Reports whether every object is back at the last ready spec, or was in an earlier pass. */
 static bool has_rolled_back(const struct stack_pass *stack)
 {
@@ -171,9 +177,7 @@ static bool has_rolled_back(const struct stack_pass *stack)
     for (size_t i = 0; is_done && i < stack->state_count; i++) {
         is_done = stack->states[i].step == STACK_READY || stack->states[i].step == STACK_DRIFTED;
     }
-    return is_done ||
-           tt_str_eq_c(tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason"),
-                       "RolledBack");
+    return is_done || was_rolled_back(stack);
 }
 
 /* Returns the Ready condition of a Stack whose current generation has failed. */
@@ -276,6 +280,11 @@ static bool put_history(const struct stack_pass *stack, struct tt_object *object
         (void)tt_json_remove_path(object->root, "status.failedGeneration"); /* may be absent */
         (void)tt_json_remove_path(object->root, "status.failure");
         return ok && put_ready_identity(stack, object);
+    }
+    /* A rollback that the previous release has finished did not mark the objects that it kept. */
+    if (has_rolled_back(stack) && !was_rolled_back(stack)) {
+        ok = ok && tt_json_set(object->doc, object->root, "status.rolledBackGeneration",
+                               yyjson_mut_sint(object->doc, stack->generation));
     }
     return ok &&
            tt_json_set(object->doc, object->root, "status.failedGeneration",

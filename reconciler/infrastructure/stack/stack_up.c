@@ -177,6 +177,12 @@ static bool is_up_to_date(const struct tt_inventory_entry *entry, unsigned flags
            tt_str_eq(entry->item->value.bytes, tt_buf_view(json));
 }
 
+/* Returns the flags that a row keeps while its object exists. */
+static unsigned lasting_flags(const struct stack_pass *stack)
+{
+    return TT_INVENTORY_ADOPTED | (stack->is_rollback ? TT_INVENTORY_KEPT : 0U);
+}
+
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. With `is_required`, the row must commit with
  * the object's write, so it uses the room that was checked for both. */
@@ -193,7 +199,7 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
         return r;
     }
     bool is_same = entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref);
-    unsigned before = is_same ? entry.flags & TT_INVENTORY_ADOPTED : 0;
+    unsigned before = is_same ? entry.flags & lasting_flags(stack) : 0;
     /* Already managed by this Stack. */
     if (!is_same && !(flags & (TT_INVENTORY_CREATED | TT_INVENTORY_ADOPTED))) {
         r = stack_check_capacity(stack, err);
@@ -360,6 +366,7 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
     }
     set_step(state, STACK_UPDATING, TT_STR(""));
     unsigned flags = change->is_adoption ? TT_INVENTORY_ADOPTED : 0;
+    flags |= change->is_kept ? TT_INVENTORY_KEPT : 0;
     if (stack->pass->write_count > writes) {
         flags |= tt_rollback_tracks(&stack->world, change) ? TT_INVENTORY_UPDATED : 0;
         r = mark_written(stack, change->resource, state, err);
@@ -531,34 +538,6 @@ static void mark_contested(const struct stack_pass *stack, struct stack_state *s
              stack_printf(stack, "repairs are backing off: %.*s", TT_STR_ARG(conflict)));
 }
 
-/* Reports whether the object is a Stack with an output that fails for its current spec. */
-static bool has_failed_output(const struct tt_stack_change *change)
-{
-    yyjson_val *root = change->stored;
-    return tt_kind_is_stack(change->resource->kind) &&
-           tt_json_get_i64(root, "status.observedGeneration", 0) ==
-               tt_json_get_i64(root, "metadata.generation", -1) &&
-           tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(tt_json_get(root, "status.conditions")),
-                                       "reason"),
-                       STACK_OUTPUT_FAILED);
-}
-
-/* Adds to the resource's state what its readiness does not show. */
-static void refine_state(struct stack_pass *stack, const struct tt_stack_change *change,
-                         struct stack_state *state)
-{
-    stack->keeps_arguments |= change->is_kept && tt_str_eq_c(state->ref.group, TT_MANAGED_GROUP);
-    state->has_failed_output = has_failed_output(change);
-    if (state->has_failed_output) {
-        state->step = STACK_FAILED;
-    } else if (change->is_kept && state->step == STACK_READY) {
-        state->message =
-            stack_printf(stack, "the rollback kept %s, because %s", change->why,
-                         change->resource->is_protected ? "the resource is protected"
-                                                        : "a replacement could delete data");
-    }
-}
-
 static int settle(struct stack_pass *stack, const struct tt_stack_change *change,
                   struct stack_state *state, struct tt_err *err)
 {
@@ -572,14 +551,13 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     if (r != TT_OK) {
         return r;
     }
-    refine_state(stack, change, state);
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
     if (state->step == STACK_READY &&
         conflict.len > 0) { /* the other writer may be backing off too */
         mark_contested(stack, state, conflict);
         is_ready = false;
     }
-    r = write_row(stack, resource, 0, err);
+    r = write_row(stack, resource, change->is_kept ? TT_INVENTORY_KEPT : 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
             is_ready && !change->is_kept && !is_planning(stack) && !resource->has_external_refs &&
@@ -775,18 +753,18 @@ int stack_apply_resource(struct stack_pass *stack, const struct tt_stack_resourc
 {
     struct stack_state *state = state_of(stack, resource);
     struct tt_stack_change change;
-    bool is_pending = false;
+    struct tt_str pending = TT_STR("");
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
     bool is_owned = change.item != NULL && tt_is_marked_by(change.stored, &stack->id);
     state->owned_size = is_owned ? change.item->value.bytes.len : 0;
     r = r ? r : stack_follow_decision(stack, &change, err);
-    r = r ? r : stack_plan_protected(stack, &change, &is_pending, err);
+    r = r ? r : stack_plan_protected(stack, &change, &pending, err);
     if (r != TT_OK || (r = resume_nested(stack, &change, state, err)) != TT_OK) {
         return r;
     }
     state->is_stale = change.kind != TT_STACK_UNCHANGED;
-    if (is_pending) {
-        set_step(state, STACK_WAITING, TT_STR("for the providers' plans"));
+    if (pending.len > 0) {
+        set_step(state, STACK_WAITING, pending);
         return sync_row(stack, &change, err);
     }
     return apply_change(stack, &change, may_repair, err);
