@@ -9,7 +9,6 @@
  * with several namespaces, an existing object in another namespace that has tenants is an
  * exception, because they can cause the rejection. The Stack reports that failure. */
 #include "model/stack/plan.h"
-#include "model/kinds/storage/stateful.h"
 
 #include "api/admission/plugins/infra/stack.h"
 #include "base/hash.h"
@@ -174,15 +173,6 @@ static bool may_delete(struct tt_str action, struct tt_str kind)
             tt_str_eq_c(kind, "GitRepository"));
 }
 
-/* Reports whether users expect replacements of the kind. A Terraform resource has to allow them,
- * and they are how an Execution runs again. */
-static bool expects_replacement(const struct tt_kind *kind)
-{
-    return kind != NULL && (tt_str_eq_c(kind->group, "terraform.tutti.dev") ||
-                            (tt_str_eq_c(kind->group, "workflow.tutti.dev") &&
-                             tt_str_eq_c(kind->plural, "executions")));
-}
-
 /* Reports whether a line that replaces an object concerns a stateful or preserved object. */
 static bool loses_data(const struct sync *sync, yyjson_mut_val *line)
 {
@@ -191,7 +181,7 @@ static bool loses_data(const struct sync *sync, yyjson_mut_val *line)
         tt_kinds_kind(sync->pass->kinds, tt_json_mut_get_text(line, "apiVersion"),
                       tt_json_mut_get_text(line, "kind"));
     struct tt_str name = tt_json_mut_get_text(line, "resource");
-    bool is_found = tt_object_is_stateful(kind, NULL) && !expects_replacement(kind);
+    bool is_found = tt_replacement_needs_approval(kind);
     for (size_t i = 0; !is_found && i < rendering->resource_count; i++) {
         const struct gitops_resource *resource = &rendering->resources[i];
         is_found = resource->is_preserved && tt_str_eq(resource->name, name);
@@ -268,8 +258,9 @@ static bool add_change(struct planner *planner, yyjson_mut_val *line, size_t act
     }
     rollout->action_counts[action]++;
     rollout->deletes |= actions[action].deletes || may_delete(texts[0], texts[1]);
-    if (!rollout->loses_data && tt_str_eq_c(texts[0], "replace")) {
-        rollout->loses_data = loses_data(planner->sync, line);
+    if (tt_str_eq_c(texts[0], "replace") && loses_data(planner->sync, line)) {
+        rollout->loses_data = true;
+        tt_replacements_add(&rollout->replacements, texts[1], texts[2], texts[3]);
     }
     rollout->loses_kept_data =
         rollout->loses_kept_data || loses_kept_data(planner, line, &actions[action]);

@@ -10,6 +10,7 @@
 #define RECONCILER_GITOPS_REPOSITORY_H
 
 #include "model/kinds/gitops/repository.h"
+#include "model/stack/policy/approval.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/digest/digest.h"
 #include "reconciler/gitops/fetches.h"
@@ -45,6 +46,7 @@ struct gitops_rollout {
     bool has_changes;                              /* a spec differs, and not only an author */
     bool deletes;                                  /* the plan may delete or replace an object */
     bool loses_data;                               /* it replaces a stateful or preserved object */
+    struct tt_replacements replacements;           /* those objects */
     bool loses_kept_data;                          /* it may delete data that a rollback has kept */
     struct tt_str summary;                         /* of the plan; empty before planning */
     yyjson_mut_val *changes;                       /* as in status.plan */

@@ -406,6 +406,19 @@ static bool put_metadata(const struct tt_object *stack, const char *path, const 
     return tt_json_put_str(stack->doc, tt_json_mut_get(stack->root, path), tt_str_c(key), value);
 }
 
+/* Records the approved replacements. A write that changes only the author has no Approval, and
+ * keeps the record. */
+static bool put_replacements(const struct sync *sync, const struct tt_object *stack)
+{
+    const struct gitops_rollout *rollout = sync->repository->rollout;
+    const char *record = tt_arena_printf(
+        sync->pass->arena, "%llu%s", (unsigned long long)tt_version_revision(sync->pass->version),
+        rollout->replacements.text);
+    return !rollout->has_changes ||
+           (record != NULL && put_metadata(stack, "metadata.annotations", TT_APPROVED_REPLACEMENTS,
+                                           tt_str_c(record)));
+}
+
 /* Gives `stack` the spec of `part` and the metadata of the commit. Returns false if the arena is
  * full. */
 static bool fill_stack(const struct sync *sync, size_t part, const struct tt_object *stack)
@@ -429,6 +442,7 @@ static bool fill_stack(const struct sync *sync, size_t part, const struct tt_obj
     }
     uint64_t time_ms = commit->time_s > 0 ? (uint64_t)commit->time_s * MS_PER_S : 0;
     return ok && tt_json_put(stack->doc, stack->root, TT_STR("spec"), spec) &&
+           put_replacements(sync, stack) &&
            put_metadata(stack, "metadata.labels", TT_GITOPS_LABEL, sync->view->ref.name) &&
            put_metadata(stack, annotations, "tutti.dev/commit", tt_str_c(commit->hash)) &&
            put_metadata(stack, annotations, "tutti.dev/commit-time",

@@ -381,6 +381,32 @@ class FaultTest(Base):
         self.decide(self.push({"s.json": None}, "AwaitingApproval"))
         self.wait("Synced")
 
+    def test_an_unplanned_replacement_requires_approval(self):
+        def files(source, size):
+            """Returns a Stack in which the size is unknown until the new `source` exists."""
+            gadget = self.gadget("g", size="${size(r0.metadata.uid) * 0 + %d}" % size)
+            return {"s.json": stack("s", config(source), gadget)}
+
+        def decide(status, decision):
+            self.assertEqual(self.get(f"{self.gadgets}/g")["size"], 1)
+            name = re.search(r"approve (replace-\S+)", status["message"])[1]
+            self.decide({"approval": name}, decision, codes=(403,))
+            self.decide({"approval": name}, decision, headers={"Impersonate-User": "ann"})
+
+        self.grant("ann", "admin")
+        self.start({"crd.json": self.define_gadgets()[0]}, approvers=["ann"])
+        self.push(files("a", 1))
+        self.push(files("b", 1))
+        decide(self.push(files("c", 2), "AwaitingApproval"), "Rejected")
+        self.wait("RolledBack")
+        decide(self.push(files("d", 2), "AwaitingApproval"), "Approved")
+        self.wait("Synced")
+        planned = self.push(files("d", 3), "AwaitingApproval")
+        self.decide(planned, headers={"Impersonate-User": "ann"})
+        self.wait("Synced")
+        self.assertEqual(self.get(f"{self.gadgets}/g")["size"], 3)
+        self.assertEqual(self.get(self.approvals)["items"], [])
+
     def test_a_replacement_does_not_delete_the_claims_of_a_statefulset(self):
         def files(size, policy):
             claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}

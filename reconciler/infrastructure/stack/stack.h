@@ -33,6 +33,7 @@ enum stack_step {
     STACK_DRIFTED, /* drift is only reported, or its repair is backing off */
     STACK_FAILED,
     STACK_DELETING,
+    STACK_UNAPPROVED, /* its replacement, or one in a nested Stack, waits for an Approval */
 };
 struct stack_state {
     struct tt_str name;       /* of the resource */
@@ -53,6 +54,7 @@ struct stack_state {
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
     bool is_interrupted;     /* not ready because of downtime, which causes no rollback */
     bool is_isolated;        /* its failure causes no rollback (stack_isolation.h) */
+    uint64_t approval_id;    /* of the Approval that it uses (stack_approval.h), or 0 */
     size_t owned_size;       /* of its stored object, if that was read and is the Stack's */
 };
 struct stack_pass {
@@ -91,6 +93,7 @@ struct stack_pass {
     size_t settled_count;    /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
     struct stack_replacements *replacements;
+    struct stack_source *source; /* stack_approval.c; NULL: not read yet */
     struct tt_map *placements; /* owned; by namespace (stack_readiness.c); NULL: not indexed yet */
     size_t placement_size;     /* of the parsed Placements */
     uint64_t placement_steps;  /* spent on matching them with objects */
@@ -172,8 +175,8 @@ uint64_t stack_since(const struct stack_pass *stack, const struct stack_state *s
 /* Reports whether the Stack's stored Ready condition has the reason TT_REASON_PAUSED: its identity
  * lacked a permission. This is unrelated to spec.suspend. */
 bool stack_was_paused(const struct stack_pass *stack);
-/* Reports whether the Stack's stored Ready condition has the reason PlanDenied or AwaitingApproval,
- * which a PlanPolicy causes. */
+/* Reports whether the Stack's stored Ready condition has the reason PlanDenied or AwaitingApproval
+ * because of a PlanPolicy. */
 bool stack_was_stopped_by_policy(const struct stack_pass *stack);
 /* Returns the Unix time in milliseconds at which the Stack's current generation was first
  * reconciled: status.observedSince, or the pass's time for a new generation. The time also restarts

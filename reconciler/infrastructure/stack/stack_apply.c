@@ -8,6 +8,7 @@
  *
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/repair.h"
+#include "reconciler/infrastructure/stack/stack_approval.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
@@ -197,6 +198,9 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err)
     }
     if (r == TT_OK) {
         r = repair_drift(stack, err);
+    }
+    if (r == TT_OK) {
+        r = stack_prune_approvals(stack, err);
     }
     if (r == TT_OK) {
         stack_advance_rechecks(stack);

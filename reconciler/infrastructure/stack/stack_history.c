@@ -212,7 +212,9 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
         bool may_be_transient =
             state->is_rejected && stack_active_ms(stack, state) < REJECTED_GRACE_MS;
         bool is_relevant = !(state->is_isolated || state->is_interrupted) || stack->failure.len > 0;
-        if (is_relevant && ((state->step == STACK_FAILED && !may_be_transient) || is_late)) {
+        bool blocks_rollback = state->step == STACK_UNAPPROVED && stack->failure.len > 0;
+        if (is_relevant &&
+            (blocks_rollback || (state->step == STACK_FAILED && !may_be_transient) || is_late)) {
             return state;
         }
     }

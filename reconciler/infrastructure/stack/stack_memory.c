@@ -225,7 +225,7 @@ void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable)
     }
     drop_state(cache, at);
     if (!is_cacheable || state->step == STACK_READY || state->is_deferred ||
-        state->owned_size < LARGE_OBJECT_SIZE) {
+        state->approval_id != 0 || state->owned_size < LARGE_OBJECT_SIZE) {
         return;
     }
     if (cache->states == NULL) {

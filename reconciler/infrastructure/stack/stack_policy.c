@@ -25,6 +25,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/cost/prices.h"
 #include "reconciler/engine/digest/digest.h"
+#include "reconciler/infrastructure/stack/stack_approval.h"
 #include "reconciler/infrastructure/stack/stack_blocked.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
@@ -547,23 +548,6 @@ static yyjson_mut_val *approval_spec(const struct gate *gate, const struct tt_pl
               : NULL;
 }
 
-static int create_approval(struct gate *gate, const struct tt_object_ref *ref, yyjson_mut_doc *doc,
-                           yyjson_mut_val *spec, struct tt_err *err)
-{
-    struct stack_pass *stack = gate->stack;
-    yyjson_mut_val *root = TT_JSON_BUILD(
-        doc,
-        "{metadata: {name: %, ownerReferences: [{apiVersion: %, kind: %, name: %, uid: %,"
-        " controller: true}]}, spec: %}",
-        TT_IN(ref->name), TT_IN(TT_STACK_VERSION), TT_IN("Stack"), TT_IN(stack->id.name),
-        TT_IN(tt_view_uid(&stack->view)), TT_IN(spec));
-    if (root == NULL) {
-        return TT_TOO_LARGE(err, "the Approval");
-    }
-    yyjson_mut_doc_set_root(doc, root);
-    return tt_pass_create(stack->pass, tt_pass_kind(stack->pass, ref), ref->ns, doc, err);
-}
-
 /* Stops the Stack unless the policy's Approval has been granted, and creates it if it is
  * missing. */
 static int require_approval(struct gate *gate, const struct tt_plan_policy *policy,
@@ -601,12 +585,13 @@ static int require_approval(struct gate *gate, const struct tt_plan_policy *poli
     }
     stop(gate, STACK_AWAITING_APPROVAL,
          stack_printf(stack,
-                      "PlanPolicy '%.*s' requires approval: %.*s; to approve, run: tuttictl "
+                      STACK_POLICY_PREFIX
+                      "'%.*s' requires approval: %.*s; to approve, run: tuttictl "
                       "workflow approve %.*s -n %.*s",
                       TT_STR_ARG(name), TT_STR_ARG(policy->violation), TT_STR_ARG(ref.name),
                       TT_STR_ARG(ref.ns)));
     if (approval.item == NULL) {
-        return create_approval(gate, &ref, doc, spec, err);
+        return stack_create_approval(stack, &ref, doc, spec, err);
     }
     tt_pass_requeue_after(stack->pass, is_genuine ? 0 : TT_PAUSED_POLL_MS);
     return is_genuine ? TT_OK : tt_pass_remove(stack->pass, &approval, err);

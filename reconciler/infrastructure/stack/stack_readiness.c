@@ -16,6 +16,7 @@
 #include "model/object/selector.h"
 #include "model/stack/provider/plan.h"
 #include "reconciler/engine/time/downtime.h"
+#include "reconciler/infrastructure/stack/stack_approval.h"
 
 enum {
     STEPS_MAX = 1 << 27, /* in string comparisons; about a second */
@@ -292,6 +293,9 @@ static void refine_state(struct stack_pass *stack, const struct tt_stack_change 
     state->has_failed_output = has_failed_output(change);
     if (state->has_failed_output) {
         state->step = STACK_FAILED;
+    } else if (state->step == STACK_PROGRESSING && tt_kind_is_stack(change->resource->kind) &&
+               stack_has_unapproved(change->stored)) {
+        state->step = STACK_UNAPPROVED;
     } else if (change->is_kept && state->step == STACK_READY) {
         state->message =
             stack_printf(stack, "the rollback kept %s, because %s", change->why,

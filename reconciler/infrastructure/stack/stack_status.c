@@ -4,6 +4,7 @@
 #include "base/elide.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/time/downtime.h"
+#include "reconciler/infrastructure/stack/stack_approval.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_deadline.h"
 
@@ -14,7 +15,7 @@ const char *const stack_step_names[] = {
     [STACK_UPDATING] = "Updating",       [STACK_REPLACING] = "Replacing",
     [STACK_PROGRESSING] = "Progressing", [STACK_READY] = "Ready",
     [STACK_DRIFTED] = "Drifted",         [STACK_FAILED] = "Failed",
-    [STACK_DELETING] = "Deleting",
+    [STACK_DELETING] = "Deleting",       [STACK_UNAPPROVED] = STACK_AWAITING_APPROVAL,
 };
 
 yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name)
@@ -71,7 +72,9 @@ bool stack_was_paused(const struct stack_pass *stack)
 bool stack_was_stopped_by_policy(const struct stack_pass *stack)
 {
     struct tt_str reason = tt_json_get_str(tt_view_condition(&stack->view, "Ready"), "reason");
-    return tt_str_eq_c(reason, STACK_PLAN_DENIED) || tt_str_eq_c(reason, STACK_AWAITING_APPROVAL);
+    return tt_str_eq_c(reason, STACK_PLAN_DENIED) ||
+           (tt_str_eq_c(reason, STACK_AWAITING_APPROVAL) &&
+            !stack_has_unapproved(stack->view.root));
 }
 
 uint64_t stack_start_time(const struct stack_pass *stack)
@@ -207,9 +210,9 @@ static struct tt_condition summary(const struct stack_pass *stack)
         return rollback_summary(stack);
     }
     const struct stack_state *first = NULL;
-    static const enum stack_step by_severity[] = {STACK_FAILED,      STACK_DELETING, STACK_DRIFTED,
-                                                  STACK_REPLACING,   STACK_CREATING, STACK_UPDATING,
-                                                  STACK_PROGRESSING, STACK_WAITING};
+    static const enum stack_step by_severity[] = {STACK_FAILED,   STACK_UNAPPROVED,  STACK_DELETING,
+                                                  STACK_DRIFTED,  STACK_REPLACING,   STACK_CREATING,
+                                                  STACK_UPDATING, STACK_PROGRESSING, STACK_WAITING};
     for (size_t w = 0; first == NULL && w < sizeof by_severity / sizeof by_severity[0]; w++) {
         for (size_t i = 0; first == NULL && i < stack->state_count; i++) {
             first = stack->states[i].step == by_severity[w] ? &stack->states[i] : NULL;

@@ -10,6 +10,7 @@
 #include "model/stack/policy/rollback.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
+#include "reconciler/infrastructure/stack/stack_approval.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -647,7 +648,12 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
         set_step(state, STACK_REPLACING, TT_STR("its dependents are being deleted"));
         return sync_row(stack, change, err);
     }
-    return act(stack, change, state, err);
+    bool is_allowed = false;
+    int r = stack_check_replacement(stack, change, &is_allowed, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return is_allowed ? act(stack, change, state, err) : sync_row(stack, change, err);
 }
 
 /* Reports whether repairing the drift would delete data, which no user has requested (ADR 0614). */
