@@ -398,7 +398,7 @@ class FaultTest(Base):
         self.push(files("a", 1))
         self.push(files("b", 1))
         decide(self.push(files("c", 2), "AwaitingApproval"), "Rejected")
-        self.wait("RolledBack")
+        wait_for("the rollback", lambda: "RolledBack" in str(self.get(f"{self.stacks}/s")))
         decide(self.push(files("d", 2), "AwaitingApproval"), "Approved")
         self.wait("Synced")
         planned = self.push(files("d", 3), "AwaitingApproval")

@@ -207,7 +207,8 @@ class Imports(ProvidersTest):
         invalid = config_map("invalid", dependsOn=["sql"])
         invalid["object"]["metadata"]["labels"] = {"a": "${new.metadata.uid}!"}
         push("Synced", replaceable("sql", "1"))
-        push("RolledBack", replaceable("sql", "upgraded"), config_map("new"), invalid)
+        push("Progressing", replaceable("sql", "upgraded"), config_map("new"), invalid)
+        self.wait("/apis/infra.tutti.dev/v1/namespaces/default/stacks/revert", "RolledBack")
         push("a rollback has kept", replaceable("sql", "1"))
         push("Synced", replaceable("sql", "upgraded", ratio=2))
         self.assertEqual(self.read("sql.made"), "made\n")
