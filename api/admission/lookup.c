@@ -1,8 +1,8 @@
 /* Reads the other stored objects that an admission decision depends on. */
 #include "api/admission/context.h"
 
+#include "api/admission/count.h"
 #include "base/share.h"
-#include "model/object/count.h"
 #include "model/object/renames.h"
 
 int admission_each(const struct tt_admission *admission, const struct tt_object_ref *prefix,

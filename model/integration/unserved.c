@@ -4,7 +4,6 @@
 #include "lib/aws/task.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/kinds/workflow/workflow.h"
-#include "model/object/count.h"
 
 enum {
     NAME_SIZE_MAX = 200, /* of a resource or a state in a message */
@@ -32,12 +31,18 @@ static bool exists(const struct tt_task_scope *scope, const char *plural, struct
     const struct tt_object_ref ref = {TT_STR("workflow.tutti.dev"), tt_str_c(plural), scope->ns,
                                       name};
     TT_AUTO_BUF struct tt_buf key;
+    TT_AUTO_BUF struct tt_buf end;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX);
     if (name.len > 0) {
         return tt_key_object(&key, &ref, NULL) == TT_OK &&
                tt_version_get(scope->version, tt_buf_view(&key)) != NULL;
     }
-    return tt_object_count(scope->version, &ref) > 0;
+    if (tt_key_list_prefix(&key, &ref, NULL) != TT_OK) {
+        return false;
+    }
+    tt_key_prefix_end(tt_buf_view(&key), &end);
+    return tt_version_count_range(scope->version, tt_buf_view(&key), tt_buf_view(&end)) > 0;
 }
 
 static struct tt_unserved because(const char *reason, const char *message)

@@ -14,10 +14,10 @@
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
+#include "api/admission/count.h"
 #include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
-#include "model/object/count.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/pass_capacity.h"

@@ -13,7 +13,8 @@
  * a rollback that the object was updated. */
 bool tt_rollback_tracks(const struct tt_stack_world *world, const struct tt_stack_change *change);
 /* Reports whether a rollback must not replace the object: it is stateful or retained, and the
- * failed update changed it in place or gave it an existing volume. An object that a finished rollback has reverted can be replaced again. */
+ * failed update changed it in place or gave it an existing volume. An object that a finished
+ * rollback has reverted can be replaced again. */
 bool tt_rollback_keeps(const struct tt_stack_world *world, const struct tt_stack_change *change);
 /* Reports whether deleting the object `ref` would delete a claim or a volume that predates the
  * failed update. */

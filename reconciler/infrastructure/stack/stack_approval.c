@@ -1,5 +1,6 @@
 /* Each replacement has its own Approval, named "replace-STACK-ID". STACK is a hash of the Stack's
- * UID. ID is a hash of the Approval's spec, which names the object's UID and the Stack's generation.
+ * UID. ID is a hash of the Approval's spec, which names the object's UID and the Stack's
+ * generation.
  *
  * Failure: a rejection fails the resource. An Approval with another spec is requested again. */
 #include "reconciler/infrastructure/stack/stack_approval.h"

@@ -14,8 +14,8 @@
  * remain: their former dependencies, and the objects in their namespaces. */
 #include <stdlib.h>
 
+#include "api/admission/count.h"
 #include "base/digraph.h"
-#include "model/object/count.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"
 #include "model/stack/policy/rollback.h"

@@ -7,10 +7,10 @@
  * part of them in any case, because its tenant can enlarge its Placements. */
 #include "reconciler/infrastructure/stack/stack_readiness.h"
 
+#include "api/admission/count.h"
 #include "base/intmath.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
-#include "model/object/count.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
 #include "model/object/selector.h"

@@ -706,15 +706,22 @@ void stack_inherit_teardown(const struct stack_pass *stack,
     }
 }
 
+/* Reports whether the change is an update that the provider can plan with its final values. */
+static bool is_final_update(const struct stack_pass *stack, const struct tt_stack_change *change)
+{
+    return stack->replacements != NULL && !stack->replacements->is_planning &&
+           change->kind == TT_STACK_UPDATE && !change->is_drift && change->unknown_count == 0 &&
+           is_plannable(change) &&
+           stack->states[change->resource - stack->graph.resources].blocker.len == 0;
+}
+
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
                          struct tt_str *ret_pending, struct tt_err *err)
 {
     const struct tt_stack_resource *resource = change->resource;
     yyjson_val *response = NULL;
     *ret_pending = TT_STR("");
-    if (stack->replacements == NULL || stack->replacements->is_planning ||
-        change->kind != TT_STACK_UPDATE || change->is_drift || change->unknown_count > 0 ||
-        !is_plannable(change) || stack->states[resource - stack->graph.resources].blocker.len > 0 ||
+    if (!is_final_update(stack, change) ||
         !(resource->is_protected || tt_rollback_keeps(&stack->world, change))) {
         return TT_OK;
     }

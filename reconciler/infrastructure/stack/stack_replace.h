@@ -60,9 +60,10 @@ bool stack_may_reuse(const struct stack_pass *stack, const struct tt_stack_resou
 int stack_prune_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 /* Asks the provider to plan the update of a protected managed resource with its final values. If
  * they require a replacement, refines `change` (tt_stack_change_refine) so that they are not
- * written, because a rollback may be unable to undo them. Sets *ret_pending to a message until the provider
- * responds. Does nothing for drift, while values are unknown or a dependency is not ready, or if
- * stack->replacements is NULL or still planning. Also covers objects that a rollback keeps, which also wait while the plan fails. */
+ * written, because a rollback may be unable to undo them. Sets *ret_pending to a message until the
+ * provider responds. Does nothing for drift, while values are unknown or a dependency is not ready,
+ * or if stack->replacements is NULL or still planning. Also covers objects that a rollback keeps,
+ * which remain pending while the plan fails. */
 int stack_plan_protected(struct stack_pass *stack, struct tt_stack_change *change,
                          struct tt_str *ret_pending, struct tt_err *err) TT_MUST_USE;
 

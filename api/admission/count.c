@@ -1,4 +1,4 @@
-#include "model/object/count.h"
+#include "api/admission/count.h"
 
 uint64_t tt_object_count(const struct tt_version *version, const struct tt_object_ref *list)
 {

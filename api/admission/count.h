@@ -3,8 +3,8 @@
  * Ownership: arguments are borrowed.
  * Thread: any.
  * Errors: none. */
-#ifndef MODEL_OBJECT_COUNT_H
-#define MODEL_OBJECT_COUNT_H
+#ifndef API_ADMISSION_COUNT_H
+#define API_ADMISSION_COUNT_H
 
 #include "model/object/keys.h"
 #include "store/version.h"
