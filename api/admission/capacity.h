@@ -8,6 +8,7 @@
 #ifndef API_ADMISSION_CAPACITY_H
 #define API_ADMISSION_CAPACITY_H
 
+#include "model/object/keys.h"
 #include "model/object/object.h"
 #include "store/txn.h"
 #include "store/usage.h"
@@ -80,5 +81,8 @@ int tt_capacity_check_pod(const struct tt_version *version, struct tt_str key, s
  * and that of the stored object. Uses the version, the sealer and the arena of `writer`. */
 int tt_capacity_check_object(const struct tt_admission *writer, struct tt_str key,
                              struct tt_str text, struct tt_err *err) TT_MUST_USE;
+/* Returns the number of objects of list->resource in list->ns, or in all namespaces if that is
+ * empty. Returns 0 if `list` has no valid key, because no such object can be stored. */
+uint64_t tt_object_count(const struct tt_version *version, const struct tt_object_ref *list);
 
 #endif

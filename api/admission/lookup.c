@@ -1,7 +1,7 @@
 /* Reads the other stored objects that an admission decision depends on. */
 #include "api/admission/context.h"
 
-#include "api/admission/count.h"
+#include "api/admission/capacity.h"
 #include "base/share.h"
 #include "model/object/renames.h"
 

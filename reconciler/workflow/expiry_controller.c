@@ -14,7 +14,7 @@
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
-#include "api/admission/count.h"
+#include "api/admission/capacity.h"
 #include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"

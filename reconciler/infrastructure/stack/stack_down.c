@@ -14,7 +14,7 @@
  * remain: their former dependencies, and the objects in their namespaces. */
 #include <stdlib.h>
 
-#include "api/admission/count.h"
+#include "api/admission/capacity.h"
 #include "base/digraph.h"
 #include "model/object/ready.h"
 #include "model/stack/expired.h"

@@ -7,7 +7,7 @@
  * part of them in any case, because its tenant can enlarge its Placements. */
 #include "reconciler/infrastructure/stack/stack_readiness.h"
 
-#include "api/admission/count.h"
+#include "api/admission/capacity.h"
 #include "base/intmath.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
