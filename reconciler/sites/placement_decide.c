@@ -453,6 +453,9 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
     if (r != TT_OK) {
         return r;
     }
+    if (strcmp(decider->type, "jobs") == 0) { /* an override may have restored the TTL */
+        (void)tt_json_remove_path(binding.object, "spec.ttlSecondsAfterFinished");
+    }
     return strcmp(decider->type, "stacks") == 0 &&
                    yyjson_is_true(tt_json_get(decider->placement, "spec.expandStacks"))
                ? bind_expanded(decider, &binding)

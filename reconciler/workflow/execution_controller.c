@@ -16,6 +16,7 @@
 #include "base/intmath.h"
 #include "lib/json/build.h"
 #include "model/execution/map_runs.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
 #include "model/object/storable.h"
 #include "reconciler/engine/observer.h"
@@ -528,7 +529,7 @@ int step_expire(struct execution_step *step, struct tt_err *err)
 }
 
 /* Cleans up a finished execution: first its remaining Tasks, then the object when its TTL
- * has expired by earliest_ms. */
+ * has expired by earliest_ms. Only the hub deletes a placed execution. */
 static int clean_up(struct execution_step *step, uint64_t earliest_ms, struct tt_err *err)
 {
     struct tt_str tasks;
@@ -542,7 +543,8 @@ static int clean_up(struct execution_step *step, uint64_t earliest_ms, struct tt
         step->now.status = TT_ASL_ABORTED; /* only its Tasks remain */
         return r;
     }
-    if (ttl_s < 0 || !tt_time_parse(tt_view_str(&step->view, "status.completionTime"), &end_ms)) {
+    if (ttl_s < 0 || tt_is_placed(step->view.root) ||
+        !tt_time_parse(tt_view_str(&step->view, "status.completionTime"), &end_ms)) {
         return TT_OK;
     }
     uint64_t due_ms = end_ms + (uint64_t)ttl_s * 1000;

@@ -10,7 +10,8 @@
  * in the namespaces above an equal share, or when the store is filling. The executions closest to
  * expiry are deleted first. Those that have just finished are exempt, because a client may be about
  * to read them; they wait in a separate heap. Finished executions therefore use bounded memory.
- * A protected execution returns to that heap whenever it is due.
+ * A protected execution returns to that heap whenever it is due. One that a hub has placed is never
+ * queued, because the site agent would create it again (ADR 0725).
  *
  * An entry whose object has changed is dropped, because the newer item was observed too. Stale
  * entries pin memory that the store has released, so they are purged early when there are many. */
@@ -18,6 +19,7 @@
 #include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "model/kinds/site/placed.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -410,7 +412,7 @@ static void expiry_observe(struct tt_controller *self, const struct tt_change *c
     /* Only the spec can request deletion. */
     if (!tt_observe_view(observer, change->item, &view) || !step_is_idle(&view, &due.wall_ms) ||
         due.wall_ms == 0 || !tt_time_parse(tt_view_str(&view, "status.completionTime"), &end_ms) ||
-        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0) {
+        tt_view_i64(&view, "spec.ttlSecondsAfterFinished", -1) < 0 || tt_is_placed(view.root)) {
         return;
     }
     /* The first pass may be later than a clock step. */

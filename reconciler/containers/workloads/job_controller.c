@@ -8,6 +8,7 @@
  * together. A pod that is deleted before it is counted runs again. An annotation is used instead of
  * a finalizer so that deleting a pod never waits for its Job. */
 #include "lib/json/build.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
@@ -557,7 +558,7 @@ static int write_status(struct job_pass *rec, struct tt_err *err)
 /* ---- the pass ---- */
 
 /* Deletes a finished Job after spec.ttlSecondsAfterFinished. The garbage collector deletes its
- * pods. */
+ * pods. A placed Job stays, because the site agent would create it again. */
 static int expire_job(struct job_pass *rec, struct tt_err *err)
 {
     uint64_t ended_ms = 0;
@@ -566,7 +567,7 @@ static int expire_job(struct job_pass *rec, struct tt_err *err)
     (void)(tt_view_condition_true(&rec->job, "Complete", &ended_ms) ||
            tt_view_condition_true(&rec->job, "Failed", &ended_ms));
     /* Without a lastTransitionTime, the start of the TTL is unknown. */
-    if (seconds < 0 || ended_ms == 0) {
+    if (seconds < 0 || ended_ms == 0 || tt_is_placed(rec->job.root)) {
         return TT_OK;
     }
     uint64_t due_ms = ended_ms + (uint64_t)seconds * 1000u;

@@ -293,10 +293,35 @@ static void a_pass_does_not_read_a_large_inventory_repeatedly(void **state)
     }
 }
 
+static void drop_annotations(struct tt_object *execution)
+{
+    assert_true(tt_json_remove_path(execution->root, "metadata.annotations"));
+}
+
+static void placed_execution_expires_only_when_the_site_owns_it(void **state)
+{
+    struct world *world = *state;
+    run(world, quick, "\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60");
+    world_create(world, GROUP "/v1", "Execution", "shop",
+                 "{\"metadata\":{\"name\":\"p\",\"annotations\":{\"site.tutti.dev/hub\":\"h\"}},"
+                 "\"spec\":{\"stateMachine\":\"m\",\"ttlSecondsAfterFinished\":60}}");
+    world_settle(world);
+    world->now_ms += 61000;
+    assert_true(tt_key_queue_add(world->queues[0], TT_STR("shop/p"), world->now_ms));
+    world_settle(world);
+    assert_deleted(world);
+    assert_int_equal(rows(world, "histories"), 1);
+    world_edit(world, world_ref(GROUP, "executions", "shop", "p"), drop_annotations);
+    world_settle(world);
+    assert_int_equal(rows(world, "histories"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
         cmocka_unit_test_setup_teardown(brief_clock_step_deletes_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(placed_execution_expires_only_when_the_site_owns_it, setup,
+                                        teardown),
         cmocka_unit_test(the_limit_follows_the_memory),
         cmocka_unit_test_setup_teardown(executions_with_many_values_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pass_does_not_read_a_large_inventory_repeatedly, setup,

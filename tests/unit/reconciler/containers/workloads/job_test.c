@@ -490,6 +490,22 @@ static void job_without_a_finish_time_does_not_expire(void **state)
     assert_true(job_is(world, "Complete", "CompletionsReached"));
 }
 
+static void mark_as_placed(struct tt_object *job)
+{
+    assert_int_equal(tt_object_annotate(job, TT_STR("site.tutti.dev/hub"), TT_STR("h"), NULL),
+                     TT_OK);
+}
+
+static void placed_job_does_not_expire(void **state)
+{
+    struct world *world = *state;
+    add_job(world, "\"completions\":0,\"ttlSecondsAfterFinished\":60,");
+    world_edit(world, world_ref("batch", "jobs", NS, "work"), mark_as_placed);
+    world->now_ms += 61000;
+    world_settle(world);
+    assert_true(job_is(world, "Complete", "CompletionsReached"));
+}
+
 static void pod_is_counted_when_its_successor_fills_the_pass(void **state)
 {
     struct world *world = *state;
@@ -544,6 +560,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test(index_sets_round_trip),
         cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
+        cmocka_unit_test_setup_teardown(placed_job_does_not_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_failure_policy_is_limited, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
