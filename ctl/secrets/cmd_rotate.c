@@ -33,8 +33,13 @@ static bool check_claim(void *ctx, yyjson_val *claim)
     rotation->is_complete = requested.len > 0 && tt_condition_is_true(claim, "Rotated") &&
                             tt_str_eq(requested, tt_json_get_str(claim, "status.rotation"));
     blocker = blocker != NULL ? blocker : tt_condition_with_status(claim, "Ready", "False");
+    if (rotation->is_complete) {
+        yyjson_val *rotated = tt_condition_find(claim, "Rotated");
+        blocker =
+            tt_str_eq_c(tt_json_get_str(rotated, "reason"), "RetainedForSites") ? rotated : NULL;
+    }
     struct tt_str step = tt_json_get_str(blocker, "message");
-    if (!rotation->is_complete && step.len > 0 && !tt_str_eq_c(step, rotation->step)) {
+    if (step.len > 0 && !tt_str_eq_c(step, rotation->step)) {
         (void)tt_elide(step, rotation->step, sizeof rotation->step);
         ctl_print("%s: %s\n", rotation->claim->label.ptr, rotation->step);
         (void)fflush(stdout);
@@ -112,7 +117,8 @@ const struct ctl_command ctl_rotate_commands[] = {
         .usage = "credentialclaim/NAME… [OPTIONS]",
         .summary = "Replace a dynamic secret and restart its consumers.",
         .help = "Waits until the consumers are ready and the previous credential is revoked.\n"
-                "Exits with code 7 if that times out.\n\n"
+                "Exits with code 7 if that times out. If a Placement delivers the Secret,\n"
+                "the previous credential stays valid until it expires.\n\n"
                 "Examples:\n"
                 "  tuttictl rotate credentialclaim/db -n shop",
         .options = options,

@@ -5,26 +5,34 @@
  *     ──▶ restart the workloads ──▶ wait until they are ready and no older pod runs
  *     ──▶ clear status.restarting ──▶ delete the other leases
  *
- * Until the last step, previous leases keep renewing themselves. */
+ * Until the last step, previous leases keep renewing themselves. The hub cannot observe the pods of
+ * sites, so that step leaves the leases of a delivered Secret to expire (ADR 0724). */
+#include "base/intmath.h"
 #include "lib/json/build.h"
+#include "model/kinds/site/placed.h"
 #include "model/object/ready.h"
+#include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/secrets/consumers.h"
 #include "reconciler/secrets/credentials.h"
 
 #define ROTATE TT_SECRETS_GROUP "/rotate" /* a new value requests a rotation */
-enum { POLL_MS = 500, BLOCKED_POLL_MS = 5000, WATCH_DELAY_MS = 100 };
+enum { POLL_MS = 500, BLOCKED_POLL_MS = 5000, RETAINED_POLL_MS = 30000, WATCH_DELAY_MS = 100 };
 
 struct claim_pass {
-    struct tt_pass *pass; /* borrowed */
+    struct tt_controller *controller; /* borrowed */
+    struct tt_pass *pass;             /* borrowed */
     struct tt_view view, secret;
-    struct tt_object object; /* mutable copy */
-    struct tt_view newest;   /* the newest lease; item NULL: none */
-    struct tt_view current;  /* the lease in status.leaseName; item NULL: none */
-    uint64_t revision;       /* pods created before it may use a previous credential */
-    const char *awaited;     /* the first consumer that is not healthy yet; NULL: none */
-    bool is_revoking;        /* a previous lease still exists */
-    bool is_postdated;       /* the newest lease was issued while the clock was ahead */
+    struct tt_object object;    /* mutable copy */
+    struct tt_view newest;      /* the newest lease; item NULL: none */
+    struct tt_view current;     /* the lease in status.leaseName; item NULL: none */
+    uint64_t revision;          /* pods created before it may use a previous credential */
+    const char *awaited;        /* the first consumer that is not healthy yet; NULL: none */
+    size_t lease_count;         /* of leases that are not being deleted */
+    uint64_t retained_until_ms; /* the end of the last lease that is kept for sites; 0: none */
+    bool is_delivered;          /* a Placement delivers the Secret to a site */
+    bool is_revoking;           /* a previous lease is being deleted */
+    bool is_postdated;          /* the newest lease was issued while the clock was ahead */
 };
 
 static int get(struct claim_pass *rec, const char *group, const char *plural, struct tt_str name,
@@ -60,8 +68,8 @@ static int report_failure(struct claim_pass *rec, const char *reason, struct tt_
 
 static bool set_rotated(struct claim_pass *rec, const char *reason, struct tt_str message)
 {
-    const struct tt_condition rotated = {
-        "Rotated", strcmp(reason, "Complete") == 0 ? "True" : "False", reason, message};
+    bool is_done = strcmp(reason, "Complete") == 0 || strcmp(reason, "RetainedForSites") == 0;
+    const struct tt_condition rotated = {"Rotated", is_done ? "True" : "False", reason, message};
     return tt_object_set_condition(&rec->object, &rotated, rec->pass->now_ms, false);
 }
 
@@ -106,6 +114,7 @@ static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err
     if (!is_live_lease(rec, lease)) {
         return TT_OK;
     }
+    rec->lease_count++;
     if (tt_str_eq(lease->ref.name, tt_view_str(&rec->view, "status.leaseName"))) {
         r = tt_pass_view(rec->pass, lease->item, &rec->current, err);
     }
@@ -122,8 +131,53 @@ static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_
     if (!credential_is_owned(lease, &rec->view) || lease->item == rec->current.item) {
         return TT_OK;
     }
+    uint64_t end_ms = credential_time_ms(lease, "status.maxExpireTime");
+    if (rec->is_delivered && end_ms > rec->pass->now_ms && !tt_view_is_deleting(lease) &&
+        !credential_is_postdated(rec->controller, rec->pass, lease)) {
+        rec->retained_until_ms = tt_u64_max(rec->retained_until_ms, end_ms);
+        tt_pass_requeue_after(rec->pass, RETAINED_POLL_MS); /* Deliveries are not watched */
+        return TT_OK;
+    }
     rec->is_revoking = true;
     return tt_view_is_deleting(lease) ? TT_OK : tt_pass_delete(rec->pass, lease, -1, err);
+}
+
+/* Ends the scan if the site has a Delivery of the Secret. A withdrawn Delivery exists until the
+ * site confirms the removal. */
+static int find_delivery(void *ctx, const struct tt_view *site, struct tt_err *err)
+{
+    struct claim_pass *rec = ctx;
+    char name[TT_PLACED_NAME_SIZE];
+    struct tt_view delivery;
+    TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site->ref.name));
+    tt_delivery_name(rec->view.ref.ns, "secrets", secret_name(rec), name);
+    const struct tt_object_ref ref = {site->ref.group, TT_STR("deliveries"), tt_str_c(ns),
+                                      tt_str_c(name)};
+    int r = tt_pass_get(rec->pass, &ref, &delivery, err);
+    rec->is_delivered = r == TT_OK && delivery.item != NULL;
+    return rec->is_delivered ? TT_EBUSY : r;
+}
+
+/* Deletes the leases other than rec->current, except those that a site may still use. */
+static int revoke_other_leases(struct claim_pass *rec, struct tt_err *err)
+{
+    const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
+                                        TT_STR("")};
+    bool has_others = rec->lease_count > (rec->current.item != NULL ? 1u : 0u);
+    int r = has_others ? tt_pass_each(rec->pass, &sites, find_delivery, rec, err) : TT_OK;
+    return r == TT_OK || rec->is_delivered ? each_lease(rec, delete_other_lease, err) : r;
+}
+
+/* Returns the condition message for the leases that are kept for sites. */
+static struct tt_str retention_message(const struct claim_pass *rec)
+{
+    char until[TT_TIME_TEXT_SIZE];
+    (void)tt_time_format(rec->retained_until_ms, until); /* the length is not needed */
+    return tt_str_c(tt_arena_printf(
+        rec->pass->arena,
+        "previous credentials stay valid until %s at the latest, because sites may still use them; "
+        "delete their leases to revoke them earlier",
+        until));
 }
 
 static struct tt_str rotation_of(const struct tt_view *view)
@@ -298,6 +352,19 @@ static int find_old_pods(struct claim_pass *rec, struct tt_err *err)
     return rec->awaited == NULL ? tt_pass_search(rec->pass, &search, err) : TT_OK;
 }
 
+static bool set_progress(struct claim_pass *rec)
+{
+    if (rec->awaited != NULL) {
+        return set_rotated(rec, "WaitingForConsumers", tt_str_c(rec->awaited));
+    }
+    if (rec->is_revoking) {
+        return set_rotated(rec, "Revoking", TT_STR("revoking the previous leases"));
+    }
+    return rec->retained_until_ms > 0
+               ? set_rotated(rec, "RetainedForSites", retention_message(rec))
+               : set_rotated(rec, "Complete", TT_STR("all consumers use the current credential"));
+}
+
 /* Restarts the consumers if necessary, and deletes the previous leases once they are healthy. */
 static int complete_rotation(struct claim_pass *rec, struct tt_err *err)
 {
@@ -315,18 +382,13 @@ static int complete_rotation(struct claim_pass *rec, struct tt_err *err)
         tt_pass_requeue_after(rec->pass, POLL_MS);
     } else {
         (void)tt_json_remove_path(object->root, "status.restarting"); /* may be absent */
-        if ((r = each_lease(rec, delete_other_lease, err)) != TT_OK) {
+        if ((r = revoke_other_leases(rec, err)) != TT_OK) {
             return r;
         }
     }
     return tt_json_set(object->doc, object->root, "status.secretRevision",
                        yyjson_mut_uint(object->doc, rec->revision)) &&
-                   (rec->awaited != NULL
-                        ? set_rotated(rec, "WaitingForConsumers", tt_str_c(rec->awaited))
-                    : rec->is_revoking
-                        ? set_rotated(rec, "Revoking", TT_STR("revoking the previous leases"))
-                        : set_rotated(rec, "Complete",
-                                      TT_STR("all consumers use the current credential")))
+                   set_progress(rec)
                ? TT_OK
                : TT_TOO_LARGE(err, "the claim status");
 }
@@ -356,7 +418,7 @@ static int find_consumer_end(struct claim_pass *rec, bool *ret_has_ended, struct
  * claim is Ready, so that a Stack can go on to create the consumer. */
 static int release(struct claim_pass *rec, struct tt_err *err)
 {
-    const struct tt_condition ready = {
+    struct tt_condition ready = {
         "Ready", "True", "NoConsumer",
         TT_STR("no credential is needed, because the consumer does not exist or has finished")};
     rec->revision = UINT64_MAX;
@@ -366,7 +428,10 @@ static int release(struct claim_pass *rec, struct tt_err *err)
         tt_pass_requeue_after(rec->pass, POLL_MS);
         return r;
     }
-    r = each_lease(rec, delete_other_lease, err);
+    r = revoke_other_leases(rec, err);
+    if (rec->retained_until_ms > 0) {
+        ready.message = retention_message(rec);
+    }
     if (r == TT_OK && credential_is_owned(&rec->secret, &rec->view)) {
         r = tt_pass_delete(rec->pass, &rec->secret, -1, err);
     }
@@ -435,7 +500,7 @@ static int sync_claim(struct claim_pass *rec, struct tt_err *err)
 static int reconcile_claim(struct tt_controller *self, struct tt_pass *pass,
                            const struct tt_view *view, struct tt_err *err)
 {
-    struct claim_pass rec = {.pass = pass, .view = *view};
+    struct claim_pass rec = {.controller = self, .pass = pass, .view = *view};
     struct tt_view source;
     struct tt_str message;
     bool has_ended;
