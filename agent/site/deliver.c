@@ -1,7 +1,8 @@
 /* Each Delivery has a task. Tasks run concurrently, but each has at most one run at a time. A task
  * is due immediately when its Delivery has a new generation, shortly after its local object
  * changes, RESYNC_MS after a successful run, and sooner after a failed one or while the object is
- * not ready.
+ * not ready. In each namespace, changed Secrets and ConfigMaps are applied before other changes, so
+ * that restarted pods read the new data.
  *
  * The informer caches the Deliveries, so reconciliation continues while the hub is unreachable. A
  * task is removed with its Delivery, without touching the local object. */
@@ -24,6 +25,7 @@ enum {
     RETRY_MS = 2000,
     REJECTED_MS = 30000,
     PROGRESSING_MS = 30000, /* in case the object is not watched */
+    CONFIG_WAIT_MS = 10000, /* how long a change waits for Secrets and ConfigMaps at most */
     WATCHES_MAX = 256,
     ORPHANS_MAX = 1000, /* per watch */
     ORPHANS_NAMED_MAX = 3,
@@ -43,13 +45,16 @@ struct task {
     uint64_t uid_hash;               /* detects a recreated Delivery */
     uint64_t due_ms;                 /* monotonic time of the next run */
     uint64_t began_ms;               /* monotonic start of the last run; 0 = none */
+    uint64_t changed_ms;             /* monotonic time at which is_urgent was set */
     struct tt_buf live;              /* owned; see deliver_order.live */
     uint64_t reported;               /* see deliver_order.reported */
     struct tt_contention contention; /* see deliver_order.contention */
+    bool is_config;                  /* it delivers a Secret or ConfigMap */
     bool is_running;
-    bool is_dirty;   /* something changed since the run started */
-    bool is_urgent;  /* the desired state changed */
-    bool is_deleted; /* Delivery deleted; freed when the run ends */
+    bool is_updating; /* the current run applies a new desired state */
+    bool is_dirty;    /* something changed since the run started */
+    bool is_urgent;   /* the desired state changed */
+    bool is_deleted;  /* Delivery deleted; freed when the run ends */
 };
 /* The watch on the delivered objects of one kind in one namespace, which is all that the site may
  * have granted. It lasts as long as a task refers to it. */
@@ -131,6 +136,7 @@ static void run_done(void *ctx, enum deliver_result result)
     struct task *task = ctx;
     struct deliver *deliver = task->deliver;
     task->is_running = false;
+    task->is_updating = false;
     task->due_ms = task->is_urgent  ? task->began_ms
                    : task->is_dirty ? task->began_ms + DEBOUNCE_MS
                                     : now_ms(deliver) + delays_ms[result];
@@ -182,6 +188,7 @@ static void run(struct deliver *deliver, struct task *task)
                                         .done = run_done,
                                         .ctx = task};
     task->is_running = true;
+    task->is_updating = task->is_urgent;
     task->is_dirty = false;
     task->is_urgent = false;
     task->began_ms = now_ms(deliver);
@@ -202,6 +209,32 @@ static bool may_start(const struct deliver *deliver, struct tt_str ns, uint64_t 
     return wait_ms == 0 && tt_share_has_room(deliver->slots, ns);
 }
 
+/* Returns the set of namespaces that have a changed Secret or ConfigMap to apply. The caller frees
+ * it. */
+static struct tt_map *find_pending_config(const struct deliver *deliver)
+{
+    struct tt_map *namespaces = tt_map_new(TASKS_MAX, NULL);
+    struct tt_str name, last_ns = TT_STR(""); /* saves a lookup for consecutive tasks */
+    void *value;
+    for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &value);) {
+        struct task *task = value;
+        if (task->is_config && (task->is_urgent || task->is_updating) &&
+            !tt_str_eq(namespace_of(task), last_ns)) {
+            last_ns = namespace_of(task);
+            TT_IGNORE(tt_map_set(namespaces, last_ns, task, NULL)); /* all tasks fit */
+        }
+    }
+    return namespaces;
+}
+
+/* Returns the monotonic time at which the task may start. */
+static uint64_t start_ms(const struct task *task, const struct tt_map *pending_config)
+{
+    bool waits = task->is_urgent && !task->is_config &&
+                 tt_map_get(pending_config, namespace_of(task)) != NULL;
+    return waits ? task->changed_ms + CONFIG_WAIT_MS : task->due_ms;
+}
+
 /* Starts the tasks that are due. Those beyond their namespace's share start when another run
  * finishes, so a namespace whose tasks are always due cannot starve the later ones. */
 static void timer_fired(struct tt_timer *timer)
@@ -210,14 +243,16 @@ static void timer_fired(struct tt_timer *timer)
     uint64_t now = now_ms(deliver), next_ms = UINT64_MAX;
     struct tt_str name, full_ns = TT_STR(""); /* saves a lookup for consecutive tasks */
     void *value;
+    struct tt_map *pending_config = find_pending_config(deliver);
     deliver->timer_ms = UINT64_MAX;
     for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &value);) {
         struct task *task = value;
         if (task->is_running) {
             continue;
         }
-        if (now < task->due_ms) {
-            next_ms = tt_u64_min(next_ms, task->due_ms);
+        uint64_t due_ms = start_ms(task, pending_config);
+        if (now < due_ms) {
+            next_ms = tt_u64_min(next_ms, due_ms);
         } else if (!tt_str_eq(namespace_of(task), full_ns) &&
                    may_start(deliver, namespace_of(task), &next_ms)) {
             run(deliver, task);
@@ -225,6 +260,7 @@ static void timer_fired(struct tt_timer *timer)
             full_ns = namespace_of(task);
         }
     }
+    tt_map_free(pending_config);
     arm_timer(deliver, next_ms);
 }
 
@@ -233,6 +269,9 @@ static void timer_fired(struct tt_timer *timer)
 static void wake(struct task *task, bool is_urgent)
 {
     uint64_t soon_ms = is_urgent ? task->began_ms : task->began_ms + DEBOUNCE_MS;
+    if (is_urgent && !task->is_urgent) {
+        task->changed_ms = now_ms(task->deliver);
+    }
     task->is_dirty = true;
     task->is_urgent |= is_urgent;
     task->due_ms = soon_ms < task->due_ms ? soon_ms : task->due_ms;
@@ -248,6 +287,9 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     tt_err_init(&err);
     task->deliver = deliver;
     task->name = tt_str_xdup(name);
+    struct tt_str rest = tt_str_skip(name, namespace_of(task).len);
+    task->is_config =
+        tt_str_starts(rest, TT_STR(".secrets.")) || tt_str_starts(rest, TT_STR(".configmaps."));
     tt_buf_init(&task->live, LIVE_SIZE_MAX);
     if (tt_map_set(deliver->tasks, name, task, &err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "site", "the hub has too many Deliveries for this site",

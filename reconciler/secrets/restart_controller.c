@@ -7,12 +7,14 @@
 #include <openssl/evp.h>
 
 #include "base/map.h"
+#include "model/kinds/core/secret_versions.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/secrets/consumers.h"
 #include "reconciler/secrets/credentials.h"
 
-#define OPT_IN   TT_SECRETS_GROUP "/restart-on-change"
-#define CHECKSUM TT_SECRETS_GROUP "/checksum"
+/* Identifies how a Secret is hashed. It is part of the checksum of the references, so that an
+ * upgrade to another method restarts nothing. */
+#define SECRET_DIGEST_VERSION "2"
 enum { DELAY_MS = 200, DIGEST_SIZE = 32, SHOWN_SIZE = 8, PART_LEN = 2 * SHOWN_SIZE };
 /* The work of a pass, in bytes read. A reference and a key of an object each cost ENTRY_COST. */
 enum { BUDGET = 128 << 20, ENTRY_COST = 1024 };
@@ -47,8 +49,10 @@ static int extend(uint8_t digest[DIGEST_SIZE], struct tt_str text, struct tt_err
     return ok ? TT_OK : TT_FAIL(err, TT_EINTERNAL, "compute SHA-256");
 }
 
-/* Adds the entries of a map to `digest`, independently of their order. */
-static int add_entries(uint8_t digest[DIGEST_SIZE], yyjson_val *map, struct tt_err *err)
+/* Adds the entries of a map to `digest`, independently of their order. Skips the version history
+ * of a Secret. */
+static int add_entries(uint8_t digest[DIGEST_SIZE], yyjson_val *map, bool is_secret,
+                       struct tt_err *err)
 {
     uint8_t total[DIGEST_SIZE] = {0};
     size_t i, n;
@@ -57,6 +61,9 @@ static int add_entries(uint8_t digest[DIGEST_SIZE], yyjson_val *map, struct tt_e
     {
         uint8_t entry[DIGEST_SIZE] = {0};
         int r;
+        if (is_secret && yyjson_equals_str(key, TT_SECRET_VERSIONS_KEY)) {
+            continue;
+        }
         if ((r = extend(entry, tt_json_str_of(key), err)) != TT_OK ||
             (r = extend(entry, tt_json_str_of(value), err)) != TT_OK) {
             return r;
@@ -99,9 +106,9 @@ static int read_source(struct checksums *sums, const struct tt_item *item, bool 
     /* Users who can read only the workload do not know the uid, so they cannot test guesses. */
     int r = is_secret ? extend(source->digest, tt_view_uid(&view), sums->err) : TT_OK;
     if (r == TT_OK) {
-        r = add_entries(source->digest, data, sums->err);
+        r = add_entries(source->digest, data, is_secret, sums->err);
     }
-    return r == TT_OK ? add_entries(source->digest, binary, sums->err) : r;
+    return r == TT_OK ? add_entries(source->digest, binary, is_secret, sums->err) : r;
 }
 
 static int add_reference(void *ctx, const struct consumer_reference *reference)
@@ -119,6 +126,10 @@ static int add_reference(void *ctx, const struct consumer_reference *reference)
                                      ? tt_version_get(rec->pass->version, tt_buf_view(&key))
                                      : NULL;
     int r = extend(sums->names, tt_buf_view(&key), sums->err);
+    bool is_secret = tt_str_eq_c(ref.resource, "secrets");
+    if (r == TT_OK && is_secret) {
+        r = extend(sums->names, TT_STR(SECRET_DIGEST_VERSION), sums->err);
+    }
     if (r != TT_OK || item == NULL) {
         sums->is_incomplete |= !reference->is_optional;
         return r;
@@ -126,7 +137,7 @@ static int add_reference(void *ctx, const struct consumer_reference *reference)
     struct source *source = tt_map_get(rec->sources, item->key);
     if (source == NULL) {
         source = TT_NEW(struct source);
-        if ((r = read_source(sums, item, tt_str_eq_c(ref.resource, "secrets"), source)) != TT_OK ||
+        if ((r = read_source(sums, item, is_secret, source)) != TT_OK ||
             (r = tt_map_set(rec->sources, item->key, source, sums->err)) != TT_OK) {
             tt_free(source);
             return r;
@@ -141,13 +152,13 @@ static int add_reference(void *ctx, const struct consumer_reference *reference)
 static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_err *err)
 {
     yyjson_val *annotations = tt_json_get(workload->root, "metadata.annotations");
-    if (!tt_str_eq_c(tt_json_str_of(yyjson_obj_get(annotations, OPT_IN)), "true") ||
+    if (!tt_str_eq_c(tt_json_str_of(yyjson_obj_get(annotations, TT_RESTART_ON_CHANGE)), "true") ||
         tt_view_is_deleting(workload)) {
         return TT_OK;
     }
     struct checksums sums = {.rec = ctx, .err = err};
     struct tt_pass *pass = sums.rec->pass;
-    struct tt_str recorded = tt_json_str_of(yyjson_obj_get(annotations, CHECKSUM));
+    struct tt_str recorded = tt_json_str_of(yyjson_obj_get(annotations, TT_RESTART_CHECKSUM));
     char text[2 * PART_LEN + 1];
     struct tt_str checksum = tt_str(text, sizeof text - 1);
     struct tt_object edited;
@@ -166,9 +177,9 @@ static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_er
         return r;
     }
     bool restarts = tt_str_starts(recorded, tt_str_head(checksum, PART_LEN));
-    if (!consumer_annotate(&edited, "metadata", TT_STR(CHECKSUM), checksum) ||
-        (restarts &&
-         !consumer_annotate(&edited, "spec.template.metadata", TT_STR(CHECKSUM), checksum))) {
+    if (!consumer_annotate(&edited, "metadata", TT_STR(TT_RESTART_CHECKSUM), checksum) ||
+        (restarts && !consumer_annotate(&edited, "spec.template.metadata",
+                                        TT_STR(TT_RESTART_CHECKSUM), checksum))) {
         return TT_TOO_LARGE(err, "the workload");
     }
     r = tt_pass_update(pass, workload, &edited, TT_PART_MAIN, err);
@@ -183,7 +194,7 @@ static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
                                struct tt_err *err)
 {
     struct restart_pass rec = {pass, tt_map_new(BUDGET / ENTRY_COST, tt_free), BUDGET};
-    const struct tt_pass_search search = {NULL, TT_STR(OPT_IN), sync_workload, &rec};
+    const struct tt_pass_search search = {NULL, TT_STR(TT_RESTART_ON_CHANGE), sync_workload, &rec};
     (void)self, (void)key; /* the controller has no state, and pass->ns is the key's namespace */
     int r = consumer_search(pass, pass->ns, search, err);
     tt_map_free(rec.sources);
@@ -194,7 +205,7 @@ static bool has_opted_in(const struct tt_change *change, const struct tt_object_
                          struct tt_observer *observer)
 {
     (void)ref; /* all workloads are alike */
-    return tt_observe_contains(observer, change->item, OPT_IN);
+    return tt_observe_contains(observer, change->item, TT_RESTART_ON_CHANGE);
 }
 
 static const struct tt_controller declaration = {

@@ -7,8 +7,11 @@
 
 #include <stdio.h>
 
+#include "model/kinds/core/secret_versions.h"
+#include "model/kinds/secrets/credential.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
+#include "model/object/repair.h"
 #include "model/patch/three_way.h"
 
 static bool is_hub_annotation(struct tt_str name)
@@ -22,7 +25,7 @@ static bool is_hub_annotation(struct tt_str name)
         }
     }
     return tt_str_eq_c(name, TT_LAST_APPLIED) || tt_str_eq_c(name, TT_STACK_ANNOTATION) ||
-           tt_str_eq_c(name, TT_AUTOSCALER_ANNOTATION);
+           tt_str_eq_c(name, TT_AUTOSCALER_ANNOTATION) || tt_str_eq_c(name, TT_REPAIR_ANNOTATION);
 }
 
 static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *metadata, yyjson_val *annotations)
@@ -144,6 +147,16 @@ static void drop_default_class(yyjson_mut_val *spec, const char *field,
     }
 }
 
+/* Disables the site's restart controller for a workload that the hub's controller tracks. The
+ * hub's restarts reach the site in the pod template (ADR 0726). */
+static void drop_restart_request(yyjson_mut_val *metadata)
+{
+    yyjson_mut_val *annotations = yyjson_mut_obj_get(metadata, "annotations");
+    if (tt_json_remove(annotations, TT_STR(TT_RESTART_CHECKSUM))) {
+        (void)tt_json_remove(annotations, TT_STR(TT_RESTART_ON_CHANGE));
+    }
+}
+
 static void drop_hub_fields(yyjson_mut_val *manifest, const struct authored *authored)
 {
     const struct tt_placed *placed = tt_placed_kind(tt_json_mut_get_str(manifest, "apiVersion"),
@@ -162,6 +175,8 @@ static void drop_hub_fields(yyjson_mut_val *manifest, const struct authored *aut
         drop_from_job(manifest);
     } else if (tt_str_eq_c(kind, "ServiceAccount")) { /* the hub's token Secrets */
         (void)tt_json_remove_path(manifest, "secrets");
+    } else if (tt_str_eq_c(kind, "Secret")) {
+        (void)tt_json_remove(tt_json_mut_get(manifest, "data"), TT_STR(TT_SECRET_VERSIONS_KEY));
     } else if (tt_str_eq_c(kind, "Ingress")) {
         drop_default_class(spec, "ingressClassName", authored);
     } else if (tt_str_eq_c(kind, "PersistentVolumeClaim")) {
@@ -183,6 +198,7 @@ yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object, bool
     }
     const struct authored authored = {is_literal,
                                       tt_json_str_of(yyjson_obj_get(annotations, TT_LAST_APPLIED))};
+    drop_restart_request(metadata);
     drop_hub_fields(manifest, &authored);
     return manifest;
 }

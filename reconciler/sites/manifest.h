@@ -10,7 +10,8 @@
 #include "model/schema/schema.h"
 
 /* Returns a copy of the object without its status, the hub's metadata, and the values that each
- * cluster allocates itself, such as cluster IPs. Also omits a Stack's spec.suspend and a Job's TTL.
+ * cluster allocates itself, such as cluster IPs. Also omits a Stack's spec.suspend, a Job's TTL,
+ * a Secret's version history, and the restart annotations of a workload that the hub restarts.
  * Keeps node ports and a Pod's nodeName only if the last-applied annotation has them or
  * `is_literal` is set, which means that the object was never stored, so a user wrote all fields. */
 yyjson_mut_val *placement_manifest(yyjson_mut_doc *doc, yyjson_val *object, bool is_literal);

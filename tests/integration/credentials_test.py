@@ -23,7 +23,8 @@ SOURCES = f"{API}/credentialsources"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 PREFIXES = {"credentialclaims": API, "credentialleases": API, "deployments": "/apis/apps/v1",
             "statefulsets": "/apis/apps/v1", "jobs": "/apis/batch/v1",
-            "stacks": "/apis/infra.tutti.dev/v1"}  # fmt: skip
+            "stacks": "/apis/infra.tutti.dev/v1",
+            "placements": "/apis/site.tutti.dev/v1"}  # fmt: skip
 
 
 def condition(found, kind="Ready"):
@@ -269,6 +270,31 @@ class Credentials(Base):
         generations = [self.get("deployments", name)["metadata"]["generation"]
                        for name in ("web", "other")]  # fmt: skip
         self.assertEqual(generations, [2, 1])
+
+    def test_credentials_stay_valid_for_an_offline_site(self):
+        api = PREFIXES["placements"]
+        delivery = f"{api}/namespaces/site-north/deliveries/{self.ns}.secrets.db"
+
+        def is_delivered():
+            return self.cluster.call("GET", delivery, codes=(200, 404))["kind"] == "Delivery"
+
+        self.database()
+        self.workload("web", [])
+        old = self.claim(consumerRef={"kind": "Deployment", "name": "web"})
+        self.cluster.call("POST", f"{api}/sites", {"metadata": {"name": "north"}, "spec": {}},
+                          codes=(201,))  # fmt: skip
+        self.create("placements", "all", spec={"selector": {}, "sites": {}, "kinds": ["Secret"]})
+        wait_for("the Delivery", is_delivered)
+        for _ in range(2):
+            output = self.cluster.ctl("rotate", "credentialclaim/db", "-n", self.ns)
+            self.assertTrue(self.db.accepts(old))
+            self.assertIn("stay valid until 20", output)
+        self.delete("deployments", "web")
+        self.assertIn("stay valid", self.wait_reason("credentialclaims", "db", "NoConsumer"))
+        self.assertEqual(len(self.db.users(self.ns)), 3)
+        self.cluster.call("DELETE", f"{api}/sites/north", codes=(200, 202))
+        self.rotate("again")  # starts a pass before the next poll
+        self.wait_revoked()
 
     def test_deleted_secret_is_restored_and_deleted_lease_is_replaced(self):
         self.database()
@@ -547,6 +573,10 @@ class Credentials(Base):
         self.patch("secrets", "token", {"stringData": {"a": "2"}})
         wait_for("a restart", lambda: generations() == [1, 2, 2])
         self.patch("secrets", "token", {"metadata": {"labels": {"a": "b"}}})
+        self.patch("secrets", "token", {"stringData": {".vault-versions": "{}"}})
+        self.workload("next", [], annotations=opt_in)
+        wait_for("a pass",
+                 lambda: key in self.get("deployments", "next")["metadata"]["annotations"])
         self.delete("configmaps", "settings")
         self.workload("later", [], annotations=opt_in)  # its checksum proves a later pass
         wait_for("a pass",

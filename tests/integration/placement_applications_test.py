@@ -267,6 +267,42 @@ class Applications(unittest.TestCase):
         self.site.call("PATCH", f"{self.path('Widget', 'one')}/status", {"status": broken}, MERGE)
         self.wait_condition("Placing", "widgets--example-com/one: no parts")
 
+    def test_one_cluster_restarts_a_workload(self):
+        request, checksum = "secrets.tutti.dev/restart-on-change", "secrets.tutti.dev/checksum"
+        self.create(manifest("Secret", "web", stringData={"a": "1"}))
+        for name in "web", "local":  # the hub lacks the second Secret
+            workload = deployment(name, volumes=[secret_volume(name)])
+            workload["metadata"]["annotations"] = {request: "true"}
+            self.create(workload)
+        wait_for("the hub's checksum", lambda: checksum in self.hub.call(
+            "GET", self.path("Deployment", "web"))["metadata"]["annotations"])  # fmt: skip
+        self.create(placement())
+        for name, is_requested in ("web", False), ("local", True):
+            found = wait_for(name, lambda name=name: self.placed("Deployment", name))
+            self.assertEqual(request in found["metadata"]["annotations"], is_requested)
+        self.patch("Secret", "web", stringData={"a": "2"})
+        wait_for("the restart",
+                 lambda: checksum in json.dumps(self.placed("Deployment", "web")["spec"]))
+
+    def test_secret_history_stays_on_the_hub(self):
+        self.create(manifest("Secret", "kv", stringData={"a": "1", ".vault-versions": "{}"}),
+                    placement(kinds=["Secret"]))  # fmt: skip
+        self.wait_objects(1)
+        self.assertEqual(list(self.placed("Secret", "kv")["data"]), ["a"])
+        self.patch("Secret", "kv", data={"a": None})
+        wait_for("the key is removed", lambda: not self.placed("Secret", "kv").get("data"))
+        self.wait_objects(1)
+
+    def test_repair_request_stays_on_the_hub(self):
+        """A site would remove the request after each repair, and the agent would restore it."""
+        one = stack("app", {"name": "a", "object": manifest("ConfigMap", "a")}, suspend=True)
+        one["metadata"]["annotations"] = {"infra.tutti.dev/repair": "true"}
+        self.create(one, placement(kinds=["Stack"]))
+        path = f"/apis/site.tutti.dev/v1/namespaces/site-north/deliveries/{self.namespace}"
+        spec = wait_for("the Delivery", lambda: self.hub.call(
+            "GET", f"{path}.stacks.app", codes=(200, 404)).get("spec"))  # fmt: skip
+        self.assertNotIn("annotations", spec["object"]["metadata"])
+
     def test_changed_job_is_replaced(self):
         def job(image):
             spec = {"suspend": True, "ttlSecondsAfterFinished": 1,
@@ -285,6 +321,7 @@ class Applications(unittest.TestCase):
         override = {"sites": {}, "kind": "Job", "spec": job("once:2")["spec"]}
         self.patch("Placement", "all", spec={"overrides": [override]})
         wait_for("the Job is replaced", lambda: image() == "once:2")
+        self.assertNotIn("ttlSecondsAfterFinished", self.placed("Job", "once")["spec"])
         override["spec"]["template"]["spec"]["restartPolicy"] = "Always"
         self.patch("Placement", "all", spec={"overrides": [override]})
         self.wait_condition("Refused", "restartPolicy")
@@ -436,8 +473,9 @@ class Applications(unittest.TestCase):
         self.wait_objects(2)
 
 
-class Fairness(unittest.TestCase):
-    def test_slow_deliveries_of_one_namespace_do_not_delay_another(self):
+class Scheduling(unittest.TestCase):
+    def start_clusters(self, **webhook):
+        """Returns a hub, a site that is slow to create some ConfigMaps, and their stopped link."""
         hub = self.enterContext(Cluster(count=1))
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=128))
         address = f"127.0.0.1:{silent.getsockname()[1]}"
@@ -445,7 +483,7 @@ class Fairness(unittest.TestCase):
         site.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", {
             "metadata": {"name": "silent"},
             "webhooks": [{
-                "name": "silent.example.com", "sideEffects": "None", "timeoutSeconds": 30,
+                "name": "silent.example.com", "sideEffects": "None", **webhook,
                 "admissionReviewVersions": ["v1"],
                 "objectSelector": {"matchLabels": {"app": "slow"}},
                 "clientConfig": {"url": f"https://{address}"},
@@ -453,8 +491,28 @@ class Fairness(unittest.TestCase):
                            "operations": ["CREATE"]}]}]}, codes=(201,))  # fmt: skip
         link = Link("north", hub, site)
         link.join()
-        link.start()
         self.addCleanup(link.stop)
+        return hub, site, link
+
+    def test_configuration_is_applied_before_its_workload(self):
+        hub, site, link = self.start_clusters(timeoutSeconds=1, failurePolicy="Ignore")
+        maps = "/api/v1/namespaces/default/configmaps"
+        workloads = "/apis/apps/v1/namespaces/default/deployments"
+        api = "/apis/site.tutti.dev/v1/namespaces"
+        volume = {"name": "web", "configMap": {"name": "web"}}
+        for path, body in ((maps, {"metadata": {"name": "web", "labels": {"app": "slow"}}}),
+                           (workloads, deployment("web", volumes=[volume])),
+                           (f"{api}/default/placements", placement())):  # fmt: skip
+            hub.call("POST", path, body, codes=(201,))
+        wait_for("the Deliveries",
+                 lambda: len(hub.call("GET", f"{api}/site-north/deliveries")["items"]) == 2)
+        link.start()
+        wait_for("the workload", lambda: site.call("GET", workloads)["items"])
+        self.assertEqual(site.call("GET", f"{maps}/web", codes=(200, 404))["kind"], "ConfigMap")
+
+    def test_slow_deliveries_of_one_namespace_do_not_delay_another(self):
+        hub, site, link = self.start_clusters(timeoutSeconds=30)
+        link.start()
 
         def place(space, count):
             hub.call("POST", "/api/v1/namespaces", {"metadata": {"name": space}}, codes=(201,))

@@ -15,6 +15,10 @@
 #define TT_SECRETS_GROUP "secrets.tutti.dev"
 /* Keeps a deleted lease until its credential is revoked. */
 #define TT_LEASE_FINALIZER TT_SECRETS_GROUP "/revoke"
+/* Annotations of a workload: the request for restarts when its Secrets or ConfigMaps change, and
+ * the restart controller's checksum of them. */
+#define TT_RESTART_ON_CHANGE TT_SECRETS_GROUP "/restart-on-change"
+#define TT_RESTART_CHECKSUM  TT_SECRETS_GROUP "/checksum"
 enum { TT_STS_TTL_S_MIN = 900 }; /* AWS's minimum */
 
 /* Reports whether the CredentialSource `source` allows claims from the namespace `ns`: its
