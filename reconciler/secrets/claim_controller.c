@@ -18,6 +18,7 @@
 
 #define ROTATE TT_SECRETS_GROUP "/rotate" /* a new value requests a rotation */
 enum { POLL_MS = 500, BLOCKED_POLL_MS = 5000, RETAINED_POLL_MS = 30000, WATCH_DELAY_MS = 100 };
+enum { OVERLAP_MS = 5 * 60 * 1000 }; /* see overlap_left_ms */
 
 struct claim_pass {
     struct tt_controller *controller; /* borrowed */
@@ -30,9 +31,11 @@ struct claim_pass {
     const char *awaited;        /* the first consumer that is not healthy yet; NULL: none */
     size_t lease_count;         /* of leases that are not being deleted */
     uint64_t retained_until_ms; /* the end of the last lease that is kept for sites; 0: none */
-    bool is_delivered;          /* a Placement delivers the Secret to a site */
-    bool is_revoking;           /* a previous lease is being deleted */
-    bool is_postdated;          /* the newest lease was issued while the clock was ahead */
+    bool has_live_pods, has_running_pods; /* that use the Secret; set by note_pod */
+    bool outlives_consumer;               /* spec.consumerRef has ended, but pods use the Secret */
+    bool is_delivered;                    /* a Placement delivers the Secret to a site */
+    bool is_revoking;                     /* a previous lease is being deleted */
+    bool is_postdated; /* the newest lease was issued while the clock was ahead */
 };
 
 static int get(struct claim_pass *rec, const char *group, const char *plural, struct tt_str name,
@@ -125,6 +128,35 @@ static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err
     return r;
 }
 
+static struct tt_str rotation_of(const struct tt_view *view)
+{
+    yyjson_val *value = yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), ROTATE);
+    return value != NULL ? tt_json_str_of(value) : TT_STR("");
+}
+
+static bool is_issued(const struct tt_view *lease)
+{
+    return credential_time_ms(lease, "status.issueTime") > 0;
+}
+
+static uint64_t rotate_ms(const struct tt_view *lease)
+{
+    return credential_due_ms(lease, "status.issueTime", "status.maxExpireTime");
+}
+
+/* Returns how much longer a previous lease stays valid for indirect consumers, such as those of a
+ * Secret that a Stack derives from the claim's. Only a scheduled rotation waits for them. */
+static uint64_t overlap_left_ms(const struct claim_pass *rec, const struct tt_view *lease)
+{
+    if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease) ||
+        !tt_str_eq(rotation_of(lease), rotation_of(&rec->current))) {
+        return 0;
+    }
+    uint64_t now_ms = rec->pass->now_ms;
+    uint64_t end_ms = credential_time_ms(&rec->current, "status.issueTime") + OVERLAP_MS;
+    return now_ms >= rotate_ms(lease) && now_ms < end_ms ? end_ms - now_ms : 0;
+}
+
 static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_err *err)
 {
     struct claim_pass *rec = ctx;
@@ -136,6 +168,12 @@ static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_
         !credential_is_postdated(rec->controller, rec->pass, lease)) {
         rec->retained_until_ms = tt_u64_max(rec->retained_until_ms, end_ms);
         tt_pass_requeue_after(rec->pass, RETAINED_POLL_MS); /* Deliveries are not watched */
+        return TT_OK;
+    }
+    uint64_t left_ms = overlap_left_ms(rec, lease);
+    if (left_ms > 0) {
+        rec->awaited = "previous credentials stay valid for 5 minutes after a scheduled rotation";
+        tt_pass_requeue_after(rec->pass, left_ms);
         return TT_OK;
     }
     rec->is_revoking = true;
@@ -178,22 +216,6 @@ static struct tt_str retention_message(const struct claim_pass *rec)
         "previous credentials stay valid until %s at the latest, because sites may still use them; "
         "delete their leases to revoke them earlier",
         until));
-}
-
-static struct tt_str rotation_of(const struct tt_view *view)
-{
-    yyjson_val *value = yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), ROTATE);
-    return value != NULL ? tt_json_str_of(value) : TT_STR("");
-}
-
-static bool is_issued(const struct tt_view *lease)
-{
-    return credential_time_ms(lease, "status.issueTime") > 0;
-}
-
-static uint64_t rotate_ms(const struct tt_view *lease)
-{
-    return credential_due_ms(lease, "status.issueTime", "status.maxExpireTime");
 }
 
 /* Reports whether the claim needs another lease than its newest. Removing the annotation requests
@@ -244,6 +266,34 @@ static int create_lease(struct claim_pass *rec, struct tt_err *err)
 
 /* ---- the Secret ---- */
 
+static bool is_live_consumer(const struct claim_pass *rec, const struct tt_view *pod)
+{
+    struct tt_str phase = tt_view_str(pod, "status.phase");
+    return !tt_str_eq_c(phase, "Succeeded") && !tt_str_eq_c(phase, "Failed") &&
+           consumer_uses_secret(yyjson_obj_get(pod->root, "spec"), secret_name(rec));
+}
+
+static int note_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct claim_pass *rec = ctx;
+    (void)err; /* cannot fail */
+    if (is_live_consumer(rec, pod)) {
+        rec->has_live_pods = true;
+        rec->has_running_pods |= tt_str_eq_c(tt_view_str(pod, "status.phase"), "Running");
+    }
+    return TT_OK;
+}
+
+/* Calls `each` for the pods that mention the Secret. */
+static int each_pod(struct claim_pass *rec,
+                    int (*each)(void *ctx, const struct tt_view *view, struct tt_err *err),
+                    struct tt_err *err)
+{
+    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), rec->view.ref.ns, TT_STR("")};
+    const struct tt_pass_search search = {&pods, secret_name(rec), each, rec};
+    return tt_pass_search(rec->pass, &search, err);
+}
+
 static int write_secret(struct claim_pass *rec, yyjson_val *data, struct tt_err *err)
 {
     struct tt_object edited;
@@ -265,7 +315,13 @@ static int publish(struct claim_pass *rec, yyjson_val *data, struct tt_err *err)
     struct tt_object *object = &rec->object;
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = write_secret(rec, data, &cause);
+    /* A pod that runs before the first credential exists has that of a deleted claim. */
+    bool is_first = tt_view_str(&rec->view, "status.leaseName").len == 0;
+    int r = is_first ? each_pod(rec, note_pod, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    r = write_secret(rec, data, &cause);
     if (r != TT_OK) {
         return report_rejection(rec, r, &cause, err);
     }
@@ -277,7 +333,7 @@ static int publish(struct claim_pass *rec, yyjson_val *data, struct tt_err *err)
         tt_json_set_str(object->doc, object->root, "status.rotation", rotation_of(&rec->newest)) &&
         credential_set_time(object, "status.rotateTime", rotate_ms(&rec->newest));
     (void)tt_json_remove_path(object->root, "status.secretRevision"); /* may be absent */
-    if (ok && tt_view_str(&rec->view, "status.leaseName").len > 0) {
+    if (ok && (!is_first || rec->has_running_pods)) {
         tt_pass_event(rec->pass, &rec->view, TT_EVENT_NORMAL, "Rotating",
                       "the Secret holds the credential of lease %.*s; restarting its consumers",
                       TT_STR_ARG(rec->newest.ref.name));
@@ -335,11 +391,8 @@ static int restart_workload(void *ctx, const struct tt_view *workload, struct tt
 static int note_old_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
 {
     struct claim_pass *rec = ctx;
-    struct tt_str phase = tt_view_str(pod, "status.phase");
     (void)err; /* cannot fail */
-    if (pod->item->create_revision < rec->revision && !tt_str_eq_c(phase, "Succeeded") &&
-        !tt_str_eq_c(phase, "Failed") &&
-        consumer_uses_secret(yyjson_obj_get(pod->root, "spec"), secret_name(rec))) {
+    if (pod->item->create_revision < rec->revision && is_live_consumer(rec, pod)) {
         await(rec, pod, "it may still use one; wait for it to end, or delete it");
     }
     return TT_OK;
@@ -347,9 +400,7 @@ static int note_old_pod(void *ctx, const struct tt_view *pod, struct tt_err *err
 
 static int find_old_pods(struct claim_pass *rec, struct tt_err *err)
 {
-    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), rec->view.ref.ns, TT_STR("")};
-    const struct tt_pass_search search = {&pods, secret_name(rec), note_old_pod, rec};
-    return rec->awaited == NULL ? tt_pass_search(rec->pass, &search, err) : TT_OK;
+    return rec->awaited == NULL ? each_pod(rec, note_old_pod, err) : TT_OK;
 }
 
 static bool set_progress(struct claim_pass *rec)
@@ -393,7 +444,8 @@ static int complete_rotation(struct claim_pass *rec, struct tt_err *err)
                : TT_TOO_LARGE(err, "the claim status");
 }
 
-/* Reports whether the workload in spec.consumerRef is missing or has finished. */
+/* Reports whether the workload in spec.consumerRef is missing or has finished, and no pod needs
+ * the issued credential. */
 static int find_consumer_end(struct claim_pass *rec, bool *ret_has_ended, struct tt_err *err)
 {
     struct tt_str kind = tt_view_str(&rec->view, "spec.consumerRef.kind");
@@ -411,6 +463,14 @@ static int find_consumer_end(struct claim_pass *rec, bool *ret_has_ended, struct
     *ret_has_ended =
         r == TT_OK && (consumer.item == NULL || tt_condition_is_true(consumer.root, "Complete") ||
                        tt_condition_is_true(consumer.root, "Failed"));
+    if (*ret_has_ended && tt_view_str(&rec->view, "status.leaseName").len > 0) {
+        r = each_pod(rec, note_pod, err);
+        rec->outlives_consumer = rec->has_live_pods;
+    }
+    if (rec->outlives_consumer) {
+        *ret_has_ended = false;
+        tt_pass_requeue_after(rec->pass, POLL_MS);
+    }
     return r;
 }
 
@@ -421,14 +481,8 @@ static int release(struct claim_pass *rec, struct tt_err *err)
     struct tt_condition ready = {
         "Ready", "True", "NoConsumer",
         TT_STR("no credential is needed, because the consumer does not exist or has finished")};
-    rec->revision = UINT64_MAX;
     rec->current.item = NULL;
-    int r = rec->newest.item != NULL ? find_old_pods(rec, err) : TT_OK;
-    if (r != TT_OK || rec->awaited != NULL) {
-        tt_pass_requeue_after(rec->pass, POLL_MS);
-        return r;
-    }
-    r = revoke_other_leases(rec, err);
+    int r = revoke_other_leases(rec, err);
     if (rec->retained_until_ms > 0) {
         ready.message = retention_message(rec);
     }
@@ -454,7 +508,10 @@ static struct tt_str problem_of(const struct tt_view *lease)
 static int report_current(struct claim_pass *rec, struct tt_err *err)
 {
     const struct tt_condition ready = {"Ready", "True", "Issued",
-                                       TT_STR("the Secret holds a valid credential")};
+                                       rec->outlives_consumer
+                                           ? TT_STR("pods still use the credential, although the "
+                                                    "workload in spec.consumerRef has ended")
+                                           : TT_STR("the Secret holds a valid credential")};
     if (rec->current.item == NULL) {
         return tt_view_condition(&rec->newest, "Ready") != NULL ||
                        tt_view_condition_true(&rec->view, "Ready", NULL)

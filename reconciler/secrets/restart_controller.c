@@ -98,6 +98,9 @@ static int read_source(struct checksums *sums, const struct tt_item *item, bool 
     yyjson_val *data = yyjson_obj_get(view.root, "data");
     yyjson_val *binary = yyjson_obj_get(view.root, "binaryData");
     source->is_read = spend(sums, (yyjson_obj_size(data) + yyjson_obj_size(binary)) * ENTRY_COST);
+    /* A secret that was deleted through the Vault API counts as missing. */
+    source->is_read &= !is_secret || yyjson_obj_size(data) != 1 ||
+                       yyjson_obj_get(data, TT_SECRET_VERSIONS_KEY) == NULL;
     source->is_ignored =
         tt_view_controller(&view, &kind, &name, &uid) && tt_str_eq_c(kind, "CredentialClaim");
     if (!source->is_read || source->is_ignored) {

@@ -320,6 +320,58 @@ class Credentials(Base):
         self.wait_revoked()
         self.assertIsNone(self.get("secrets", "db"))
 
+    def test_recreated_claim_restarts_running_consumers(self):
+        self.database()
+        self.claim()
+        self.consumer()
+        self.delete("credentialclaims", "db")
+        self.wait_revoked()
+        self.claim()
+        wait_for("a new pod", lambda: self.pods() - self.running.keys())
+
+    def test_claim_keeps_rotating_for_pods_that_outlive_its_consumer(self):
+        self.database()
+        self.workload("renamed", [])
+        old = self.claim(consumerRef={"kind": "Deployment", "name": "renamed"})
+        self.consumer()
+        self.delete("deployments", "renamed")
+        self.rotate(1)
+        self.finish_rotation(old)
+        self.delete("deployments", "web")
+        self.wait_revoked()
+
+    def test_scheduled_rotation_keeps_the_credential_for_indirect_consumers(self):
+        self.database(ttl="9s", maxTtl="9s")
+        self.claim()
+        self.assertIn("scheduled rotation",
+                      self.wait_reason("credentialclaims", "db", "WaitingForConsumers", "Rotated"))
+        self.delete("credentialclaims", "db")
+
+    def test_ca_rotation_keeps_certificates_trusted(self):
+        work = self.enterContext(tempfile.TemporaryDirectory())
+
+        def run(command, text=""):
+            return subprocess.check_output(command.split(), input=text, cwd=work, text=True)
+
+        def bundle(*names):
+            return {"tls.crt": "".join(run(f"cat {name}.crt") for name in names),
+                    "tls.key": run(f"cat {names[0]}.key")}  # fmt: skip
+
+        for name in ("old", "new"):
+            run(f"openssl req -x509 -newkey ed25519 -nodes -subj /CN={name} -keyout {name}.key "
+                f"-out {name}.crt")  # fmt: skip
+        self.source(bundle("old"), pki={})
+        before = self.claim(dnsNames=[f"web.{self.ns}.svc"])
+        for step, names in enumerate((("old", "new"), ("new", "old"), ("new",))):
+            self.patch("secrets", "issuer", {"stringData": bundle(*names)})
+            self.rotate(step)
+            wait_for("the rotation", lambda: self.secret("db") != before)
+            after = self.secret("db")
+            for verifier, peer in ((before, after), (after, before)):
+                run("tee trusted", verifier["ca.crt"])
+                run("openssl verify -CAfile trusted", peer["tls.crt"])
+            before = after
+
     def test_namespace_needs_a_grant(self):
         self.request("credentialclaims", "db")  # before the source exists
         self.wait_reason("credentialclaims", "db", "SourceNotFound")
@@ -574,9 +626,11 @@ class Credentials(Base):
         wait_for("a restart", lambda: generations() == [1, 2, 2])
         self.patch("secrets", "token", {"metadata": {"labels": {"a": "b"}}})
         self.patch("secrets", "token", {"stringData": {".vault-versions": "{}"}})
+        self.patch("secrets", "token", {"data": {"a": None}})  # as after vault kv delete
         self.workload("next", [], annotations=opt_in)
         wait_for("a pass",
                  lambda: key in self.get("deployments", "next")["metadata"]["annotations"])
+        self.patch("secrets", "token", {"stringData": {"a": "2"}})
         self.delete("configmaps", "settings")
         self.workload("later", [], annotations=opt_in)  # its checksum proves a later pass
         wait_for("a pass",
