@@ -203,19 +203,47 @@ static bool check_enum(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
 
 /* ---- numbers and strings ---- */
 
-/* Checks that a number fits in the Go type that its format names. */
+/* Reports whether an int-or-string field may be a Quantity. Its pattern then has a unit, or is in
+ * allOf. Some generators write no pattern, which leaves only the names of Kubernetes' fields. */
+static bool may_be_quantity(yyjson_mut_val *schema, const struct tt_field_path *path)
+{
+    static const char *const lists[] = {"limits", "requests", "capacity", "overhead", "hard"};
+    struct tt_str pattern = tt_json_mut_get_text(schema, "pattern");
+    bool found = keyword(schema, "allOf") != NULL ||
+                 (pattern.len > 0 && tt_str_find(pattern, 'G') >= 0) ||
+                 (path != NULL && tt_str_eq_c(path->name, "sizeLimit"));
+    const struct tt_field_path *parent = path != NULL ? path->parent : NULL;
+    for (size_t i = 0; parent != NULL && i < sizeof lists / sizeof lists[0]; i++) {
+        found = found || tt_str_eq_c(parent->name, lists[i]);
+    }
+    return found;
+}
+
+/* Reports whether the schema is what controller-gen writes for an int32 or an IntOrString. */
+static bool is_int32(yyjson_mut_val *schema, const struct tt_field_path *path)
+{
+    yyjson_mut_val *format = keyword(schema, "format");
+    return format != NULL ? yyjson_mut_equals_str(format, "int32")
+                          : is_on(schema, "x-kubernetes-int-or-string") &&
+                                keyword(schema, "anyOf") != NULL && !may_be_quantity(schema, path);
+}
+
+/* Checks that a number fits in the Go type that its schema implies (ADR 0720). An explicit maximum
+ * takes precedence, because controller-gen also gives a uint32 the format int32. */
 static bool check_width(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                         const struct tt_field_path *path)
 {
-    yyjson_mut_val *format = keyword(schema, "format");
     double number;
-    if (format == NULL || !tt_json_to_double(val, &number)) {
+    if (!tt_json_to_double(val, &number) || (number >= INT32_MIN && number <= INT32_MAX)) {
         return true;
     }
-    bool fits = yyjson_mut_equals_str(format, "int32")
-                    ? number >= INT32_MIN && number <= INT32_MAX
-                    : !yyjson_mut_equals_str(format, "float") || fabs(number) <= (double)FLT_MAX;
-    return fits || invalid(ctx, val, path, format_message(ctx, "must be of type ", format, ""));
+    if (yyjson_mut_equals_str(keyword(schema, "format"), "float")) {
+        return fabs(number) <= (double)FLT_MAX || invalid(ctx, val, path, "must be of type float");
+    }
+    return (number > 0 && keyword(schema, "maximum") != NULL) ||
+           (spend(ctx, yyjson_mut_get_len(keyword(schema, "pattern")) / TEXT_WORK_SIZE) &&
+            !is_int32(schema, path)) ||
+           invalid(ctx, val, path, "must be of type int32");
 }
 
 static bool check_number(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
@@ -308,6 +336,34 @@ static bool check_pattern(struct checker *ctx, yyjson_mut_val *schema, yyjson_mu
                    format_message(ctx, "should match '", keyword(schema, "pattern"), "'"));
 }
 
+/* Rejects the strings that match controller-gen's pattern for a Quantity, but that Go cannot parse
+ * or parses very slowly. */
+static bool check_quantity(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
+                           const struct tt_field_path *path)
+{
+    enum { QUANTITY_SIZE_MAX = 128, EXPONENT_MAX = 999 };
+    static const char pattern[] =
+        "^(\\+|-)?(([0-9]+(\\.[0-9]*)?)|(\\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|"
+        "([eE](\\+|-)?(([0-9]+(\\.[0-9]*)?)|(\\.[0-9]+))))?$";
+    if (!yyjson_mut_equals_str(keyword(schema, "pattern"), pattern)) {
+        return true;
+    }
+    struct tt_str text = tt_json_mut_str_of(val);
+    bool ok = text.len <= QUANTITY_SIZE_MAX, is_exponent = false;
+    int exponent = 0;
+    for (size_t i = 0; ok && i < text.len; i++) {
+        char c = text.ptr[i];
+        if (is_exponent && c >= '0' && c <= '9') {
+            exponent = 10 * exponent + (c - '0');
+        }
+        ok = exponent <= EXPONENT_MAX && !(is_exponent && c == '.');
+        is_exponent |= c == 'e' || c == 'E';
+    }
+    return ok || invalid(ctx, val, path,
+                         "must be a quantity of at most 128 characters, whose exponent is an "
+                         "integer from -999 to 999");
+}
+
 static bool check_text(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
@@ -317,7 +373,7 @@ static bool check_text(struct checker *ctx, yyjson_mut_val *schema, yyjson_mut_v
                   format = tt_json_mut_str_of(keyword(schema, "format"));
     if (!spend(ctx, text.len / TEXT_WORK_SIZE) ||
         !check_bounds(ctx, schema, val, path, &length, count_characters(text)) ||
-        !check_pattern(ctx, schema, val, path)) {
+        !check_pattern(ctx, schema, val, path) || !check_quantity(ctx, schema, val, path)) {
         return false;
     }
     return format.ptr == NULL || schema_format_check(format, text) ||
