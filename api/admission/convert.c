@@ -142,15 +142,21 @@ static int convert_to(struct tt_admission *admission, const struct tt_object *ob
 
 static int convert(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
-    const struct tt_kind *kind = object->kind;
+    const struct tt_kind *kind = object->kind, *storage = tt_versions_storage(kind);
     bool is_pending = false;
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && i < kind->sibling_count; i++) {
+    /* The storage version comes last, because it is a sibling only if it is served. */
+    for (size_t i = 0; r == TT_OK && i <= kind->sibling_count; i++) {
+        bool is_last = i == kind->sibling_count;
+        const struct tt_kind *target = is_last ? storage : kind->siblings[i];
         struct tt_object other;
-        if (kind->siblings[i] == kind) {
+        if (target == kind || (target == storage && !is_last)) {
             continue;
         }
-        r = convert_to(admission, object, kind->siblings[i], &other, err);
+        r = convert_to(admission, object, target, &other, err);
+        if (r == TT_OK && is_last) {
+            r = tt_object_default(&other, err);
+        }
         if (r == TT_OK && !tt_versions_put(object, &other)) {
             r = too_large(err);
         }
@@ -179,17 +185,14 @@ int tt_admit_convert(struct tt_admission *admission, struct tt_object *object,
     return r || is_same || kind->conversion == NULL ? r : convert(admission, object, err);
 }
 
-int tt_convert_object(struct tt_admission *admission, struct tt_object *object,
-                      const struct tt_kind *target, struct tt_err *err)
+/* Moves the version-specific content of `other` into `object`, which takes its version. */
+static int replace_content(struct tt_object *object, const struct tt_object *other,
+                           struct tt_err *err)
 {
-    struct tt_object other;
-    int r = convert_to(admission, object, target, &other, err);
-    if (r != TT_OK) {
-        return r;
-    }
+    const struct tt_kind *target = other->kind;
     /* Going through the cache keeps the metadata that a webhook may not change. */
     object->versions = NULL;
-    if (!tt_versions_put(object, &other) ||
+    if (!tt_versions_put(object, other) ||
         !tt_json_put(object->doc, object->root, TT_STR(TT_VERSIONS_MEMBER), object->versions)) {
         return too_large(err);
     }
@@ -200,6 +203,14 @@ int tt_convert_object(struct tt_admission *admission, struct tt_object *object,
     }
     object->versions = NULL;
     return TT_OK;
+}
+
+int tt_convert_object(struct tt_admission *admission, struct tt_object *object,
+                      const struct tt_kind *target, struct tt_err *err)
+{
+    struct tt_object other;
+    int r = convert_to(admission, object, target, &other, err);
+    return r != TT_OK ? r : replace_content(object, &other, err);
 }
 
 static int encode(const struct tt_object *object, struct tt_str *ret_text, struct tt_err *err)
@@ -245,4 +256,23 @@ int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind
         return r;
     }
     return encode(&object, text, err);
+}
+
+int tt_convert_unchanged(struct tt_admission *admission, struct tt_object *object,
+                         struct tt_str stored, struct tt_err *err)
+{
+    const struct tt_kind *storage = tt_versions_storage(object->kind);
+    struct tt_object other;
+    object->versions = NULL;
+    if (object->kind == storage) {
+        return TT_OK;
+    }
+    int r = tt_convert_stored(admission, storage, TT_CONVERT_CACHED, &stored, err);
+    r = r ? r : tt_object_stored(storage, object->arena, stored, 0, &other, err);
+    r = r ? r : tt_object_default(&other, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    object->root = tt_json_copy_values(object->doc, object->root);
+    return object->root != NULL ? replace_content(object, &other, err) : too_large(err);
 }

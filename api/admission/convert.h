@@ -36,5 +36,10 @@ enum tt_convert_mode {
 int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind,
                       enum tt_convert_mode mode, struct tt_str *text,
                       struct tt_err *err) TT_MUST_USE;
+/* Converts `object`, whose content equals that of the `stored` object, to the storage version,
+ * without cached conversions. Takes the content from `stored`, which avoids a lossy round trip.
+ * Replaces object->root instead of modifying it. Fails like tt_admit_convert. */
+int tt_convert_unchanged(struct tt_admission *admission, struct tt_object *object,
+                         struct tt_str stored, struct tt_err *err) TT_MUST_USE;
 
 #endif

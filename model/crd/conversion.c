@@ -3,6 +3,7 @@
 #include "lib/json/find.h"
 #include "lib/json/members.h"
 #include "lib/json/stored.h"
+#include "model/crd/cel_rules.h"
 
 #define GENERATION "generation"
 
@@ -181,14 +182,14 @@ static bool is_defined(const struct tt_kind *kind, struct tt_str api_version)
 }
 
 /* Reports whether conversions that were cached at `generation` may be used. Outdated ones are the
- * best available if the written version is gone, because the webhook need not know it any more. */
-static bool is_cache_valid(const struct tt_kind *kind, struct tt_str written, int64_t generation)
+ * best available if the stored version is gone, because the webhook need not know it any more. */
+static bool is_cache_valid(const struct tt_kind *kind, struct tt_str source, int64_t generation)
 {
     return generation >= tt_json_mut_get_i64(kind->conversion, GENERATION, 0) ||
-           !is_defined(kind, written);
+           !is_defined(kind, source);
 }
 
-static struct tt_str written_version(struct tt_str stored)
+struct tt_str tt_versions_stored_as(struct tt_str stored)
 {
     struct tt_str quoted = tt_json_find_value(stored, TT_STR("apiVersion"));
     return quoted.len >= 2 ? tt_str(quoted.ptr + 1, quoted.len - 2) : TT_STR("");
@@ -201,7 +202,7 @@ static bool is_cached(struct tt_str cache, const struct tt_kind *kind)
 
 bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored)
 {
-    if (kind->conversion == NULL || tt_str_eq(written_version(stored), kind->api_version)) {
+    if (kind->conversion == NULL || tt_str_eq(tt_versions_stored_as(stored), kind->api_version)) {
         return true;
     }
     struct tt_str cache = tt_json_find_value(stored, TT_STR(TT_VERSIONS_MEMBER));
@@ -210,7 +211,8 @@ bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored)
         return false;
     }
     bool has_generation = tt_str_to_u64(tt_json_find_value(cache, TT_STR(GENERATION)), &generation);
-    return is_cache_valid(kind, written_version(stored), has_generation ? (int64_t)generation : 0);
+    return is_cache_valid(kind, tt_versions_stored_as(stored),
+                          has_generation ? (int64_t)generation : 0);
 }
 
 bool tt_versions_contain(const struct tt_object *object)
@@ -219,11 +221,11 @@ bool tt_versions_contain(const struct tt_object *object)
     if (kind->conversion == NULL) {
         return true;
     }
-    struct tt_str written = tt_json_mut_get_str(object->root, "apiVersion");
+    struct tt_str source = tt_json_mut_get_str(object->root, "apiVersion");
     yyjson_mut_val *cache = yyjson_mut_obj_get(object->root, TT_VERSIONS_MEMBER);
-    return tt_str_eq(written, kind->api_version) ||
+    return tt_str_eq(source, kind->api_version) ||
            (tt_json_member(cache, kind->api_version) != NULL &&
-            is_cache_valid(kind, written, tt_json_mut_get_i64(cache, GENERATION, 0)));
+            is_cache_valid(kind, source, tt_json_mut_get_i64(cache, GENERATION, 0)));
 }
 
 static const struct tt_kind *unserved_version(const struct tt_kind *kind, struct tt_arena *arena,
@@ -231,31 +233,66 @@ static const struct tt_kind *unserved_version(const struct tt_kind *kind, struct
 {
     static const struct tt_type opaque = {
         .kind = TT_TYPE_ANY, .keeps_unknown = true, .by_schema = true};
-    struct tt_kind *copy = tt_arena_alloc(arena, sizeof *copy);
-    if (copy != NULL) {
-        *copy = *kind;
-        copy->api_version = api_version;
-        copy->type = &opaque;
+    struct schema_kind *copy = tt_arena_alloc(arena, sizeof *copy);
+    if (copy == NULL) {
+        return NULL;
     }
-    return copy;
+    *copy = (struct schema_kind){.kind = *kind, .storage = tt_versions_storage(kind)};
+    copy->kind.api_version = api_version;
+    copy->kind.type = &opaque;
+    return &copy->kind;
 }
 
 const struct tt_kind *tt_versions_source(const struct tt_kind *kind, struct tt_arena *arena,
                                          struct tt_str stored)
 {
-    struct tt_str written = written_version(stored);
-    struct tt_str cache = is_defined(kind, written)
+    struct tt_str source = tt_versions_stored_as(stored);
+    struct tt_str cache = is_defined(kind, source)
                               ? TT_STR("")
                               : tt_json_find_value(stored, TT_STR(TT_VERSIONS_MEMBER));
-    const struct tt_kind *cached = NULL;
+    const struct tt_kind *storage = tt_versions_storage(kind), *cached = NULL;
+    if (tt_str_eq(storage->api_version, source) || is_cached(cache, storage)) {
+        return storage;
+    }
     for (size_t i = 0; i < kind->sibling_count; i++) {
         const struct tt_kind *sibling = kind->siblings[i];
-        if (tt_str_eq(sibling->api_version, written)) {
+        if (tt_str_eq(sibling->api_version, source)) {
             return sibling;
         }
-        if (is_cached(cache, sibling) && (cached == NULL || !sibling->is_other_version)) {
+        if (is_cached(cache, sibling) && cached == NULL) {
             cached = sibling;
         }
     }
-    return cached != NULL ? cached : unserved_version(kind, arena, written);
+    return cached != NULL ? cached : unserved_version(kind, arena, source);
+}
+
+const struct tt_kind *tt_versions_storage(const struct tt_kind *kind)
+{
+    TT_ASSERT(kind->schema != NULL);
+    return TT_CONTAINER_OF(kind, struct schema_kind, kind)->storage;
+}
+
+bool tt_versions_is_cached(struct tt_str stored, struct tt_str api_version)
+{
+    struct tt_str cache = tt_json_find_value(stored, TT_STR(TT_VERSIONS_MEMBER));
+    return cache.len > 0 && tt_json_find_value(cache, api_version).len > 0;
+}
+
+bool tt_versions_to_storage(struct tt_object *object)
+{
+    const struct tt_kind *kind = object->kind, *storage = tt_versions_storage(kind);
+    if (tt_json_member(object->versions, storage->api_version) == NULL) {
+        object->kind = kind->conversion == NULL ? storage : kind;
+        return true;
+    }
+    if (!is_cache_valid(kind, kind->api_version,
+                        tt_json_mut_get_i64(object->versions, GENERATION, 0))) {
+        return true;
+    }
+    yyjson_mut_val *versions = tt_json_copy_values(object->doc, object->versions);
+    object->root = tt_json_copy_values(object->doc, object->root);
+    object->kind = storage;
+    return object->root != NULL && versions != NULL &&
+           tt_json_put(object->doc, object->root, TT_STR(TT_VERSIONS_MEMBER), versions) &&
+           tt_versions_take(object);
 }

@@ -1,6 +1,6 @@
 /* Storage of custom resources whose versions are converted by a webhook (spec.conversion of the
- * CRD). An object is stored in the version in which it was written, its source. The webhook's
- * results for the other versions are cached with it, until the CRD's generation changes:
+ * CRD). An object is stored in the version that was the storage version when it was written, its
+ * source. Its forms in the other versions are cached with it, until the CRD's generation changes:
  *   stored: {"kind", "apiVersion": V, "metadata", ...,
  *            "tutti.dev/versions": {W: {"metadata", ...}, "generation": N}}
  * A reader of any other version must call the webhook (api/admission/convert.h); tt_object_stored
@@ -44,15 +44,26 @@ yyjson_val *tt_versions_view(const struct tt_kind *kind, struct tt_arena *arena,
  * valid: the CRD's generation and the names of its versions. Returns false if the arena is full. */
 bool tt_versions_define(yyjson_mut_doc *doc, yyjson_mut_val *spec, int64_t generation) TT_MUST_USE;
 /* Reports whether the stored object can be read as `kind` without calling a conversion webhook: the
- * CRD has none, the object was written in that version, or it has a valid cached conversion. */
+ * CRD has none, the object is stored in that version, or it has a valid cached conversion. */
 bool tt_versions_available(const struct tt_kind *kind, struct tt_str stored);
 /* Reports whether a freshly parsed stored object can be read as object->kind without calling a
  * conversion webhook, as tt_versions_available does for text. Call it before tt_versions_take. */
 bool tt_versions_contain(const struct tt_object *object);
-/* Returns the version of `kind` from which a stored object is converted: the one in which it was
- * written, or a cached one if the CRD no longer has that version. The result for a version that is
- * not served is allocated in the arena and has no defaults. Returns NULL if the arena is full. */
+/* Returns the version of `kind` from which a stored object is converted: the one in which it is
+ * stored, or a cached one if the CRD no longer has that version. The result for a version that is
+ * neither served nor the storage version is allocated in the arena and has no defaults. Returns
+ * NULL if the arena is full. */
 const struct tt_kind *tt_versions_source(const struct tt_kind *kind, struct tt_arena *arena,
                                          struct tt_str stored);
+/* Returns the storage version of a custom resource kind. It may not be served. */
+const struct tt_kind *tt_versions_storage(const struct tt_kind *kind);
+/* Returns the apiVersion in which an object is stored. */
+struct tt_str tt_versions_stored_as(struct tt_str stored);
+/* Reports whether a stored object has a cached conversion to `api_version`, even an expired one. */
+bool tt_versions_is_cached(struct tt_str stored, struct tt_str api_version);
+/* Changes a custom resource that is about to be encoded to its storage version, unless that needs a
+ * conversion that object->versions lacks. Replaces the object's trees instead of modifying them.
+ * Returns false if the arena is full. */
+bool tt_versions_to_storage(struct tt_object *object) TT_MUST_USE;
 
 #endif

@@ -389,7 +389,9 @@ static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kin
     };
     define_names(d, kind);
     type->name = type_name(d, kind);
-    d->unit->types[d->unit->type_count++] = type;
+    if (is_on(version, "served")) {
+        d->unit->types[d->unit->type_count++] = type;
+    }
     int r = define_object(d, schema, true, type);
     if (r == TT_OK) {
         r = list_of(d, keyword(names, "shortNames"), &kind->short_names, &kind->short_name_count);
@@ -406,8 +408,10 @@ static int define_kind(struct definer *d, yyjson_mut_val *version, struct tt_kin
     return r != TT_OK ? r : define_selectors(d, kind, keyword(version, "selectableFields"));
 }
 
-static void define_conversion(struct definer *d, struct tt_kind *kind)
+static void define_conversion(struct definer *d, struct tt_kind *kind,
+                              const struct tt_kind *storage)
 {
+    TT_CONTAINER_OF(kind, struct schema_kind, kind)->storage = storage != NULL ? storage : kind;
     yyjson_mut_val *conversion = keyword(d->spec, "conversion");
     size_t size = d->unit->kind_count * sizeof(struct tt_kind *);
     struct tt_kind **siblings = tt_arena_alloc(d->unit->arena, size + 1);
@@ -423,14 +427,33 @@ static void define_conversion(struct definer *d, struct tt_kind *kind)
                            : NULL;
 }
 
+/* Links the served versions to each other and to the storage version. */
+static void link_versions(struct definer *d, struct tt_kind *storage)
+{
+    bool has_primary = false;
+    for (size_t k = 0; k < d->unit->kind_count; k++) {
+        define_conversion(d, d->unit->kinds[k], storage);
+        has_primary |= !d->unit->kinds[k]->is_other_version;
+    }
+    if (!has_primary && storage != NULL) {
+        define_conversion(d, storage, storage);
+    }
+    /* Code that iterates over all objects needs one primary version of each kind, even if the
+     * storage version is not served. */
+    if (!has_primary && d->unit->kind_count > 0) {
+        d->unit->kinds[0]->is_other_version = false;
+    }
+}
+
 static int define_versions(struct definer *d)
 {
     size_t i, n;
     yyjson_mut_val *version;
+    struct tt_kind *storage = NULL;
     int r = TT_OK;
     yyjson_mut_arr_foreach(keyword(d->spec, "versions"), i, n, version)
     {
-        if (!is_on(version, "served") || r != TT_OK) {
+        if ((!is_on(version, "served") && !is_on(version, "storage")) || r != TT_OK) {
             continue;
         }
         struct schema_kind *whole = tt_arena_alloc(d->unit->arena, sizeof *whole);
@@ -442,19 +465,13 @@ static int define_versions(struct definer *d)
             !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
             r = fail_too_large(d);
         }
-        d->unit->kinds[d->unit->kind_count++] = &whole->kind;
+        storage = is_on(version, "storage") ? &whole->kind : storage;
+        if (is_on(version, "served")) {
+            d->unit->kinds[d->unit->kind_count++] = &whole->kind;
+        }
     }
-    for (size_t k = 0; k < d->unit->kind_count; k++) {
-        define_conversion(d, d->unit->kinds[k]);
-    }
-    /* Code that iterates over all objects needs one primary version of each kind, even if the
-     * storage version is not served. */
-    bool has_primary = false;
-    for (size_t k = 0; k < d->unit->kind_count; k++) {
-        has_primary |= !d->unit->kinds[k]->is_other_version;
-    }
-    if (!has_primary && d->unit->kind_count > 0) {
-        d->unit->kinds[0]->is_other_version = false;
+    if (r == TT_OK) {
+        link_versions(d, storage);
     }
     return r;
 }
@@ -491,4 +508,30 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
     kinds_unit_sort(unit);
     *ret_unit = unit;
     return TT_OK;
+}
+
+bool tt_definition_has_version(yyjson_mut_val *root, struct tt_str name)
+{
+    yyjson_mut_val *versions = tt_json_mut_get(root, "spec.versions"), *version;
+    size_t i, n;
+    yyjson_mut_arr_foreach(versions, i, n, version)
+    {
+        if (tt_str_eq(tt_json_mut_get_text(version, "name"), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool tt_definition_lists_stored(yyjson_mut_val *root, struct tt_str name)
+{
+    yyjson_mut_val *versions = tt_json_mut_get(root, "status.storedVersions"), *version;
+    size_t i, n;
+    yyjson_mut_arr_foreach(versions, i, n, version)
+    {
+        if (tt_str_eq(tt_json_mut_str_of(version), name)) {
+            return true;
+        }
+    }
+    return false;
 }

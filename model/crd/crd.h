@@ -27,5 +27,9 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
  * invalid or have a name conflict. The caller releases it. Any thread may call it. */
 struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
                                  const struct tt_definition *definitions, size_t count);
+/* Reports whether spec.versions of the CRD at `root` has the version `name`. */
+bool tt_definition_has_version(yyjson_mut_val *root, struct tt_str name);
+/* Reports whether status.storedVersions of the CRD at `root` lists the version `name`. */
+bool tt_definition_lists_stored(yyjson_mut_val *root, struct tt_str name);
 
 #endif

@@ -97,6 +97,16 @@ static int convert_to_stored(const struct tt_object *object, struct tt_object *r
     return r;
 }
 
+/* Changes a custom resource to its storage version, and checks that form too if it differs. */
+static int convert_custom(struct tt_object *object, struct tt_err *err)
+{
+    const yyjson_mut_val *checked = object->root;
+    if (!tt_versions_to_storage(object)) {
+        return TT_TOO_LARGE(err, "the object");
+    }
+    return object->root != checked ? tt_object_check_storable(object, err) : TT_OK;
+}
+
 int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
                      struct tt_err *err)
 {
@@ -106,6 +116,9 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
         return r;
     }
     r = tt_object_check_storable(&stored, err);
+    if (r == TT_OK && stored.kind->schema != NULL) {
+        r = convert_custom(&stored, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -267,7 +267,10 @@ static const char *why_not_replace(const struct tt_stack_world *world,
 {
     const char *before = "";
     const char *after = tt_object_replacement_hazard(change->resource->kind, change->stored);
-    if (is_plain(world)) {
+    if (after != NULL && tt_str_starts(tt_str_c(fields), TT_STR("status.storedVersions"))) {
+        after = " must appear in spec.versions: migrate the custom resources, and remove the "
+                "version from status.storedVersions first";
+    } else if (is_plain(world)) {
         after = " cannot be changed: delete the object first";
     } else if (change->is_adoption) {
         after = " cannot be changed, and adoption never deletes an object: match the existing "

@@ -78,33 +78,6 @@ static bool put_conditions(struct definition_pass *rec, struct tt_object *object
            tt_object_set_condition(object, &established, rec->pass->now_ms, false);
 }
 
-/* Adds the current storage version to status.storedVersions. */
-static bool put_stored_version(struct tt_object *object)
-{
-    yyjson_mut_val *list = tt_json_mut_get(object->root, "status.storedVersions"), *version, *item;
-    size_t i, n, k, m;
-    if (list == NULL) {
-        list = yyjson_mut_arr(object->doc);
-        if (!tt_json_set(object->doc, object->root, "status.storedVersions", list)) {
-            return false;
-        }
-        list = tt_json_mut_get(object->root, "status.storedVersions");
-    }
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.versions"), i, n, version)
-    {
-        yyjson_mut_val *name = yyjson_mut_obj_get(version, "name");
-        bool is_new = yyjson_mut_get_bool(yyjson_mut_obj_get(version, "storage"));
-        yyjson_mut_arr_foreach(list, k, m, item)
-        {
-            is_new = is_new && !tt_json_equal(item, name);
-        }
-        if (is_new && !yyjson_mut_arr_append(list, tt_json_copy(object->doc, name))) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static int reconcile_status(struct definition_pass *rec, struct tt_err *err)
 {
     struct tt_object object;
@@ -117,7 +90,7 @@ static int reconcile_status(struct definition_pass *rec, struct tt_err *err)
         return r;
     }
     yyjson_mut_val *names = tt_json_copy(object.doc, tt_json_mut_get(object.root, "spec.names"));
-    bool ok = put_conditions(rec, &object, problem) && put_stored_version(&object);
+    bool ok = put_conditions(rec, &object, problem);
     if (ok && problem[0] == '\0') {
         ok = tt_json_set(object.doc, object.root, "status.acceptedNames", names);
     }

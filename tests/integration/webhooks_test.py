@@ -655,11 +655,11 @@ class NewVersion(unittest.TestCase):
         self.assertLess(response.code, 300, response.text)
         return response.json
 
-    def add_v2(self, fields=("host", "port"), serves_v1=True):
+    def add_v2(self, fields=("host", "port"), serves_v1=True, stores_v1=False):
         client = {"url": f"https://127.0.0.1:{self.webhook.port}/convert",
                   "caBundle": self.webhook.bundle}  # fmt: skip
-        spec = {"versions": [self.version("v1", False, "hostPort", served=serves_v1),
-                             self.version("v2", True, *fields)],
+        spec = {"versions": [self.version("v1", stores_v1, "hostPort", served=serves_v1),
+                             self.version("v2", not stores_v1, *fields)],
                 "conversion": {"strategy": "Webhook", "webhook": {
                     "clientConfig": client, "conversionReviewVersions": ["v1"]}}}  # fmt: skip
         self.must("PATCH", f"{self.CRDS}/doors.{self.group}", {"spec": spec}, self.MERGE)
@@ -749,10 +749,10 @@ class NewVersion(unittest.TestCase):
         self.assertGreater(self.calls(), calls)
 
     def test_schema_change(self):
-        self.add_v2(fields=["host"])
+        self.add_v2(fields=["host"], stores_v1=True)
         self.create("a")
         self.assertNotIn("port", self.must("GET", self.v2)["items"][0])
-        self.add_v2()
+        self.add_v2(stores_v1=True)
         wait_for("the new field", lambda: self.must("GET", self.v2)["items"][0].get("port") == "1")
 
     def test_garbage_collector(self):

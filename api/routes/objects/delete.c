@@ -361,6 +361,20 @@ static int add_dependencies(struct batch *batch, const struct tt_admission *admi
     return TT_OK;
 }
 
+/* Converts an object that a webhook converted for this request back to the storage version, if it
+ * is to be stored with a deletion mark. */
+static int convert_marked(struct api_request *rq, enum tt_deletion outcome,
+                          struct tt_object *object, struct tt_str stored, struct tt_err *err)
+{
+    if (outcome != TT_DELETION_MARK || tt_versions_available(rq->kind, stored)) {
+        return TT_OK;
+    }
+    struct tt_admission admission = {.arena = object->arena};
+    int r = api_convert(rq, tt_versions_storage(rq->kind), TT_CONVERT_CACHED, object->arena,
+                        &stored, err);
+    return r ? r : tt_convert_unchanged(&admission, object, stored, err);
+}
+
 static int add_item(struct api_request *rq, struct collection_op *op, const struct tt_item *item,
                     struct batch *batch, struct tt_err *err)
 {
@@ -371,12 +385,16 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     if (r == TT_OK) {
         r = api_convert(rq, rq->kind, TT_CONVERT_CACHED, scratch, &text, err);
     }
-    yyjson_val *root = r ? NULL : tt_versions_read(rq->kind, scratch, text);
-    if (r == TT_OK && root == NULL) {
-        r = TT_FAIL(err, TT_ECORRUPT, "a stored %.*s cannot be read", TT_STR_ARG(rq->kind->kind));
-    }
-    if (r || !api_selectors_match(rq, root)) {
+    if (r != TT_OK) {
         return r;
+    }
+    yyjson_val *root = tt_versions_read(rq->kind, scratch, text);
+    if (root == NULL) {
+        return TT_FAIL(err, TT_ECORRUPT, "a stored %.*s cannot be read",
+                       TT_STR_ARG(rq->kind->kind));
+    }
+    if (!api_selectors_match(rq, root)) {
+        return TT_OK;
     }
     struct tt_admission admission = {.version = batch->version,
                                      .arena = rq->arena,
@@ -397,6 +415,7 @@ static int add_item(struct api_request *rq, struct collection_op *op, const stru
     if (r == TT_OK) {
         r = tt_admit_delete(&admission, &object, item->mod_revision, &op->options, &outcome, err);
     }
+    r = r ? r : convert_marked(rq, outcome, &object, item->value.bytes, err);
     r = r ? r : add_dependencies(batch, &admission, err);
     if (r || batch->has_deferred || outcome == TT_DELETION_UNCHANGED) {
         return r;

@@ -4,15 +4,18 @@
  *
  * Happy path: the stored object is loaded, and the new one is decoded (PUT) or patched from a copy.
  * Fields that clients may not change are taken from the old object. An unchanged object is not
- * written. Removing the last finalizer from an object that is being deleted removes the object.
+ * written, unless it is a custom resource in a former storage version. Removing the last finalizer
+ * from an object that is being deleted removes the object.
  * Failure: a stale resourceVersion is a conflict; without one, the write is admitted again against
  * the newer object. */
+#include "api/admission/convert.h"
 #include "api/admission/protection.h"
 #include "api/admission/review.h"
 #include "api/routes/auth/csr.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/routes/schedule.h"
+#include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/warnings.h"
 
@@ -97,6 +100,68 @@ static int update_saving(struct api_request *rq, struct api_write *op, struct tt
     return is_set ? api_write_encode(rq, op, object, err) : TT_OK;
 }
 
+/* Encodes a custom resource with unchanged content in the storage version alone. Cached conversions
+ * could exceed the size limit or fail, which would let one object block a migration. */
+static int encode_unchanged(struct api_request *rq, struct api_write *op,
+                            const struct tt_object *object, struct tt_str stored,
+                            struct tt_err *err)
+{
+    struct tt_object copy = *object;
+    struct api_write response = {0}, storage = {0}; /* without a version, nothing is converted */
+    copy.versions = NULL;
+    int r = object->kind->conversion != NULL ? api_write_encode(rq, &response, &copy, err) : TT_OK;
+    r = r ? r : tt_convert_unchanged(&op->admission, &copy, stored, err);
+    r = r ? r : api_write_encode(rq, &storage, &copy, err);
+    op->text = storage.text;
+    op->splice = storage.splice;
+    op->response_text = response.text;
+    op->response_splice = response.splice;
+    return r;
+}
+
+/* Applies the defaults and the generation that `object` received to a copy of the tree of `old`. */
+static int default_old(struct tt_object *old, const struct tt_object *object, struct tt_err *err)
+{
+    int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
+    old->root = tt_json_copy_values(old->doc, old->root);
+    bool ok =
+        old->root != NULL && tt_json_put_i64(old->doc, yyjson_mut_obj_get(old->root, "metadata"),
+                                             TT_STR("generation"), generation);
+    return ok ? tt_object_default(old, err) : api_no_memory(err);
+}
+
+/* Encodes a custom resource and selects the write action. Any update migrates the object to the
+ * storage version, as in Kubernetes (ADR 0719). */
+static int encode_custom(struct api_request *rq, struct api_write *op,
+                         const struct tt_object *object, const struct tt_object *old,
+                         struct tt_err *err)
+{
+    const struct tt_kind *storage = tt_versions_storage(object->kind);
+    struct tt_str stored = tt_version_get(op->admission.version, rq->key)->value.bytes;
+    struct tt_object before = *old;
+    bool migrates = !tt_str_eq(tt_versions_stored_as(stored), storage->api_version) &&
+                    !tt_object_deletion_complete(object);
+    int r = migrates && object->kind == storage ? default_old(&before, object, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    bool omits_cache = (migrates || !tt_versions_available(object->kind, stored)) &&
+                       tt_versions_equal(object, &before);
+    r = omits_cache ? encode_unchanged(rq, op, object, stored, err)
+                    : api_write_encode(rq, op, object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    choose_action(rq, op, object, old);
+    if (migrates) { /* a full namespace must not block it */
+        op->is_system = tt_object_equal(object, &before) && tt_managed_equal(object, &before);
+        op->action = API_WRITE_PUT;
+    } else if (op->action == API_WRITE_PUT && tt_str_eq(op->text, stored)) {
+        op->action = API_WRITE_NOTHING; /* the conversion discards the change */
+    }
+    return TT_OK;
+}
+
 /* Admits the client's desired `object`. Shared by PUT and PATCH. */
 static int admit_changed(struct api_request *rq, struct api_write *op, struct tt_object *object,
                          const struct tt_object *old, struct tt_err *err)
@@ -127,6 +192,9 @@ static int admit_changed(struct api_request *rq, struct api_write *op, struct tt
     }
     if (r == TT_OK) {
         r = api_csr_sign(rq, &op->admission, object, old, err);
+    }
+    if (r == TT_OK && object->kind->schema != NULL) {
+        return encode_custom(rq, op, object, old, err);
     }
     if (r == TT_OK) {
         r = api_write_encode(rq, op, object, err);
@@ -166,10 +234,18 @@ static int update_missing(struct api_request *rq, struct api_write *op, struct t
     return r ? r : api_write_new_object(rq, op, object, NULL, err);
 }
 
+/* Discards what encode_custom set in an earlier attempt. */
+static void reset_attempt(struct api_write *op)
+{
+    op->response_text = TT_STR("");
+    op->is_system = false;
+}
+
 static int admit_update(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     struct tt_object old;
     struct tt_object object;
+    reset_attempt(op);
     int r = api_write_decode(rq, op, &object, err);
     if (r) {
         return r;
@@ -247,6 +323,7 @@ static int admit_patch(struct api_request *rq, struct api_write *op, struct tt_e
 {
     struct tt_object old;
     struct tt_object object;
+    reset_attempt(op);
     int r = api_write_load(rq, op, &old, err);
     if (r) {
         return r;
@@ -335,6 +412,7 @@ static int admit_apply(struct api_request *rq, struct api_write *op, struct tt_e
 {
     struct tt_object config;
     struct tt_manager manager;
+    reset_attempt(op);
     int r = decode_config(rq, op, &config, err);
     if (r != TT_OK) {
         add_unknown_field(rq);

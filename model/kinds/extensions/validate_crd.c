@@ -5,6 +5,7 @@
 
 #include "lib/json/path.h"
 #include "model/crd/cel_rules.h"
+#include "model/crd/crd.h"
 #include "model/crd/format.h"
 #include "model/crd/structural.h"
 #include "model/kinds/extensions/hooks.h"
@@ -204,6 +205,27 @@ static void check_versions(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+/* Rejects the removal of a version in which objects may still be stored. */
+static void check_stored_versions(struct rule_check *ctx, yyjson_mut_val *val)
+{
+    const struct tt_field_path status = {.name = TT_STR("status")};
+    const struct tt_field_path list = {.parent = &status, .name = TT_STR("storedVersions")};
+    struct tt_field_path here = {.parent = &list};
+    yyjson_mut_val *stored = tt_json_mut_get(ctx->old, "status.storedVersions"), *version;
+    size_t n;
+    yyjson_mut_arr_foreach(stored, here.index, n, version)
+    {
+        struct tt_str name = tt_json_mut_str_of(version);
+        if (tt_definition_has_version(ctx->old, name) && !tt_definition_has_version(val, name)) {
+            rule_cause(ctx, TT_ISSUE_INVALID, &here, "",
+                       "Invalid value: %s: must appear in spec.versions until the objects are "
+                       "migrated and it is removed from status.storedVersions",
+                       rule_format_value(ctx, version));
+            return;
+        }
+    }
+}
+
 static void check_conversion(struct rule_check *ctx, yyjson_mut_val *conversion,
                              const struct tt_field_path *path)
 {
@@ -245,6 +267,7 @@ static void validate_crd(struct rule_check *ctx, yyjson_mut_val *val,
     }
     check_names(ctx, val, spec, &here);
     check_versions(ctx, spec, &here);
+    check_stored_versions(ctx, val);
     check_conversion(ctx, yyjson_mut_obj_get(spec, "conversion"), &here);
     if (yyjson_mut_get_bool(yyjson_mut_obj_get(spec, "preserveUnknownFields"))) {
         rule_cause(ctx, TT_ISSUE_INVALID, &here, "preserveUnknownFields",

@@ -1,0 +1,212 @@
+#!/usr/bin/env python3
+"""Tests storage version migrations and schema changes of CustomResourceDefinitions.
+
+Usage: crd_upgrade_test.py [unittest arguments]
+"""
+import unittest
+
+from cluster import Cluster, free_ports, run_tests, wait_for
+from webhooks_test import MERGE, Webhook
+
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+STRING = {"type": "string"}
+INT_OR_STRING = {"x-kubernetes-int-or-string": True, "anyOf": [{"type": "integer"}, STRING]}
+NUMBER = r"(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))"
+QUANTITY = {"pattern": f"^{NUMBER}(([KMGTPE]i)|[numkMGTPE]|([eE]{NUMBER}))?$"}
+
+
+def version(name, served=True, **properties):
+    fields = ["host", "port"] if name == "v2" else ["hostPort"]
+    schema = {"type": "object", "properties": {**dict.fromkeys(fields, STRING), **properties}}
+    return {"name": name, "served": served, "schema": {"openAPIV3Schema": schema}}
+
+
+V1, V2 = version("v1"), version("v2")
+
+
+class Upgrade(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        (port,) = free_ports(1)
+        cls.webhook = Webhook(port)
+        cls.cluster = cls.enterClassContext(Cluster(1, options=["--egress", f"127.0.0.1:{port}"]))
+
+    def setUp(self):
+        self.webhook.is_broken = False
+        self.ns = self._testMethodName.replace("_", "-")
+        self.group = f"{self.ns}.example.com"
+        self.crd = f"{CRDS}/doors.{self.group}"
+        self.client = self.enterContext(self.cluster.client())
+        self.changes = 0
+        self.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.ns}}, 201)
+        self.call("POST", CRDS, self.definition(V1, has_webhook=False), 201)
+
+    def call(self, method, path, body=None, code=200):
+        response = self.client.call(method, path, body, MERGE if method == "PATCH" else None)
+        self.assertEqual(response.code, code, response.text[:500])
+        return response.json
+
+    def definition(self, storage, *others, has_webhook=True):
+        self.changes += 1
+        names = {"plural": "doors", "kind": "Door", "categories": [f"change{self.changes}"]}
+        spec = {"group": self.group, "scope": "Namespaced", "names": names}
+        spec["versions"] = [{**storage, "storage": True}, *others]
+        if has_webhook:
+            url = f"https://127.0.0.1:{self.webhook.port}/convert"
+            config = {"url": url, "caBundle": self.webhook.bundle}
+            webhook = {"clientConfig": config, "conversionReviewVersions": ["v1"]}
+            spec["conversion"] = {"strategy": "Webhook", "webhook": webhook}
+        head = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+        return {**head, "metadata": {"name": f"doors.{self.group}"}, "spec": spec}
+
+    def define(self, *versions, has_webhook=True, code=200):
+        """Replaces the versions, the first of which is the storage version."""
+        body = self.definition(*versions, has_webhook=has_webhook)
+        result = self.call("PUT", self.crd, body, code)
+        url = f"/apis/{self.group}/" + next(v["name"] for v in versions if v["served"])
+        if code == 200:
+            category = f"change{self.changes}"
+            wait_for("discovery", lambda: category in self.client.call("GET", url).text)
+        return result
+
+    def url(self, api, name=""):
+        return f"/apis/{self.group}/{api}/namespaces/{self.ns}/doors/{name}".rstrip("/")
+
+    def create(self, name, value="x:1", **metadata):
+        door = {"metadata": {"name": name, **metadata}, "hostPort": value}
+        self.assertEqual(self.call("POST", self.url("v1"), door, 201)["hostPort"], value)
+
+    def set_stored(self, name):
+        self.call("PATCH", self.crd + "/status", {"status": {"storedVersions": [name]}})
+
+    def hosts(self):
+        return [door.get("host") for door in self.call("GET", self.url("v2"))["items"]]
+
+    def retire_v1(self, *hosts):
+        """Removes v1 from the webhook and the definition, and checks the objects at each step."""
+        self.set_stored("v2")
+        self.webhook.is_broken = True
+        for others, has_webhook in ([version("v1", served=False)], True), ([], True), ([], False):
+            self.define(V2, *others, has_webhook=has_webhook)
+            self.assertEqual(self.hosts(), list(hosts))
+
+    def test_unchanged_writes_migrate(self):
+        cases = [(method, api) for method in ("PUT", "PATCH") for api in ("v1", "v2")]
+        for method, api in cases:
+            self.create(method.lower() + api)
+        self.assertEqual(self.define(V2, V1)["status"]["storedVersions"], ["v1", "v2"])
+        for method, api in cases:
+            url = self.url(api, method.lower() + api)
+            before = self.call("GET", url)
+            after = self.call(method, url, before if method == "PUT" else {})
+            self.assertEqual(self.call("PATCH", url, {}), after)
+            self.assertNotEqual(*(o["metadata"].pop("resourceVersion") for o in (before, after)))
+            self.assertEqual(before, after)
+        self.retire_v1(*"xxxx")
+
+    def test_writes_through_the_old_version(self):
+        self.define(V2, V1)
+        for name in "abcd":
+            self.create(name, finalizers=["example.com/a"])
+        self.call("PATCH", self.url("v1", "a"), {"hostPort": "y:1"})
+        self.call("PATCH", self.url("v1", "b"), {"metadata": {"finalizers": None}})
+        self.call("DELETE", self.url("v1", "c"))
+        self.retire_v1(*"yxxx")
+
+    def test_collection_deletion_keeps_the_storage_version(self):
+        self.define(V2, V1)
+        self.create("a", finalizers=["example.com/a"])
+        self.define(V2, V1)  # expires the cache
+        self.create("b", finalizers=["example.com/a"])
+        self.call("DELETE", self.url("v1"))
+        self.retire_v1(*"xx")
+
+    def test_unserved_storage_version(self):
+        self.define(version("v2", served=False), V1)
+        self.create("a")
+        self.assertEqual(self.call("GET", self.url("v1", "a"))["hostPort"], "x:1")
+        self.call("GET", self.url("v2", "a"), code=404)
+        self.retire_v1("x")
+
+    def test_removal_needs_a_migration(self):
+        self.create("a")
+        self.define(V2, V1)
+        self.assertIn("status.storedVersions[0]", self.define(V2, code=422)["message"])
+        self.set_stored("v2")
+        self.assertIn(f"{self.ns}/a", self.define(V2, has_webhook=False, code=422)["message"])
+        self.assertEqual(self.hosts(), ["x"])
+
+    def test_a_webhook_never_receives_a_removed_version(self):
+        self.create("a")
+        self.define(version("v3"), V1, has_webhook=False)
+        self.create("b")
+        self.call("PATCH", self.url("v1", "a"), {})
+        self.set_stored("v3")
+        self.define(version("v3"), V2)
+        self.webhook.received.clear()
+        self.assertEqual(self.hosts(), ["x", "x"])
+        sent = {r["objects"][0]["apiVersion"] for r in self.webhook.requests_to("/convert")}
+        self.assertEqual(sent, {f"{self.group}/v3"})
+
+    def test_a_tenant_cannot_block_a_migration(self):
+        host = "x" * 700_000
+        for api in "v1", "v2":
+            self.create(api, host + ":1")
+        self.create("held", finalizers=["example.com/a"])
+        limit = {"metadata": {"annotations": {"tutti.dev/store-limit": "1Mi"}}}
+        self.call("PATCH", f"/api/v1/namespaces/{self.ns}", limit)
+        self.define(version("v2", added={**STRING, "default": "d" * 9000}), V1)
+        for api in "v1", "v2":
+            self.call("PATCH", self.url(api, api), {})
+        self.webhook.is_broken = True
+        self.call("DELETE", self.url("v1", "held"))
+        self.call("PATCH", self.url("v1", "held"), {"metadata": {"finalizers": None}})
+        self.retire_v1(host, host)
+
+    def test_a_stack_removes_a_version_after_the_migration(self):
+        def stack(*versions):
+            resource = {"name": "crd", "adopt": True, "object": self.definition(*versions)}
+            return {"metadata": {"name": "s"}, "spec": {"resources": [resource]}}
+
+        def stored():
+            return self.call("GET", self.crd)["status"]["storedVersions"]
+
+        self.create("a")
+        stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        self.call("POST", stacks, stack(V2, V1), 201)
+        wait_for("v2", lambda: stored() == ["v1", "v2"])
+        self.call("PATCH", stacks + "/s", stack(V2))
+        wait_for("the rejection", lambda: "migrate the" in str(self.call("GET", stacks)))
+        self.call("PATCH", self.url("v2", "a"), {})
+        self.set_stored("v2")
+        self.call("PATCH", stacks + "/s", stack(V2))
+        wait_for("the removal", lambda: len(self.call("GET", self.crd)["spec"]["versions"]) == 1)
+        self.assertEqual(self.hosts(), ["x"])
+
+    def test_values_that_go_cannot_decode(self):
+        quantities = 2**40, "100Ei", "1E", "1.5e+30", "-.5e-09"
+        times = "2026-02-30T00:00:00Z", "2026-01-01T00:00:00+99:00", "2026-01-01T24:00:00Z"
+        limits = {"type": "object", "additionalProperties": INT_OR_STRING}
+        cases = {  # the schema, accepted values and rejected values
+            "port": (INT_OR_STRING, [2**31 - 1, "1e1.5"], [2**31, -(2**31) - 1]),
+            "size": ({**INT_OR_STRING, **QUANTITY}, quantities, ["1e1.5", "1e-999999", "9" * 200]),
+            "merged": ({**INT_OR_STRING, "allOf": [QUANTITY]}, [2**40], ["1E1."]),
+            "wide": ({**INT_OR_STRING, "format": "int64"}, [2**40], [2**63]),
+            "limits": (limits, [{"a": 2**40}], []),
+            "asn": ({"type": "integer", "format": "int32", "maximum": 2**32 - 1}, [2**31], [2**32]),
+            "at": ({**STRING, "format": "date-time"}, [], [*times, ""]),
+            "data": ({**STRING, "format": "byte"}, ["YQ=="], ["YQ", "Y===", "YQ==YQ==", "-_-_"]),
+        }
+        url = self.url("v1", "a")
+        self.define(version("v1", port={"type": "integer"}, size=STRING), has_webhook=False)
+        self.create("a")
+        self.call("PATCH", url, {"port": 2**32, "size": "1e2.5"})
+        self.define(version("v1", **{k: case[0] for k, case in cases.items()}), has_webhook=False)
+        self.call("PATCH", url, {"hostPort": "ratcheted:1"})
+        for field, (_, accepted, rejected) in cases.items():
+            for value in *accepted, *rejected:
+                self.call("PATCH", url, {field: value}, 422 if value in rejected else 200)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
