@@ -28,9 +28,13 @@ int netlink_open_in(struct netlink *netlink, int namespace_fd, struct tt_err *er
     if (own < 0) {
         return TT_FAIL_ERRNO(err, errno, "open the agent's network namespace");
     }
-    int r = setns(namespace_fd, CLONE_NEWNET) == 0
-                ? netlink_open(netlink, err)
-                : TT_FAIL_ERRNO(err, errno, "enter the pod's network namespace");
+    /* The first call verifies that the thread has permission to return. */
+    if (setns(own, CLONE_NEWNET) != 0 || setns(namespace_fd, CLONE_NEWNET) != 0) {
+        int cause = errno;
+        (void)close(own); /* read-only */
+        return TT_FAIL_ERRNO(err, cause, "enter the pod's network namespace");
+    }
+    int r = netlink_open(netlink, err);
     int back = setns(own, CLONE_NEWNET);
     TT_ASSERT(back == 0); /* must not stay in the pod's namespace */
     (void)close(own);     /* read-only */
