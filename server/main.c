@@ -95,15 +95,13 @@ static int run_server(int argc, char **argv)
     if (r == TT_OK) {
         r = server_run(server, &err);
     }
-    server_free(server);
-    if (r == TT_OK) {
-        TT_LOG(TT_LOG_INFO, "server", "stopped");
-    }
-    server_options_fini(&options);
     if (r != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "server", "server failed", TT_F_ERR(&err));
-        return report("server", &err);
+        _exit(report("server", &err));
     }
+    server_free(server);
+    TT_LOG(TT_LOG_INFO, "server", "stopped");
+    server_options_fini(&options);
     return 0;
 }
 

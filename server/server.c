@@ -712,7 +712,6 @@ int server_new(const struct server_options *options, struct server **ret_server,
         r = open_api(server, err); /* needs the effect dispatcher */
     }
     if (r != TT_OK) {
-        server_free(server);
         return r;
     }
     *ret_server = server;
@@ -746,9 +745,6 @@ void server_stop(struct server *server)
 
 void server_free(struct server *server)
 {
-    if (server == NULL) {
-        return;
-    }
     server_backups_stop(server->backups);
     tt_webhook_caller_stop(server->webhooks); /* before the recipients of its responses are freed */
     server_reconcilers_fini(&server->reconcilers);
