@@ -1,7 +1,10 @@
 /* Parses the command line of `tuttid server`. The help text states every default. */
 #include "server/server_options.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "api/admission/capacity.h"
 #include "base/host_port.h"
@@ -210,6 +213,22 @@ static int parse_sandbox(struct server_options *o, struct tt_err *err)
                : TT_FAIL(err, TT_EBADREQUEST, "--provider-sandbox must be required or best-effort");
 }
 
+/* Makes --providers absolute, because each provider has its own working directory. Leaves symbolic
+ * links unresolved, so that an operator can replace them while the server runs. */
+static int resolve_providers(struct server_options *o, struct tt_err *err)
+{
+    char base[PATH_MAX];
+    if (tt_str_c(o->providers).len == 0) {
+        o->providers = NULL; /* an empty value must not select the working directory */
+    } else if (o->providers[0] != '/') {
+        if (getcwd(base, sizeof base) == NULL) {
+            return TT_FAIL_ERRNO(err, errno, "--providers: read the working directory");
+        }
+        o->providers = o->resolved_providers = tt_xasprintf("%s/%s", base, o->providers);
+    }
+    return TT_OK;
+}
+
 static int parse_audit(struct server_options *o, struct tt_err *err)
 {
     if (!parse_size(o->audit_max_size, &o->audit_size_max)) {
@@ -247,6 +266,9 @@ static int parse_values(struct server_options *o, struct tt_err *err)
                        RANGE_BITS_MIN, RANGE_BITS_MAX);
     }
     int r = parse_sandbox(o, err);
+    if (r == TT_OK) {
+        r = resolve_providers(o, err);
+    }
     if (r == TT_OK) {
         r = parse_audit(o, err);
     }
@@ -368,4 +390,5 @@ int server_options_parse(int argc, char **argv, struct server_options *ret, stru
 void server_options_fini(struct server_options *options)
 {
     tt_buf_fini(&options->config.text);
+    tt_free(options->resolved_providers);
 }

@@ -58,12 +58,13 @@ struct server_options {
     uint64_t audit_size_max;                     /* 0: derived from the disk */
     struct tt_sandbox sandbox;                   /* confines providers */
     struct tt_install_options install;           /* of Terraform providers */
+    char *resolved_providers;                    /* owns `providers` if the option was relative */
     enum tt_log_level level;
 };
 
 int server_options_parse(int argc, char **argv, struct server_options *ret,
                          struct tt_err *err) TT_MUST_USE;
-/* Frees the text of the --config file, which invalidates the strings in `options`. */
+/* Frees the memory that `options` owns, which invalidates its strings. */
 void server_options_fini(struct server_options *options);
 void server_options_help(struct tt_buf *buf);
 

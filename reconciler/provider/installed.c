@@ -36,11 +36,6 @@ int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *aren
         return TT_FAIL(err, TT_ENOTFOUND,
                        "the servers have no providers: start them with --providers DIR");
     }
-    if (dir[0] != '/') { /* a provider runs in its own working directory */
-        return TT_FAIL(err, TT_ENOTFOUND,
-                       "the provider directory is relative: start the servers with an absolute "
-                       "path in --providers");
-    }
     const char *path =
         is_plain(name) ? tt_arena_printf(arena, "%s/%.*s", dir, TT_STR_ARG(name)) : NULL;
     if (path == NULL || stat(path, &info) != 0) {

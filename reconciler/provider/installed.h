@@ -13,9 +13,9 @@
 #include "base/str.h"
 
 /* Finds the provider executable `name` in `dir` (NULL if no directory is configured) and stores its
- * path, allocated in the arena, in *ret_path. Returns TT_ENOTFOUND if it is missing, `dir` is
- * relative or `name` is not 1 to 63 lowercase letters, digits and non-leading hyphens. Returns
- * TT_EFORBIDDEN if other users can modify it or `dir`. */
+ * path, allocated in the arena, in *ret_path. Returns TT_ENOTFOUND if it is missing or `name` is
+ * not 1 to 63 lowercase letters, digits and non-leading hyphens. Returns TT_EFORBIDDEN if other
+ * users can modify it or `dir`. */
 int tt_installed_find(const char *dir, struct tt_str name, struct tt_arena *arena,
                       const char **ret_path, struct tt_err *err) TT_MUST_USE;
 

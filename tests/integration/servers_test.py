@@ -310,17 +310,6 @@ class Providers(ServerTest):
         self.call("POST", PATH, server("outside", "../files"), (422,))
 
 
-class RelativeDirectory(unittest.TestCase):
-    def test_relative_provider_directory_is_reported(self):
-        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (directory / "empty").touch(0o755)
-        cluster = self.enterContext(Cluster(1, options=["--providers", os.path.relpath(directory)]))
-        path = "/apis/infra.tutti.dev/v1/namespaces/default/servers"
-        server = {"metadata": {"name": "one"}, "spec": {"provider": "empty"}}
-        cluster.call("POST", path, server, codes=(201,))
-        wait_for("the error", lambda: "absolute path" in str(cluster.call("GET", f"{path}/one")))
-
-
 class HealthChecks(ServerTest):
     @staticmethod
     def pool(**check):
