@@ -401,6 +401,7 @@ class FaultTest(Base):
         wait_for("the rollback", lambda: "RolledBack" in str(self.get(f"{self.stacks}/s")))
         decide(self.push(files("d", 2), "AwaitingApproval"), "Approved")
         self.wait("Synced")
+        self.wait_configs({"d": "1"})  # pruning would change the next plan and its Approval
         planned = self.push(files("d", 3), "AwaitingApproval")
         self.decide(planned, headers={"Impersonate-User": "ann"})
         self.wait("Synced")
