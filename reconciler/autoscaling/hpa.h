@@ -77,6 +77,17 @@ void hpa_limit_cache(struct tt_share_pool *cache, const struct hpa_pass *run);
  * minReplicas is 0 and the target is of a built-in kind. */
 int hpa_read_activators(struct hpa_pass *run, struct tt_err *err) TT_MUST_USE;
 
+/* Annotates `target` as scaled by the autoscaler `name`. Returns false if its document is full. */
+bool hpa_mark(const struct tt_object *target, struct tt_str name) TT_MUST_USE;
+/* Reports whether a Stack would reset `count`, the target's replica count, because no autoscaler
+ * has annotated the target. */
+bool hpa_should_claim(const struct hpa_pass *run, int64_t count);
+struct tt_index;
+/* Releases one object in `marked` that the autoscaler no longer targets: passes its annotation to
+ * another autoscaler of that object, or removes it. That change enqueues the autoscaler again. */
+int hpa_release_former_target(struct tt_index *marked, struct hpa_pass *run,
+                              struct tt_err *err) TT_MUST_USE;
+
 /* The combined proposal of all metrics. Strings are in the pass's arena or static. */
 struct hpa_measurement {
     int64_t replicas;          /* the largest proposal; -1: no metric is known */

@@ -132,55 +132,11 @@ static int write_scale(struct hpa_pass *run, int64_t replicas, struct tt_err *er
         return r;
     }
     const char *path = tt_replicas_path(run->kind, run->pass->arena);
-    const char *mark =
-        tt_arena_printf(run->pass->arena, "%.*s/%.*s", TT_STR_ARG(run->view.ref.name),
-                        TT_STR_ARG(tt_view_uid(&run->target)));
-    yyjson_mut_val *annotations = tt_json_mut_get(object.root, "metadata.annotations");
-    bool ok = annotations != NULL || tt_json_set(object.doc, object.root, "metadata.annotations",
-                                                 annotations = yyjson_mut_obj(object.doc));
-    if (!ok || path == NULL || mark == NULL ||
-        !tt_json_put_str(object.doc, annotations, TT_STR(TT_AUTOSCALER_ANNOTATION),
-                         tt_str_c(mark)) ||
+    if (path == NULL || !hpa_mark(&object, run->view.ref.name) ||
         !tt_json_set(object.doc, object.root, path, yyjson_mut_sint(object.doc, replicas))) {
         return TT_TOO_LARGE(err, "the autoscaler's target");
     }
     return tt_pass_scale(run->pass, &run->target, &object, err);
-}
-
-struct release {
-    const struct hpa_pass *run;
-    const struct tt_item *item;
-};
-
-static void find_released(void *ctx, struct tt_str key)
-{
-    struct release *release = ctx;
-    const struct tt_item *item = tt_version_get(release->run->pass->version, key);
-    release->item = item != NULL && item != release->run->target.item ? item : release->item;
-}
-
-/* Removes the annotation from one object that the autoscaler no longer targets. That change
- * enqueues the autoscaler again. */
-static int release_former_target(struct hpa_controller *self, struct hpa_pass *run,
-                                 struct tt_err *err)
-{
-    struct release release = {.run = run};
-    struct tt_view view;
-    struct tt_object object;
-    tt_index_each(self->marked, run->pass->key, find_released, &release);
-    if (release.item == NULL) {
-        return TT_OK;
-    }
-    int r = tt_pass_view(run->pass, release.item, &view, err);
-    if (r == TT_OK) {
-        r = tt_pass_edit(run->pass, &view, &object, err);
-    }
-    if (r != TT_OK) {
-        return r;
-    }
-    (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
-                         TT_STR(TT_AUTOSCALER_ANNOTATION)); /* the index has seen it */
-    return tt_pass_update(run->pass, &view, &object, TT_PART_MAIN, err);
 }
 
 /* ---- memory ---- */
@@ -515,9 +471,14 @@ static int act(struct hpa_controller *self, struct hpa_pass *run, struct outcome
     if (!outcome->is_decided) {
         hpa_history_recommend(&run->memory->history, outcome->desired, pass->monotonic_ms);
     }
-    return r == TT_OK && outcome->desired != stored && !tt_view_is_deleting(&run->target)
-               ? rescale(run, &identity, outcome, err)
-               : r;
+    if (r != TT_OK || tt_view_is_deleting(&run->target)) {
+        return r;
+    }
+    if (outcome->desired != stored) {
+        return rescale(run, &identity, outcome, err);
+    }
+    outcome->why = "the autoscaler takes over the count from a Stack";
+    return hpa_should_claim(run, stored) ? rescale(run, &identity, outcome, err) : TT_OK;
 }
 
 /* ---- status ---- */
@@ -625,11 +586,11 @@ static int reconcile_autoscaler(struct tt_controller *base, struct tt_pass *pass
     struct outcome outcome = {.desired = 0};
     if (view->root == NULL || tt_view_is_deleting(view)) {
         (void)tt_map_remove(self->memories, pass->key); /* may be absent */
-        return release_former_target(self, &run, err);
+        return hpa_release_former_target(self->marked, &run, err);
     }
     int r = load_target(&run, err);
     if (r == TT_OK) {
-        r = release_former_target(self, &run, err);
+        r = hpa_release_former_target(self->marked, &run, err);
     }
     if (r == TT_OK) {
         r = prepare(self, &run, err);
