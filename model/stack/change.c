@@ -2,7 +2,6 @@
  * last-applied annotation is the same and the object contains all desired fields. Only otherwise is
  * the object copied and merged. */
 #include "model/stack/change.h"
-#include "model/object/autoscaled.h"
 
 #include "model/crd/prune.h"
 #include "model/kinds/core/normalize.h"
@@ -16,6 +15,7 @@
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
 #include "model/stack/ignore.h"
+#include "model/stack/policy/drift.h"
 #include "model/stack/policy/mutated.h"
 #include "model/stack/policy/rollback.h"
 #include "model/stack/provider/plan.h"
@@ -180,9 +180,7 @@ static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stac
     int r =
         world->replaces ? TT_OK : tt_ignore_apply(change->resource, change->stored, desired, err);
     return r != TT_OK || is_plain(world) ||
-                   (tt_autoscaled_keep(change->resource->kind, world->arena, change->stored,
-                                       desired->doc, desired->root) &&
-                    tt_rollback_retain_claims(world, change))
+                   (tt_ignore_keep_replicas(change) && tt_rollback_retain_claims(world, change))
                ? r
                : TT_TOO_LARGE(err, "the stack");
 }
@@ -215,6 +213,8 @@ static int build_desired(const struct tt_stack_world *world, struct tt_stack_cha
     if (r == TT_OK) {
         yyjson_mut_doc_set_root(desired->doc, desired->root);
         r = keep_stored_fields(world, change, err);
+        change->manifest = tt_json_mut_str_of(tt_json_member(
+            tt_json_mut_get(desired->root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
     }
     if (r == TT_OK && change->unknown_count > 0 && !tt_unknown_within(desired->root)) {
         change->unknown_count = 0; /* only ignored fields were unknown */
@@ -234,12 +234,6 @@ static const char *copy_message(const struct tt_stack_world *world, struct tt_st
 {
     const char *text = tt_arena_strndup(world->arena, message.ptr, message.len);
     return text != NULL ? text : "the reason exceeds the size limit";
-}
-
-static struct tt_str applied_of(yyjson_val *object)
-{
-    return tt_json_str_of(
-        yyjson_obj_get(tt_json_get(object, "metadata.annotations"), TT_LAST_APPLIED));
 }
 
 /* Chooses an unused name for the successor, because an existing object must not be adopted without
@@ -431,6 +425,9 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         return TT_OK;
     }
     change->kind = TT_STACK_UPDATE;
+    if (change->is_reapplied && tt_drift_is_annotation_only(&admitted, &change->old)) {
+        change->is_drift = false; /* the Stack restores its annotation under any drift policy */
+    }
     r = change->unknown_count == 0
             ? tt_object_validate_update(&admitted, &change->old, TT_PART_MAIN, &causes, &cause)
             : TT_OK;
@@ -453,9 +450,10 @@ static bool start_from_old(struct tt_stack_change *change)
     return change->old.versions == NULL || change->desired.versions != NULL;
 }
 
-/* Merges `manifest` into change->desired, a copy of the stored object. */
+/* Merges `manifest` into change->desired, a copy of the stored object. With `removes`, removes the
+ * fields that only the stored last-applied annotation has. */
 static int merge(const struct tt_stack_world *world, struct tt_stack_change *change,
-                 yyjson_mut_val *manifest, struct tt_err *err)
+                 yyjson_mut_val *manifest, bool removes, struct tt_err *err)
 {
     const struct tt_kind *kind = change->resource->kind;
     struct tt_object *desired = &change->desired;
@@ -473,9 +471,30 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    tt_ignore_release_replicas(world, change->resource, last, manifest);
     return tt_applied_merge(kind->has_strategic ? kind->type : NULL, desired->doc, desired->root,
-                            last, manifest, err);
+                            removes ? last : NULL, manifest, err);
+}
+
+/* Merges `manifest` into a copy of change->old, and determines the kind of the change. */
+static int compare_merged(const struct tt_stack_world *world, struct tt_stack_change *change,
+                          yyjson_mut_val *manifest, bool removes, struct tt_err *err)
+{
+    if (!start_from_old(change)) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    struct tt_err cause;
+    tt_err_init(&cause);
+    size_t failure_count = tt_arena_failure_count(world->arena);
+    if (merge(world, change, manifest, removes, &cause) == TT_OK) {
+        return normalise(world, change, manifest, err);
+    }
+    if (tt_arena_failure_count(world->arena) != failure_count) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    /* Any writer of the object can make its lists too long, which must not fail other resources. */
+    change->kind = TT_STACK_REJECTED;
+    change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
+    return TT_OK;
 }
 
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
@@ -484,13 +503,10 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
 {
     const struct tt_kind *kind = change->resource->kind;
     struct tt_object desired = change->desired;
-    struct tt_str before = applied_of(change->stored);
-    struct tt_str now = tt_json_mut_str_of(tt_json_member(
-        tt_json_mut_get(desired.root, "metadata.annotations"), TT_STR(TT_LAST_APPLIED)));
-    /* An adopted object may have an old annotation. */
-    change->is_drift = !change->is_adoption && !world->replaces && tt_str_eq(before, now);
-    int r =
-        may_trim ? tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err) : TT_OK;
+    int r = tt_drift_classify(world, change, err);
+    if (r == TT_OK && may_trim) {
+        r = tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err);
+    }
     change->is_trimmed = change->old.root != NULL;
     if (r == TT_OK && !change->is_trimmed) {
         if (change->is_drift && change->unknown_count == 0 &&
@@ -503,22 +519,19 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
         return r;
     }
     tt_crd_prune(&change->old); /* on both sides, so that pruning alone causes no update */
-    if (!start_from_old(change)) {
-        return TT_TOO_LARGE(err, "the stack");
+    const struct tt_stack_change unmerged = *change;
+    r = compare_merged(world, change, desired.root, true, err);
+    if (r != TT_OK || !change->is_reapplied ||
+        (change->kind != TT_STACK_REPLACE && change->kind != TT_STACK_REJECTED)) {
+        return r;
     }
-    struct tt_err cause;
-    tt_err_init(&cause);
-    size_t failure_count = tt_arena_failure_count(world->arena);
-    if (merge(world, change, desired.root, &cause) == TT_OK) {
-        return normalise(world, change, desired.root, err);
-    }
-    if (tt_arena_failure_count(world->arena) != failure_count) {
-        return TT_TOO_LARGE(err, "the stack");
-    }
-    /* Any writer of the object can make its lists too long, which must not fail other resources. */
-    change->kind = TT_STACK_REJECTED;
-    change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
-    return TT_OK;
+    /* A field that another client has applied, such as a claim's volumeName, was not removed from
+     * the Stack's manifest, so it must not cause a replacement. */
+    const struct tt_stack_change replacement = *change;
+    *change = unmerged;
+    r = compare_merged(world, change, desired.root, false, err);
+    *change = change->kind == TT_STACK_UPDATE ? *change : replacement;
+    return r;
 }
 
 /* ---- ownership ---- */
@@ -655,24 +668,6 @@ int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
                                  struct tt_stack_change *ret_change, struct tt_err *err)
 {
     return find_change(world, resource, tt_kind_is_stack(resource->kind), ret_change, err);
-}
-
-/* Returns the serialized size in bytes, or a value above any object limit on overflow. */
-static size_t size_of(yyjson_mut_val *object)
-{
-    TT_AUTO_BUF struct tt_buf text;
-    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
-    tt_json_mut_write(&text, object);
-    return tt_buf_ok(&text) ? text.len : SIZE_MAX / 2;
-}
-
-bool tt_stack_change_needs_full(const struct tt_stack_change *change)
-{
-    if (!change->is_trimmed || change->kind != TT_STACK_UPDATE) {
-        return change->is_trimmed && change->kind != TT_STACK_UNCHANGED;
-    }
-    return change->item->value.bytes.len + size_of(change->desired.root) >
-           TT_OBJECT_SIZE_MAX + size_of(change->old.root);
 }
 
 /* ---- unknown values ---- */

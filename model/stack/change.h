@@ -29,12 +29,14 @@ struct tt_stack_change {
     enum tt_stack_change_kind kind;
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
+    bool is_reapplied;          /* another client has rewritten the last-applied annotation */
     bool is_kept;               /* a rollback keeps the immutable fields in `why` */
     bool lacks_preview;         /* the provider has not planned it, so it may be a replacement */
     bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */
     struct tt_str kept;         /* if trimmed: the one unchanged resource kept, or "" */
     size_t unknown_count;       /* values known after apply; the change must wait */
     struct tt_str unknown;      /* the first unknown reference */
+    struct tt_str manifest;     /* the last-applied annotation of the desired object */
     const char *why;            /* REJECTED, REPLACE: a message; in the arena */
     struct tt_str successor;    /* REPLACE: name of the object created first, or "" */
     const struct tt_item *item; /* the stored item, or NULL */

@@ -4,6 +4,7 @@
 #include "model/stack/edit.h"
 
 #include "base/map.h"
+#include "model/stack/change.h"
 #include "model/stack/expand.h"
 
 /* A stored resource. */
@@ -205,4 +206,22 @@ const bool *tt_edit_find(const struct tt_object *stack, const struct tt_graph *b
             old == NULL || !tt_json_same(yyjson_mut_obj_get(resource, "object"), old->object);
     }
     return is_edited;
+}
+
+/* Returns the serialized size in bytes, or a value above any object limit on overflow. */
+static size_t size_of(yyjson_mut_val *object)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    tt_json_mut_write(&text, object);
+    return tt_buf_ok(&text) ? text.len : SIZE_MAX / 2;
+}
+
+bool tt_stack_change_needs_full(const struct tt_stack_change *change)
+{
+    if (!change->is_trimmed || change->kind != TT_STACK_UPDATE) {
+        return change->is_trimmed && change->kind != TT_STACK_UNCHANGED;
+    }
+    return change->item->value.bytes.len + size_of(change->desired.root) >
+           TT_OBJECT_SIZE_MAX + size_of(change->old.root);
 }

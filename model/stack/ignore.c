@@ -346,16 +346,16 @@ void tt_ignore_mark_autoscaled(struct tt_graph *graph)
     }
 }
 
-void tt_ignore_release_replicas(const struct tt_stack_world *world,
-                                const struct tt_stack_resource *resource, yyjson_mut_val *last,
-                                yyjson_mut_val *manifest)
+bool tt_ignore_keep_replicas(const struct tt_stack_change *change)
 {
-    const char *path = world->stack.name.len > 0 && resource->is_autoscaled
-                           ? tt_replicas_path(resource->kind, world->arena)
-                           : NULL;
-    int64_t count = 0; /* an autoscaler does not start a target that has 0 replicas */
-    if (path != NULL && tt_json_mut_to_i64(tt_json_mut_get(last, path), &count) && count > 0 &&
-        tt_json_mut_get(manifest, path) == NULL) {
-        (void)tt_json_remove_path(last, path); /* known to exist */
+    const struct tt_object *desired = &change->desired;
+    const char *path =
+        change->resource->is_autoscaled ? tt_replicas_path(desired->kind, desired->arena) : NULL;
+    int64_t count = path != NULL ? tt_json_get_i64(change->stored, path, 0) : 0;
+    /* An autoscaler does not start a target that has 0 replicas. */
+    if (count > 0 && tt_json_mut_get_i64(desired->root, path, 1) > 0) {
+        return tt_json_set(desired->doc, desired->root, path, yyjson_mut_sint(desired->doc, count));
     }
+    return tt_autoscaled_keep(desired->kind, desired->arena, change->stored, desired->doc,
+                              desired->root);
 }

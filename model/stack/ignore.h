@@ -27,7 +27,6 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
 
 struct tt_stack_change;
-struct tt_stack_world;
 struct tt_stack_id;
 /* Reports whether change->stored, which may be NULL, runs as an author (status.author) that does
  * not come from `stack`, because another client changed its spec last. */
@@ -41,10 +40,9 @@ bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct t
                             yyjson_mut_val *manifest) TT_MUST_USE;
 /* Sets is_autoscaled on the resources of a valid graph, in time linear in its size. */
 void tt_ignore_mark_autoscaled(struct tt_graph *graph);
-/* Removes the replica count from `last`, the previous manifest, if an autoscaler takes it over. The
- * merge would otherwise reset the count to its default of 1. */
-void tt_ignore_release_replicas(const struct tt_stack_world *world,
-                                const struct tt_stack_resource *resource, yyjson_mut_val *last,
-                                yyjson_mut_val *manifest);
+/* Copies the stored replica count to change->desired if an autoscaler owns it, or if the Stack
+ * declares an autoscaler for the object and neither count is 0. Returns false if the document is
+ * full. */
+bool tt_ignore_keep_replicas(const struct tt_stack_change *change) TT_MUST_USE;
 
 #endif

@@ -27,6 +27,7 @@ enum tt_inventory_flag {
     TT_INVENTORY_CREATED = 4,  /* just created; not stored, as it is the default */
     TT_INVENTORY_UPDATED = 8,  /* just updated; not stored, but rewrites the row (rollback.h) */
     TT_INVENTORY_KEPT = 16,    /* a rollback did not delete or replace it, to keep its data */
+    TT_INVENTORY_APPLIED = 32, /* just updated; not stored, but renews the digest (drift.h) */
 };
 struct tt_inventory_entry {
     struct tt_str name;         /* of the resource */
@@ -39,6 +40,8 @@ struct tt_inventory_entry {
     bool is_retained;           /* the object is kept when the resource is removed */
     unsigned flags;             /* enum tt_inventory_flag bits */
     bool is_protected;          /* only an explicit change may delete the object */
+    struct tt_str applied;      /* digest of the applied manifest in hex (drift.h), or "" */
+    uint64_t revision;          /* of the last write that did more than renew `applied` */
     const struct tt_item *item; /* the row; borrowed from the version */
 };
 struct tt_inventory {

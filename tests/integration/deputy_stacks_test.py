@@ -568,7 +568,7 @@ class Stacks(DeputyTest):
     def check_update_after(self, count, tamper):
         """Checks that `count` Deployments that ann has changed do not block another resource."""
         labels = {"labels": {"app": "a"}}
-        container = {"name": "c", "image": "x", "args": ["x" * 40000]}
+        container = {"name": "c", "image": "x", "args": ["x" * 40000], "env": [{"name": "A"}]}
         item = {"apiVersion": "apps/v1", "kind": "Deployment", "spec": {
             "replicas": 0, "selector": {"matchLabels": labels["labels"]},
             "template": {"metadata": labels, "spec": {"containers": [container]}}}}  # fmt: skip
@@ -583,8 +583,9 @@ class Stacks(DeputyTest):
         self.wait_reason(self.web, "Failed")
 
     def test_unmergeable_object_fails_alone(self):
-        applied = json.dumps({"spec": {"template": {"spec": {"containers": [0] * 9000}}}})
-        self.check_update_after(1, {"metadata": {"annotations": {LAST_APPLIED: applied}}})
+        env = [{"name": f"E{i}"} for i in range(9000)]
+        pod = {"containers": [{"name": "c", "image": "x", "env": env}]}
+        self.check_update_after(1, {"spec": {"paused": True, "template": {"spec": pod}}})
 
     def test_rejected_large_objects_fail_alone(self):
         container = {"name": "other", "image": "x", "args": ["y" * 450000] + [""] * 140000}

@@ -42,7 +42,7 @@ static bool was_updated(const struct tt_stack_world *world,
     struct tt_inventory_entry entry;
     int r =
         tt_inventory_get(world->version, world->arena, &world->stack, resource->name, &entry, NULL);
-    return r != TT_OK || entry.item == NULL || entry.item->mod_revision > world->ready_revision;
+    return r != TT_OK || entry.item == NULL || entry.revision > world->ready_revision;
 }
 
 /* Reports whether the change may revert an update of the failed spec. A rollback can finish before

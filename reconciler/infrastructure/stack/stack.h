@@ -133,6 +133,10 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
 int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,
                         bool *ret_deleted, struct tt_str *ret_needed,
                         struct tt_err *err) TT_MUST_USE;
+/* Deletes the object that `change` replaces, like stack_delete_object. Uses background propagation
+ * for a Deployment if its old and new strategies are both RollingUpdate. */
+int stack_delete_replaced(struct stack_pass *stack, const struct tt_stack_change *change,
+                          struct tt_str *ret_needed, struct tt_err *err) TT_MUST_USE;
 /* Reports whether the creation or update of a resource must wait for another pass, because
  * rejected writes have spent this one's budget for policies. If so, sets the resource's state. */
 bool stack_defer_write(struct stack_pass *stack, struct stack_state *state);

@@ -19,7 +19,6 @@
 #include "base/siphash.h"
 #include "model/kinds/policy/exception.h"
 #include "model/kinds/policy/plan_expression.h"
-#include "model/kinds/storage/stateful.h"
 #include "model/object/repair.h"
 #include "model/schema/format.h"
 #include "model/stack/settled.h"
@@ -91,106 +90,6 @@ bool stack_defer_write(struct stack_pass *stack, struct stack_state *state)
     state->message =
         state->is_rejected ? tt_json_get_str(last, "message") : TT_STR("for admission");
     return true;
-}
-
-/* Only objects that have a controller own dependents that must be deleted first. */
-static enum tt_propagation propagation_of(const struct tt_object *object)
-{
-    return tt_object_propagation(object, object->kind->has_generation ? TT_PROPAGATE_FOREGROUND
-                                                                      : TT_PROPAGATE_BACKGROUND);
-}
-
-/* Reports whether the manifest that was last applied to a nested Stack protects a resource. Returns
- * false if the manifest is unreadable or was stored as a hash. */
-static bool applied_protects(const struct stack_pass *stack, const struct tt_view *view)
-{
-    struct tt_str applied = tt_json_str_of(
-        yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_LAST_APPLIED));
-    yyjson_doc *doc = NULL;
-    return applied.len > 0 && tt_json_read(stack->world.arena, applied, &doc, NULL) == TT_OK &&
-           tt_retention_protects(yyjson_doc_get_root(doc), false);
-}
-
-/* Reports whether this Stack's spec has lifted the protection in a nested Stack. That requires that
- * the protection came from this spec, and that the spec did not merely retain the objects. */
-static bool has_lifted_protection(const struct stack_pass *stack, const struct tt_view *view)
-{
-    struct tt_inventory_entry recorded = {.ref = view->ref};
-    yyjson_val *author = tt_json_get(view->root, "status.author");
-    bool is_edited = author != NULL && yyjson_obj_get(author, "stack") == NULL;
-    tt_retention_apply(stack->retention, &recorded);
-    return !is_edited && !recorded.is_protected && applied_protects(stack, view);
-}
-
-/* Checks that nothing needs the object, that it contains no protected object, and that policies and
- * webhooks allow its deletion. Admission has checked the protection in this Stack's spec, but not
- * that of a nested Stack's own edits. */
-static int check_delete(struct stack_pass *stack, const struct tt_view *view, struct tt_err *err)
-{
-    if (tt_version_is_paused(stack->pass->version) &&
-        !tt_resource_is_disposable(view->ref.group, view->ref.resource)) {
-        return TT_FAIL(err, TT_ECONFLICT, "the deletion waits until the restored cluster resumes");
-    }
-    const struct tt_protection_target target = {.ref = view->ref,
-                                                .stack = TT_STR(""),
-                                                .checks_inventory =
-                                                    tt_retention_protects(view->root, true) &&
-                                                    !has_lifted_protection(stack, view),
-                                                .cache = tt_pass_protection_cache(stack->pass),
-                                                .scanned_size = &stack->pass->scanned_size};
-    int r = tt_protection_check(stack->pass->version, &target, err);
-    r = r == TT_OK ? tt_pass_check_delete(stack->pass, &view->ref, err) : r;
-    return r == TT_OK ? tt_round_review_delete(&stack->deletions, stack->pass, view,
-                                               stack->identity.deputy, err)
-                      : r;
-}
-
-/* Returns the message of a resource whose deletion this pass does not review: its last denial, if
- * the status has one. */
-static struct tt_str deferral_message(const struct stack_pass *stack, struct tt_str name)
-{
-    struct tt_str last = tt_json_get_str(stack_last_status(stack, name), "message");
-    return tt_str_starts(last, TT_STR("cannot delete as ")) ? last
-                                                            : TT_STR(STACK_DELETION_DEFERRED);
-}
-
-int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,
-                        bool *ret_deleted, struct tt_str *ret_needed, struct tt_err *err)
-{
-    struct tt_view view;
-    struct tt_object object;
-    enum tt_deletion deletion;
-    struct tt_deletion_options options = {.now_ms = stack->pass->now_ms, .grace_seconds = -1};
-    struct tt_err why;
-    tt_err_init(&why);
-    *ret_deleted = false;
-    *ret_needed = TT_STR("");
-    int r = tt_pass_view(stack->pass, item, &view, err);
-    int rejection = r == TT_OK ? check_delete(stack, &view, &why) : TT_OK;
-    if (rejection == TT_ECONFLICT || rejection == TT_EPENDING) {
-        *ret_needed = rejection == TT_EPENDING ? deferral_message(stack, name)
-                                               : stack_printf(stack, "%s", tt_err_cause(&why));
-        return TT_OK;
-    }
-    if (rejection != TT_OK) {
-        *err = why;
-        return rejection;
-    }
-    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
-    options.propagation = r == TT_OK ? propagation_of(&object) : TT_PROPAGATE_FOREGROUND;
-    r = r == TT_OK ? tt_object_prepare_delete(&object, &options, &deletion, err) : r;
-    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
-        return r;
-    }
-    if (deletion == TT_DELETION_MARK) {
-        r = stack_prepare_deletion(stack, &view, &object, err);
-        if (r != TT_OK) {
-            return r;
-        }
-    }
-    *ret_deleted = deletion == TT_DELETION_REMOVE;
-    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(stack->pass, &view, err)
-                                          : tt_pass_replace(stack->pass, &view, &object, err);
 }
 
 /* ---- the pass ---- */

@@ -313,7 +313,7 @@ static void index_formers(struct pruning *pruning)
         struct tt_str resource = stack_former_of(one->entry->name);
         if (resource.len > 0) {
             pruning->formers[pruning->former_count++] = (struct former){
-                .resource = resource, .revision = one->entry->item->mod_revision, .removal = one};
+                .resource = resource, .revision = one->entry->revision, .removal = one};
         }
     }
     qsort(pruning->formers, pruning->former_count, sizeof *pruning->formers,
@@ -352,7 +352,7 @@ static void change_count(struct pruning *pruning, struct removal *needed, int ch
 static void change_formers(struct pruning *pruning, const struct removal *removal,
                            struct tt_str name, int change)
 {
-    const struct former key = {.resource = name, .revision = removal->entry->item->mod_revision};
+    const struct former key = {.resource = name, .revision = removal->entry->revision};
     bool used_older = stack_former_of(removal->entry->name).len > 0, is_changed = true;
     ptrdiff_t step = used_older ? -1 : 1;
     for (ptrdiff_t at = (ptrdiff_t)upper_bound(pruning, &key) - used_older;
@@ -659,7 +659,7 @@ static struct tt_digraph *build_graph(const struct pruning *pruning)
         yyjson_arr_iter needs = yyjson_arr_iter_with(pruning->all[i].is_done ? NULL : entry->needs);
         for (yyjson_val *need; (need = yyjson_arr_iter_next(&needs)) != NULL;) {
             struct tt_str name = tt_json_str_of(need);
-            const struct former key = {.resource = name, .revision = entry->item->mod_revision};
+            const struct former key = {.resource = name, .revision = entry->revision};
             const struct removal *needed =
                 bsearch(&name, pruning->all, pruning->count, sizeof *pruning->all, by_name);
             if (needed != NULL) {

@@ -7,10 +7,12 @@
 #include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "model/stack/policy/drift.h"
 #include "model/stack/policy/rollback.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_approval.h"
+#include "reconciler/infrastructure/stack/stack_digest.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -48,7 +50,7 @@ static bool is_predecessor(const struct tt_stack_resource *resource,
 static int set_aside(struct stack_pass *stack, const struct tt_stack_resource *resource,
                      const struct tt_inventory_entry *entry, struct tt_err *err)
 {
-    struct tt_str row = entry->item->value.bytes;
+    struct tt_str row = stack_row_members(entry);
     bool is_newly_retained =
         resource->is_retained && !entry->is_retained && is_predecessor(resource, entry);
     TT_AUTO_BUF struct tt_buf id = {0};
@@ -62,6 +64,7 @@ static int set_aside(struct stack_pass *stack, const struct tt_stack_resource *r
     tt_buf_printf(&id, "%.*s@%.*s.%.*s.%.*s.%.*s", TT_STR_ARG(entry->id), /* unique per object */
                   TT_STR_ARG(entry->ref.resource), TT_STR_ARG(entry->ref.group),
                   TT_STR_ARG(entry->ref.ns), TT_STR_ARG(entry->ref.name));
+    tt_buf_char(&json, '{');
     tt_buf_str(&json, tt_str_head(row, row.len - 1));
     tt_buf_c(&json, is_newly_retained ? ",\"retain\":true}" : "}");
     return tt_pass_put_row(stack->pass, TT_STR(TT_STACK_TABLE), tt_buf_view(&id), &json, err);
@@ -187,9 +190,10 @@ static unsigned lasting_flags(const struct stack_pass *stack)
 /* Writes the resource's row unless it is up to date. `flags` describes what just happened to the
  * object; TT_INVENTORY_CREATED clears earlier flags. With `is_required`, the row must commit with
  * the object's write, so it uses the room that was checked for both. */
-static int put_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
-                   unsigned flags, bool is_required, struct tt_err *err)
+static int put_row(struct stack_pass *stack, const struct tt_stack_change *change, unsigned flags,
+                   bool is_required, struct tt_err *err)
 {
+    const struct tt_stack_resource *resource = change->resource;
     struct tt_inventory_entry entry;
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
@@ -211,6 +215,7 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
     serialize_row(stack, resource, &entry, flags, &id, &json);
+    stack_add_digest(stack, change, &entry, flags, &json);
     if (is_up_to_date(&entry, flags, &json)) {
         return TT_OK;
     }
@@ -226,17 +231,18 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_resource *res
                : r;
 }
 
-static int write_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
-                     unsigned flags, struct tt_err *err)
+static int write_row(struct stack_pass *stack, const struct tt_stack_change *change, unsigned flags,
+                     struct tt_err *err)
 {
-    return put_row(stack, resource, flags, false, err);
+    return put_row(stack, change, flags, false, err);
 }
 
 /* Copies the resource's settings to the row of an unlisted resource for the same object. Call it
  * only if this Stack owns the object. */
-static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_resource *resource,
+static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_change *change,
                              struct tt_err *err)
 {
+    const struct tt_stack_resource *resource = change->resource;
     struct tt_inventory inventory = {0};
     TT_AUTO_BUF struct tt_buf id;
     TT_AUTO_BUF struct tt_buf json;
@@ -250,6 +256,7 @@ static int sync_unlisted_row(struct stack_pass *stack, const struct tt_stack_res
             continue;
         }
         serialize_row(stack, resource, entry, entry->flags, &id, &json);
+        stack_add_digest(stack, change, entry, 0, &json);
         if (tt_str_eq(entry->item->value.bytes, tt_buf_view(&json))) {
             return TT_OK;
         }
@@ -270,10 +277,10 @@ static int sync_row(struct stack_pass *stack, const struct tt_stack_change *chan
     const struct tt_stack_resource *resource = change->resource;
     int r = get_row(stack, resource, &entry, err);
     if (r == TT_OK && entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref)) {
-        return write_row(stack, resource, entry.flags, err);
+        return write_row(stack, change, entry.flags, err);
     }
     return r == TT_OK && change->item != NULL && tt_is_marked_by(change->stored, &stack->id)
-               ? sync_unlisted_row(stack, resource, err)
+               ? sync_unlisted_row(stack, change, err)
                : r;
 }
 
@@ -344,7 +351,7 @@ static int create(struct stack_pass *stack, struct tt_stack_change *change,
                       TT_STR_ARG(state->ref.name));
         r = mark_written(stack, change->resource, state, err);
         if (r == TT_OK) {
-            r = put_row(stack, change->resource, TT_INVENTORY_CREATED, true, err);
+            r = put_row(stack, change, TT_INVENTORY_CREATED, true, err);
         }
         return r == TT_OK ? stack_forget_expired(stack, &change->resource->ref, err) : r;
     }
@@ -369,6 +376,7 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
     unsigned flags = change->is_adoption ? TT_INVENTORY_ADOPTED : 0;
     flags |= change->is_kept ? TT_INVENTORY_KEPT : 0;
     if (stack->pass->write_count > writes) {
+        flags |= TT_INVENTORY_APPLIED;
         flags |= tt_rollback_tracks(&stack->world, change) ? TT_INVENTORY_UPDATED : 0;
         r = mark_written(stack, change->resource, state, err);
     }
@@ -378,20 +386,18 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
                                       : "Updated",
                   "%.*s: %.*s %.*s", TT_STR_ARG(state->name), TT_STR_ARG(state->kind),
                   TT_STR_ARG(state->ref.name));
-    return r == TT_OK ? put_row(stack, change->resource, flags, flags != 0, err) : r;
+    return r == TT_OK ? put_row(stack, change, flags, flags != 0, err) : r;
 }
 
-/* Creates or updates the object. A full pass still commits, so this discards a creation, an
- * adoption or a tracked update whose rows do not fit: no later pass could tell which it was. */
+/* Creates or updates the object. A full pass still commits, so this discards a write whose rows do
+ * not fit: no later pass could tell what was applied. */
 static int write_object(struct stack_pass *stack, struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
 {
     const struct tt_pass_savepoint before = tt_pass_save(stack->pass);
     bool is_creation = change->kind == TT_STACK_CREATE;
     int r = is_creation ? create(stack, change, state, err) : update(stack, change, state, err);
-    if (r != TT_EBUSY ||
-        !(is_creation || change->is_adoption || tt_rollback_tracks(&stack->world, change)) ||
-        stack->pass->write_count == before.write_count) {
+    if (r != TT_EBUSY || stack->pass->write_count == before.write_count) {
         return r;
     }
     tt_pass_roll_back(stack->pass, &before);
@@ -401,7 +407,6 @@ static int write_object(struct stack_pass *stack, struct tt_stack_change *change
 static int replace(struct stack_pass *stack, const struct tt_stack_change *change,
                    struct stack_state *state, struct tt_err *err)
 {
-    bool is_deleted = false; /* the next pass creates the replacement */
     struct tt_str needed = TT_STR("");
     struct tt_inventory_entry entry;
     int r = get_row(stack, change->resource, &entry, err);
@@ -414,10 +419,10 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
         return sync_row(stack, change, err);
     }
     if (r == TT_OK) {
-        r = write_row(stack, change->resource, TT_INVENTORY_REPLACED, err);
+        r = write_row(stack, change, TT_INVENTORY_REPLACED, err);
     }
     if (r == TT_OK) {
-        r = stack_delete_object(stack, state->name, change->item, &is_deleted, &needed, err);
+        r = stack_delete_replaced(stack, change, &needed, err); /* a later pass creates it */
     }
     state->is_deferred = needed.len > 0; /* every pass must offer the deletion to its round */
     set_step(state, STACK_REPLACING,
@@ -476,7 +481,7 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
     /* The spec decides whether the old object is retained, as it does if the resource waits. */
     if (entry.is_retained && !next.is_retained && !stack->is_rollback &&
         tt_is_same_object(&entry.ref, &change->resource->ref)) {
-        r = write_row(stack, change->resource, entry.flags, err);
+        r = write_row(stack, change, entry.flags, err);
         return r != TT_OK
                    ? r
                    : TT_FAIL(err, TT_EBUSY,
@@ -494,7 +499,8 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
                      change->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
                   TT_STR_ARG(state->name), TT_STR_ARG(state->message));
-    return write_row(stack, &next, TT_INVENTORY_REPLACED, err);
+    return write_row(stack, &(struct tt_stack_change){.resource = &next}, TT_INVENTORY_REPLACED,
+                     err);
 }
 
 /* ---- one resource ---- */
@@ -544,7 +550,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
 {
     const struct tt_stack_resource *resource = change->resource;
     if (has_stale_needs(stack, resource, state)) {
-        return write_row(stack, resource, 0, err);
+        return write_row(stack, change, 0, err);
     }
     size_t writes = stack->pass->write_count;
     bool is_ready = false;
@@ -558,7 +564,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
         mark_contested(stack, state, conflict);
         is_ready = false;
     }
-    r = write_row(stack, resource, change->is_kept ? TT_INVENTORY_KEPT : 0, err);
+    r = write_row(stack, change, change->is_kept ? TT_INVENTORY_KEPT : 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
             is_ready && !change->is_kept && !is_planning(stack) && !resource->has_external_refs &&
@@ -660,8 +666,10 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
 static bool needs_repair_request(const struct stack_pass *stack,
                                  const struct tt_stack_change *change)
 {
-    return change->kind == TT_STACK_REPLACE && !stack_repair_covers(stack, change) &&
-           tt_object_is_stateful(change->resource->kind, change->stored);
+    bool loses_data = change->kind == TT_STACK_REPLACE
+                          ? tt_object_is_stateful(change->resource->kind, change->stored)
+                          : tt_drift_destructive_scale(change) != NULL;
+    return loses_data && !stack_repair_covers(stack, change);
 }
 
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
@@ -686,11 +694,13 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
         return sync_row(stack, change, err);
     }
     if (needs_repair_request(stack, change)) {
+        const char *count = tt_drift_destructive_scale(change);
         set_step(state, STACK_DRIFTED,
                  stack_printf(stack,
-                              "restoring %s would delete the object and its data: update the "
+                              "restoring %s would delete %s data: update the "
                               "manifest, or run \"tuttictl drift --repair\"",
-                              change->why));
+                              count != NULL ? count : change->why,
+                              count != NULL ? "replicas and their" : "the object and its"));
         return sync_row(stack, change, err);
     }
     const struct tt_contested contested = tt_pass_contested(stack->pass, &state->ref);

@@ -1,0 +1,31 @@
+/* Distinguishes drift from a change of the manifest. Clients rewrite an object's last-applied
+ * annotation, so the inventory row records a digest of the annotation that the Stack wrote. The
+ * digest of a kind that is encrypted at rest is encrypted too (ADR 0727).
+ *
+ * Ownership: arguments are borrowed; temporary values live in the world's arena.
+ * Thread: the arena's.
+ * Errors: a digest that cannot be decrypted counts as absent. */
+#ifndef MODEL_STACK_POLICY_DRIFT_H
+#define MODEL_STACK_POLICY_DRIFT_H
+
+#include "model/stack/change.h"
+
+/* The associated data of an encrypted digest. */
+#define TT_MANIFEST_DIGEST_NAME "t/" TT_STACK_TABLE "/applied"
+enum { TT_MANIFEST_DIGEST_SIZE = 16, TT_MANIFEST_SEALED_SIZE_MAX = 256 };
+
+/* Computes the digest of `manifest`, the text of a last-applied annotation. */
+void tt_manifest_digest(struct tt_str manifest, char ret_digest[TT_MANIFEST_DIGEST_SIZE]);
+/* Returns the digest that `entry` records, or "". */
+struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
+                                   const struct tt_inventory_entry *entry);
+/* Sets change->is_drift and change->is_reapplied for an existing object. */
+int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
+                      struct tt_err *err) TT_MUST_USE;
+/* Reports whether `updated` equals `old` except for the last-applied annotation. */
+bool tt_drift_is_annotation_only(const struct tt_object *updated, const struct tt_object *old);
+/* Returns the path of the replica count if the update `change` lowers it and may thereby delete
+ * machines, volume claims or other data. Returns NULL otherwise. */
+const char *tt_drift_destructive_scale(const struct tt_stack_change *change);
+
+#endif

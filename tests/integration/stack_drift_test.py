@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""Tests that a Stack keeps the data and pods of objects that are applied, autoscaled or replaced.
+
+Usage: stack_drift_test.py [--seed N] [unittest arguments]
+"""
+import json
+
+from cluster import run_tests, wait_for
+from deputy import DeputyTest, config_map, named, stack
+from stack_safeguards_test import claim, stateful_set
+
+APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+AUTOSCALER = "tutti.dev/autoscaler"
+
+
+def autoscaler(name, minimum):
+    target = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db"}
+    return named(name, apiVersion="autoscaling/v2", kind="HorizontalPodAutoscaler",
+                 spec={"scaleTargetRef": target, "minReplicas": minimum, "maxReplicas": 9})
+
+
+def deployment(name, version, strategy):
+    labels = {name: version}
+    pod = {"metadata": {"labels": labels, "finalizers": ["example.com/hold"]},
+           "spec": {"containers": [{"name": "c", "image": "x"}]}}  # fmt: skip
+    spec = {"selector": {"matchLabels": labels}, "template": pod, "strategy": {"type": strategy}}
+    return {"name": name, "object": {"apiVersion": "apps/v1", "kind": "Deployment", "spec": spec}}
+
+
+class Drift(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.web = f"{self.stacks}/web"
+        self.core = f"/api/v1/namespaces/{self.ns}"
+        self.db = self.path("apps", "statefulsets") + "/db"
+        self.autoscalers = f"/apis/autoscaling/v2/namespaces/{self.ns}/horizontalpodautoscalers"
+
+    def create(self, *resources, **spec):
+        self.call("POST", self.stacks, stack("web", *resources, **spec))
+
+    def edit(self, **spec):
+        edited = self.call("PATCH", self.web, {"spec": spec})["metadata"]["generation"]
+        wait_for("the pass", lambda: self.status(self.web).get("observedGeneration") == edited)
+
+    def apply(self, path, **fields):
+        """Changes fields and the last-applied annotation, as client-side apply does."""
+        metadata = {"annotations": {APPLIED: json.dumps(fields)}}
+        self.call("PATCH", path, {"metadata": metadata, **fields})
+
+    def test_applied_change_is_drift(self):
+        for kind in "ConfigMap", "Secret":
+            path = f"{self.core}/{kind.lower()}s/item"
+            resource = config_map("item")
+            resource["object"].update(kind=kind, data={"a": "AAAA"})
+            self.create(resource, driftPolicy="Report")
+            self.wait_reason(self.web, "Synced")
+            for value in "AAAA", "BBBB", "AAAA":
+                resource["object"]["data"]["a"] = value
+                self.edit(resources=[resource])
+                self.wait_reason(self.web, "Synced")
+                self.assertEqual(self.call("GET", path)["data"]["a"], value)
+                self.apply(path, data={"a": "CCCC"})
+                self.wait_reason(self.web, "Drifted")
+                self.assertEqual(self.call("GET", path)["data"]["a"], "CCCC")
+            self.apply(path, data={"a": "AAAA"})
+            self.wait_reason(self.web, "Synced")
+            self.call("DELETE", self.web)
+            wait_for("the deletion", lambda: not self.exists(self.web))
+
+    def test_migrated_claim_is_kept(self):
+        claims = f"{self.core}/persistentvolumeclaims"
+        self.create(claim("data", "one"))
+        self.wait_reason(self.web, "Synced")
+        self.edit(suspend=True)
+        annotations = self.call("GET", f"{claims}/data")["metadata"]["annotations"]
+        self.call("DELETE", f"{claims}/data")
+        wait_for("the deletion", lambda: not self.exists(f"{claims}/data"))
+        migrated = named("data", **claim("data", "two")["object"])
+        migrated["spec"]["volumeName"] = "copy"
+        migrated["metadata"]["annotations"] = {**annotations, APPLIED: json.dumps(migrated)}
+        uid = self.call("POST", claims, migrated)["metadata"]["uid"]
+        self.edit(suspend=False)
+        self.assertIn("would delete the object", self.wait_reason(self.web, "Drifted"))
+        self.edit(resources=[claim("data", "two")])
+        self.wait_reason(self.web, "Synced")
+        self.assertEqual(self.call("GET", f"{claims}/data")["metadata"]["uid"], uid)
+
+    def wait_owner(self, name):
+        """Waits until the autoscaler `name` owns the count, and returns the target's generation."""
+
+        def generation():
+            metadata = self.send("GET", self.db).json.get("metadata", {})
+            mark = metadata.get("annotations", {}).get(AUTOSCALER, "")
+            return mark.split("/")[0] == name and metadata["generation"]
+
+        return wait_for(f"the owner {name!r}", generation)
+
+    def test_restored_autoscaler_keeps_the_count(self):
+        self.create(stateful_set("db", 1), {"name": "old", "object": autoscaler("old", 3)})
+        before = self.wait_owner("old")
+        self.edit(suspend=True)
+        self.call("DELETE", f"{self.autoscalers}/old")
+        self.wait_owner("")
+        self.edit(suspend=False)
+        self.assertEqual(self.wait_owner("old"), before)
+
+    def test_renamed_autoscaler_keeps_the_count(self):
+        self.create(stateful_set("db", 1))
+        self.call("POST", self.autoscalers, autoscaler("old", 3))
+        before = self.wait_owner("old")
+        self.call("POST", self.autoscalers, autoscaler("new", 2))
+        self.call("DELETE", f"{self.autoscalers}/old")
+        self.assertEqual(self.wait_owner("new"), before)
+        self.call("DELETE", f"{self.autoscalers}/new")
+        wait_for("the reset", lambda: self.call("GET", self.db)["spec"]["replicas"] == 1)
+
+    def test_reset_that_deletes_claims_needs_a_request(self):
+        self.create(stateful_set("db", 1, whenScaled="Delete"))
+        for name, minimum in ("old", 3), ("new", 1):
+            self.call("POST", self.autoscalers, autoscaler(name, minimum))
+            self.wait_owner(name)
+            self.call("DELETE", f"{self.autoscalers}/{name}")
+            self.wait_owner("")
+            self.assertIn("would delete replicas", self.wait_reason(self.web, "Drifted"))
+            self.assertEqual(self.call("GET", self.db)["spec"]["replicas"], 3)
+        self.cluster.ctl("drift", "--repair", "-n", self.ns)
+        wait_for("the reset", lambda: self.call("GET", self.db)["spec"]["replicas"] == 1)
+
+    def test_only_a_rolling_replacement_overlaps(self):
+        def pods(selector):
+            return self.call("GET", f"{self.core}/pods?labelSelector={selector}")["items"]
+
+        rolling = "RollingUpdate"
+        strategies = {"a": ("Recreate", rolling), "b": (rolling, "Recreate"), "c": (rolling,) * 2}
+        self.create(*(deployment(name, "old", old) for name, (old, _) in strategies.items()))
+        wait_for("the pods", lambda: len(pods("")) == 3)
+        self.edit(resources=[deployment(name, "new", new) for name, (_, new) in strategies.items()])
+        wait_for("the new pod", lambda: pods("c%3Dnew"))
+        self.call("DELETE", self.web)
+        deployments = self.path("apps", "deployments")
+        wait_for("the foreground deletions",
+                 lambda: self.send("GET", deployments).text.count('"foregroundDeletion"') == 3)
+        self.assertEqual(len(pods("")), 4)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
