@@ -113,7 +113,7 @@ class ApiVersions(unittest.TestCase):
             self.assertEqual(str(status["outputs"]["value"]), str(value))
             self.assertEqual(status["outputs"]["version"], objects[0]["apiVersion"])
             self.assertEqual([self.get(path(obj))[part][field] for obj in objects], [value] * 2)
-        self.call("PATCH", url, build("a", 7), MERGE)
+        self.call("PATCH", url, build("a", 1), MERGE)
         wait_for("the repair", lambda: self.get(url)[part][field] == 3)
         self.apply("lifecycle", manifest("v1", "ConfigMap", "rest"), outputs=None)
         wait_for("pruning", lambda: self.get(url)["kind"] == "Status")
