@@ -191,7 +191,7 @@ static void link_closed(struct ctl_link *link, const struct tt_err *err)
 {
     struct session *session = TT_CONTAINER_OF(link, struct session, link);
     session->has_ended = true;
-    if (err != NULL) {
+    if (err != NULL && session->status.len == 0) { /* the Status follows all output */
         session->err = *err;
     }
     tt_loop_stop(session->loop);
@@ -246,8 +246,12 @@ static int exit_code_of(const struct session *session, struct tt_err *err)
         tt_str_to_i64(tt_json_get_str(cause, "message"), &code) && code > 0) {
         return (int)(code <= UINT8_MAX ? code : FAILED);
     }
+    struct tt_str message = tt_json_get_str(status, "message");
+    if (tt_str_eq_c(tt_json_get_str(status, "reason"), "ServiceUnavailable")) {
+        return TT_FAIL(err, TT_ECLOSED, "%.*s", TT_STR_ARG(message));
+    }
     /* Print the runtime's message separately: it is long, and the cause is at its end. */
-    ctl_print_to(stderr, "%.*s\n", TT_STR_ARG(tt_json_get_str(status, "message")));
+    ctl_print_to(stderr, "%.*s\n", TT_STR_ARG(message));
     return TT_FAIL(err, TT_EBADREQUEST, "the session failed to start");
 }
 
