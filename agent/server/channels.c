@@ -142,6 +142,7 @@ static int from_client(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
     int r = TT_OK;
     while (r == TT_OK && tt_websocket_next(&channels->socket, &bytes, &chunk, &r)) {
         if (chunk.kind == TT_WEBSOCKET_CLOSE) {
+            channels->is_complete = true;
             return TT_ECLOSED;
         }
         if (chunk.kind == TT_WEBSOCKET_PING) {
@@ -170,6 +171,7 @@ static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
             tt_spdy_pong(event.id, to_tunnel);
         } else if (event.kind == TT_SPDY_DATA && event.bytes.len > 0) {
             const char channel = (char)(event.id / 2);
+            channels->is_complete |= channel == CHANNEL_STATUS;
             tt_websocket_put(to_client, TT_WEBSOCKET_BINARY, tt_str(&channel, 1), event.bytes);
         }
     }
@@ -178,7 +180,12 @@ static int from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunn
 
 static void end(void *filter, struct tt_buf *to_client)
 {
-    (void)filter;
+    const struct channels *channels = filter;
+    const char channel = CHANNEL_STATUS;
+    if (!is_ports(channels) && !channels->is_complete) {
+        tt_websocket_put(to_client, TT_WEBSOCKET_BINARY, tt_str(&channel, 1),
+                         TT_STR(SESSION_INTERRUPTED));
+    }
     /* Status 1000. */
     tt_websocket_put(to_client, TT_WEBSOCKET_CLOSE, TT_STR("\x03\xe8"), TT_STR(""));
 }

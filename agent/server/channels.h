@@ -22,6 +22,7 @@ struct channels {
     struct tt_spdy spdy;                   /* parser of runtime data */
     uint32_t stream;                       /* SPDY stream of the current client message */
     bool is_close;                         /* the current message closes a stream */
+    bool is_complete;                      /* the runtime sent a Status, or the client closed */
 };
 extern const struct tt_http_filter channels_filter; /* its context is a struct channels */
 /* Initializes the translation of a WebSocket session to the runtime's SPDY protocol, negotiating a

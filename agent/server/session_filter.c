@@ -1,4 +1,5 @@
-/* SPDY data is forwarded in frames of at most one read, and the runtime's output is not changed.
+/* SPDY data is forwarded in frames of at most one read. For exec and attach, that includes the
+ * runtime's output, so that the agent can insert frames of its own.
  * A port forwarding stream holds a unit of its namespace's share until the runtime closes it. If
  * the client resets the stream or ends the session first, the unit expires later. */
 #include "agent/server/session_filter.h"
@@ -27,6 +28,8 @@ struct session_filter {
     struct tt_spdy runtime; /* decodes the runtime's frames */
     uint32_t last_id;       /* of the newest stream */
     uint32_t stdin_id;      /* 0: none */
+    uint32_t status_id;     /* the error stream; 0: none, or the runtime has used or closed it */
+    uint64_t output_ms;     /* time of the runtime's last data */
     size_t stream_count;    /* opened by exec or attach */
     size_t control_size;    /* see session_filter_charge */
     size_t frame_size;      /* bytes received of the current WebSocket frame */
@@ -112,12 +115,12 @@ int session_filter_charge(struct session_filter *filter, size_t size)
     return filter->control_size <= SESSION_CONTROL_SIZE_MAX ? TT_OK : TT_ETOOLARGE;
 }
 
-/* Reports whether the stream is stdin. The runtime also uses the first value of the header. */
-static bool is_stdin(const struct tt_spdy_event *event)
+/* Reports whether the stream has this type. The runtime also uses the first value of the header. */
+static bool has_type(const struct tt_spdy_event *event, const char *type)
 {
     for (size_t i = 0; i < event->header_count; i++) {
         if (tt_str_eq_nocase(event->headers[i].name, TT_STR("streamtype"))) {
-            return tt_str_eq_c(event->headers[i].value, "stdin");
+            return tt_str_eq_c(event->headers[i].value, type);
         }
     }
     return false;
@@ -130,7 +133,8 @@ static int open_stream(struct session_filter *filter, const struct tt_spdy_event
         return TT_EPROTO;
     }
     filter->last_id = event->id;
-    filter->stdin_id = is_stdin(event) ? event->id : filter->stdin_id;
+    filter->stdin_id = has_type(event, "stdin") ? event->id : filter->stdin_id;
+    filter->status_id = has_type(event, "error") ? event->id : filter->status_id;
     int r = filter->open != NULL                                    ? add_stream(filter, event->id)
             : ++filter->stream_count <= SESSION_COMMAND_STREAMS_MAX ? TT_OK
                                                                     : TT_EBUSY;
@@ -195,19 +199,66 @@ int session_filter_observe(struct session_filter *filter, struct tt_str bytes)
     return r;
 }
 
-static int spdy_from_client(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
-                            struct tt_buf *to_client)
+/* Reports whether the runtime has no unread output. After a command has exited, any input resets
+ * the runtime's socket, which discards such output. The agent therefore responds to pings itself,
+ * except in an idle session, where they prevent the runtime's idle timeout. */
+static bool is_idle(const struct session_filter *filter, const struct tt_buf *to_client)
 {
-    (void)to_client;
-    return session_filter_spdy(filter, bytes, to_tunnel);
+    return to_client->len == 0 &&
+           tt_clock_ms(filter->streams->clock) - filter->output_ms >= SESSION_IDLE_MS;
 }
 
-static int spdy_from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *to_tunnel,
+static int spdy_from_client(void *ctx, struct tt_str bytes, struct tt_buf *to_tunnel,
                             struct tt_buf *to_client)
 {
+    struct session_filter *filter = ctx;
+    struct tt_spdy_event event;
+    int r = TT_OK;
+    if (filter->open != NULL) {
+        return session_filter_spdy(filter, bytes, to_tunnel);
+    }
+    while (r == TT_OK && tt_spdy_next_from_client(&filter->client, &bytes, &event, &r)) {
+        if (event.kind == TT_SPDY_PING && event.id % 2 == 1 && !is_idle(filter, to_client)) {
+            tt_spdy_pong(event.id, to_client);
+        } else {
+            r = forward(filter, &event, to_tunnel);
+        }
+    }
+    return r;
+}
+
+static int spdy_from_tunnel(void *ctx, struct tt_str bytes, struct tt_buf *to_tunnel,
+                            struct tt_buf *to_client)
+{
+    struct session_filter *filter = ctx;
+    struct tt_spdy_event event;
+    int r = TT_OK;
     (void)to_tunnel;
-    tt_buf_str(to_client, bytes);
-    return session_filter_observe(filter, bytes);
+    if (filter->open != NULL) {
+        tt_buf_str(to_client, bytes);
+        return session_filter_observe(filter, bytes);
+    }
+    filter->runtime.control_copy = to_client;
+    while (tt_spdy_next(&filter->runtime, &bytes, &event, &r)) {
+        if (event.kind == TT_SPDY_DATA) {
+            filter->output_ms = tt_clock_ms(filter->streams->clock);
+            tt_spdy_data(event.id, event.bytes, event.is_end, to_client);
+        }
+        if (event.id == filter->status_id &&
+            (event.kind == TT_SPDY_DATA || event.kind == TT_SPDY_RESET)) {
+            filter->status_id = 0;
+        }
+    }
+    filter->runtime.control_copy = NULL;
+    return r;
+}
+
+static void spdy_end(void *ctx, struct tt_buf *to_client)
+{
+    const struct session_filter *filter = ctx;
+    if (filter->open == NULL && filter->status_id != 0) {
+        tt_spdy_data(filter->status_id, TT_STR(SESSION_INTERRUPTED), true, to_client);
+    }
 }
 
 /* ---- untranslated WebSocket ---- */
@@ -259,8 +310,8 @@ static int socket_from_tunnel(void *filter, struct tt_str bytes, struct tt_buf *
 /* The runtime accepts more spellings, but it must read the protocol that the filter reads. */
 const struct tt_http_filter *session_filter_for(struct tt_str upgrade)
 {
-    static const struct tt_http_filter spdy = {.from_client = spdy_from_client,
-                                               .from_tunnel = spdy_from_tunnel};
+    static const struct tt_http_filter spdy = {
+        .from_client = spdy_from_client, .from_tunnel = spdy_from_tunnel, .end = spdy_end};
     static const struct tt_http_filter socket = {.from_client = socket_from_client,
                                                  .from_tunnel = socket_from_tunnel};
     return tt_str_eq_nocase(upgrade, TT_STR("SPDY/3.1"))    ? &spdy

@@ -23,7 +23,14 @@ enum {
     /* How long an abandoned stream still counts. The runtime waits that long for the second stream
      * of a connection, even after the session has ended. */
     SESSION_STREAM_LINGER_MS = 30000,
+    /* How long the runtime must be silent before it receives the pings of exec or attach. */
+    SESSION_IDLE_MS = 60000,
 };
+/* The Status for a client whose runtime has disconnected without one. kubectl treats a missing
+ * Status as success. */
+#define SESSION_INTERRUPTED                                                                        \
+    "{\"status\":\"Failure\",\"reason\":\"ServiceUnavailable\",\"message\":\"the connection to "   \
+    "the container runtime closed unexpectedly: the output may be incomplete\"}"
 
 /* Divides the port forwarding streams of a node among namespaces. */
 struct forwarded_streams;

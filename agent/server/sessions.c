@@ -68,14 +68,20 @@ static void session_free(struct session *session)
     free_when_done(sessions);
 }
 
-/* Detaches the session from its exchange, and frees it unless a runtime call is in flight. */
+static void tunnel_closed(void *ctx)
+{
+    session_free(ctx);
+}
+
+/* Detaches the session from its exchange. The session keeps its shares until it has neither a
+ * tunnel nor a runtime call. */
 static void detach(struct session *session)
 {
     session->ex = NULL;
+    session->is_accepted = false;
     if (session->splice != NULL) {
-        tt_http_splice_drop(session->splice);
-    }
-    if (!session->is_opening) {
+        tt_http_splice_drop(session->splice, tunnel_closed, session);
+    } else if (!session->is_opening) {
         session_free(session);
     }
 }
@@ -130,7 +136,7 @@ static void runtime_ended(void *ctx, const struct tt_err *err)
     session->is_accepted = false;
     tt_http_on_closed(ex, exchange_closed, session);
     tt_http_set_user(ex, NULL);
-    if (err != NULL) {
+    if (err != NULL && session->filter == NULL) { /* only /connect has no final status */
         tt_http_stream_abort(ex);
     } else {
         tt_http_stream_end(ex);

@@ -254,6 +254,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     tt_list_init(&worker->guards.requests);
     tt_list_init(&worker->reviews);
     tt_list_init(&worker->tunnels.requests);
+    tt_list_init(&worker->tunnels.lingering);
     worker->tunnels.max = config->tunnels_max > 0 ? config->tunnels_max : TUNNELS_MAX;
     api_bearers_init(&worker->bearers);
     tt_list_init(&worker->guards.by_rbac);

@@ -66,8 +66,9 @@ struct api_guards {
 /* Connections to agents, each serving one request (a session or a connection to a pod). Each uses
  * one of the server's file descriptors (tunnels.c). */
 struct api_tunnels {
-    struct tt_list requests; /* struct api_request, linked by tunnel */
-    uint32_t count, max;     /* open connections and their limit */
+    struct tt_list requests;  /* struct api_request, linked by tunnel */
+    struct tt_list lingering; /* connections whose request has ended; see api_tunnel_linger */
+    uint32_t count, max;      /* open connections and their limit */
 };
 /* The error of a server that was removed from the cluster. Takes the configuration index as
  * PRIu64. */
@@ -203,6 +204,10 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version);
 int api_tunnel_acquire(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Releases the agent connection that api_tunnel_acquire reserved for the request, if any. */
 void api_tunnel_release(struct api_request *rq);
+/* Keeps the request's reservation, for the same client, after the request has ended. Pass the
+ * result to api_tunnel_closed to release it. The worker does not stop before then. */
+void *api_tunnel_linger(struct api_request *rq) TT_MUST_USE;
+void api_tunnel_closed(void *reservation);
 
 /* Runs the `open` hook of each API feature, in order, to create its state for this worker. Stops at
  * the first error and returns it, without freeing the states created so far. The other

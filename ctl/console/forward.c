@@ -71,7 +71,7 @@ static void drop(struct forward *forward)
 {
     forward->ex = NULL;
     if (forward->splice != NULL) {
-        tt_http_splice_drop(forward->splice);
+        tt_http_splice_drop(forward->splice, NULL, NULL);
         forward_free(forward);
     } else if (forward->is_complete) {
         forward_free(forward);

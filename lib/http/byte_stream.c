@@ -133,6 +133,7 @@ static int connect_tls(const struct tt_byte_stream_config *config,
         tt_free(tls);
         return r;
     }
+    tt_tls_stream_set_eof_timeout(tls->stream, config->eof_timeout_ms);
     *ret_stream = &tls->base;
     return 0;
 }
@@ -214,6 +215,18 @@ static void plain_fail(struct plain_bytes *p, int uv_code, const char *what)
     plain_shut(p);
 }
 
+/* Handles a failed write. After a reset, a relay first reads the bytes that it has received. */
+static void write_fail(struct plain_bytes *p, int uv_code)
+{
+    if (p->err.code == 0) {
+        (void)TT_FAIL_UV(&p->err, uv_code, "write to a plain socket");
+    }
+    tt_buf_reset(&p->out);
+    if (!p->limits_socket || (uv_code != UV_EPIPE && uv_code != UV_ECONNRESET)) {
+        plain_shut(p);
+    }
+}
+
 static void connect_fail(struct plain_bytes *p, int uv_code)
 {
     char what[WHERE_SIZE + sizeof "connect to "];
@@ -277,8 +290,7 @@ static void on_written(uv_write_t *write, int status)
         return;
     }
     if (status < 0) {
-        plain_fail(p, status, "write to a plain socket");
-        return;
+        write_fail(p, status);
     }
     plain_flush(&p->base);
     if (!p->is_closing) {
@@ -295,7 +307,7 @@ static void plain_flush(struct tt_byte_stream *stream)
     uv_buf_t part = uv_buf_init(p->out.ptr, (unsigned)p->out.len);
     int taken = uv_try_write(&p->socket.stream, &part, 1);
     if (taken < 0 && taken != UV_EAGAIN) {
-        plain_fail(p, taken, "write to a plain socket");
+        write_fail(p, taken);
         return;
     }
     tt_buf_consume(&p->out, taken > 0 ? (size_t)taken : 0);
@@ -311,7 +323,7 @@ static void plain_flush(struct tt_byte_stream *stream)
     int r = uv_write(&p->write, &p->socket.stream, &part, 1, on_written);
     if (r < 0) {
         p->is_writing = false;
-        plain_fail(p, r, "write to a plain socket");
+        write_fail(p, r);
     }
 }
 

@@ -211,6 +211,7 @@ static void conn_closed(void *ctx, struct tt_tls_stream *stream, const struct tt
     if (err && !conn->protocol && !conn->is_aborting) {
         TT_LOG(TT_LOG_DEBUG, "http", "handshake failed", TT_F_ERR(err));
     }
+    conn->has_client_closed = !conn->is_aborting && !(err && conn->server->limits.is_relay);
     conn_free(conn);
 }
 
@@ -333,7 +334,9 @@ static bool sweep_exchanges(struct http_conn *conn, uint64_t now_ms)
     while (node != &conn->exchanges) {
         struct tt_http_exchange *ex = TT_CONTAINER_OF(node, struct tt_http_exchange, link);
         node = node->next;
-        if (is_stalled(ex, now_ms)) {
+        bool has_relay_aborted = conn->server->limits.is_relay && ex->is_paused &&
+                                 tt_tls_stream_is_disconnected(conn->stream);
+        if (has_relay_aborted || is_stalled(ex, now_ms)) {
             http_conn_abort(conn);
             return false;
         }

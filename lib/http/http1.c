@@ -322,6 +322,9 @@ static bool h1_fill(struct http_conn *conn)
         } else if (h1->is_chunked && !h1->wrote_end) {
             h1->wrote_end = true;
             http_conn_write(conn, TT_STR("0\r\n\r\n"));
+        } else if (is_upgraded(h1) && conn->server->limits.is_relay) {
+            h1->is_done = true; /* the exchange keeps its tenant's share until the socket closes */
+            return false;
         } else {
             next_request(h1);
         }
@@ -457,7 +460,9 @@ static void h1_reject(struct http_conn *conn)
 
 static bool h1_is_finished(const struct http_conn *conn)
 {
-    return h1_of(conn)->is_done && tt_tls_stream_queued(conn->stream) == 0;
+    const struct http1 *h1 = h1_of(conn);
+    /* The stream of a splice delivers its queue while it closes, without a timeout. */
+    return h1->is_done && (is_upgraded(h1) || tt_tls_stream_queued(conn->stream) == 0);
 }
 
 static int h1_open(struct http_conn *conn, struct tt_err *err)

@@ -149,11 +149,11 @@ struct http_conn {
     bool is_aborting;         /* abort at the next flush */
     bool is_draining;         /* no new requests */
     bool is_closing;          /* close or abort was called on the stream */
+    bool has_client_closed;   /* the connection has ended, and no server or relay aborted it */
     uint64_t idle_since_ms;   /* time of open or last exchange end; valid while idle */
     uint64_t linger_until_ms; /* 0: not lingering */
     uint64_t budget_ms;       /* start of the current one-second budget window */
-    uint32_t budget_resets;   /* RST_STREAM frames in the window */
-    uint32_t budget_frames;   /* control frames in the window */
+    uint32_t budget_resets, budget_frames; /* RST_STREAM and control frames in the window */
 };
 
 struct tt_http_server {

@@ -301,6 +301,9 @@ static bool next_event(struct tt_spdy *spdy, control_reader *read_control, struc
         } else if (!collect(&spdy->control, HEAD + size, input)) {
             return false;
         } else {
+            if (spdy->control_copy != NULL) {
+                tt_buf_str(spdy->control_copy, tt_buf_view(&spdy->control));
+            }
             int r = read_control(spdy, ret_event);
             tt_buf_reset(&spdy->control);
             if (r != TT_ENOTFOUND) {

@@ -40,6 +40,7 @@ struct tt_spdy {
     struct tt_spdy_event data;      /* the data frame being read; id 0: none */
     uint32_t data_left;             /* bytes remaining in that frame */
     bool has_context;               /* the header compression stream has started */
+    struct tt_buf *control_copy;    /* borrowed; if set, receives each complete control frame */
     struct spdy_inflater *inflater; /* owned; NULL until a client's first headers */
 };
 void tt_spdy_init(struct tt_spdy *spdy);

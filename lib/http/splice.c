@@ -3,23 +3,23 @@
  * when the tunnel closes are written before `ended`.
  *
  * When the client ends the session, the tunnel lingers until the backend has received all input,
- * because closing a limited socket discards the rest (ADR 0693). */
+ * because closing a limited socket discards the rest (ADR 0693). When the backend ends it, the
+ * client's socket stays open until the client has read all output (ADR 0708). */
 #include "lib/http/splice.h"
 
 #include "lib/http/server_internal.h"
 
 enum { HELD_MAX = 1 << 20 }; /* fits one tunnel read, after which a pause takes effect */
-/* No other limit counts a dropped splice, so only LINGERING_MAX of them get the long timeout. */
-enum { LINGERING_MAX = 16, LINGER_MS = 60000, SHORT_LINGER_MS = 2000, LINGER_POLL_MS = 50 };
+enum { LINGER_MS = 60000, LINGER_POLL_MS = 50 };
 
 struct tt_http_splice {
-    struct tt_list *all; /* borrowed; the server's splices; valid while `link` is in it */
-    struct tt_list link; /* in no list if the tunnel must not linger, as after the server's stop */
-    struct tt_timer timer;         /* polls a lingering tunnel */
-    uint32_t linger_ms;            /* remaining; 0: not lingering */
+    struct tt_list link;   /* in the server's splices; in no list if the tunnel must not linger */
+    struct tt_timer timer; /* polls a lingering tunnel */
+    uint32_t linger_ms;    /* remaining; 0: not lingering */
     struct tt_http_tunnel *tunnel; /* frees itself after closed; then NULL */
     struct tt_http_exchange *ex;   /* NULL: dropped */
     struct tt_http_splice_events events;
+    void (*closed)(void *ctx); /* from the drop, which also replaces `ctx`; may be NULL */
     void *ctx;
     struct tt_buf held;  /* client output not yet accepted */
     struct tt_buf sent;  /* filter output for the tunnel; empty between calls */
@@ -32,43 +32,36 @@ static void on_timer_closed(struct tt_timer *timer)
     tt_free(TT_CONTAINER_OF(timer, struct tt_http_splice, timer));
 }
 
-static bool must_linger(const struct tt_http_splice *splice)
-{
-    return !tt_list_empty(&splice->link) && tt_http_tunnel_is_sending(splice->tunnel);
-}
-
 static void splice_free(struct tt_http_splice *splice)
 {
     tt_list_remove(&splice->link);
     tt_buf_fini(&splice->held);
     tt_buf_fini(&splice->sent);
     tt_timer_close(&splice->timer, on_timer_closed);
+    if (splice->closed) {
+        splice->closed(splice->ctx);
+    }
 }
 
 static void on_linger(struct tt_timer *timer)
 {
     struct tt_http_splice *splice = TT_CONTAINER_OF(timer, struct tt_http_splice, timer);
     splice->linger_ms -= LINGER_POLL_MS;
-    if (splice->linger_ms > 0 && must_linger(splice)) {
-        tt_timer_start(timer, LINGER_POLL_MS, 0);
-    } else {
+    if (splice->linger_ms == 0 || tt_list_empty(&splice->link)) {
+        tt_http_tunnel_abort(splice->tunnel);
+        return;
+    }
+    if (!tt_http_tunnel_is_sending(splice->tunnel)) {
         tt_http_tunnel_close(splice->tunnel);
     }
+    tt_timer_start(timer, LINGER_POLL_MS, 0);
 }
 
 static void close_when_delivered(struct tt_http_splice *splice)
 {
-    if (!must_linger(splice)) {
-        tt_http_tunnel_close(splice->tunnel);
-    } else if (splice->linger_ms == 0) {
-        const struct tt_list *all = splice->all;
-        size_t count = 0;
-        for (struct tt_list *node = all->next; node != all; node = node->next) {
-            count +=
-                TT_CONTAINER_OF(node, struct tt_http_splice, link)->linger_ms > SHORT_LINGER_MS;
-        }
-        splice->linger_ms = count < LINGERING_MAX ? LINGER_MS : SHORT_LINGER_MS;
-        tt_timer_start(&splice->timer, LINGER_POLL_MS, 0);
+    if (splice->linger_ms == 0) {
+        splice->linger_ms = LINGER_MS;
+        on_linger(&splice->timer);
     }
 }
 
@@ -92,6 +85,11 @@ static void send_filtered(struct tt_http_splice *splice, int code)
 
 static void end(struct tt_http_splice *splice, const struct tt_err *err)
 {
+    if (splice->is_accepted) {
+        /* A relay closes its end reliably, but only when its own client has resumed reading. */
+        tt_tls_stream_set_eof_timeout(splice->ex->conn->stream,
+                                      splice->ex->server->limits.is_relay ? UINT32_MAX : LINGER_MS);
+    }
     splice->events.ended(splice->ctx, err);
     splice_free(splice);
 }
@@ -185,8 +183,7 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
     tt_list_init(&splice->link);
     tt_timer_init(&splice->timer, tunnel->loop, on_linger);
     if (!tunnel->is_plain && !ex->conn->server->is_stopping) {
-        splice->all = &ex->conn->server->splices;
-        tt_list_push_back(splice->all, &splice->link);
+        tt_list_push_back(&ex->conn->server->splices, &splice->link);
     }
     tt_buf_init(&splice->held, HELD_MAX);
     tt_buf_init(&splice->sent, HELD_MAX);
@@ -198,6 +195,7 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
     config.events =
         (struct tt_http_tunnel_events){tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed};
     config.ctx = splice;
+    config.eof_timeout_ms = LINGER_MS;
     int r = tt_http_tunnel_open(&config, &splice->tunnel, err);
     if (r) {
         splice_free(splice);
@@ -237,8 +235,13 @@ void tt_http_splice_drained(struct tt_http_splice *splice)
     }
 }
 
-void tt_http_splice_drop(struct tt_http_splice *splice)
+void tt_http_splice_drop(struct tt_http_splice *splice, void (*closed)(void *ctx), void *ctx)
 {
+    if (!splice->is_accepted || !splice->ex->conn->has_client_closed) {
+        tt_list_remove(&splice->link);
+    }
+    splice->closed = closed;
+    splice->ctx = ctx;
     splice->ex = NULL;
     if (splice->tunnel) {
         tt_http_tunnel_pause(splice->tunnel, false); /* unread output could block the backend */

@@ -47,10 +47,12 @@ int tt_http_splice_start(struct tt_http_exchange *ex, const struct tt_http_tunne
                          struct tt_http_splice **ret_splice, struct tt_err *err) TT_MUST_USE;
 void tt_http_splice_data(struct tt_http_splice *splice, struct tt_str bytes);
 void tt_http_splice_drained(struct tt_http_splice *splice);
-/* Stops proxying, before or after `accepted`, when the client is going away: closes the backend
- * tunnel once it has delivered its input or timed out, and releases `splice`, which must not be
- * used again. Delivers no further events and does not end the exchange. Do not call it from or
+/* Stops proxying, before or after `accepted`, and releases `splice`, which must not be used again.
+ * If the client has closed its connection, the tunnel first delivers its input, for up to a minute.
+ * Otherwise, as after a revocation, the tunnel is aborted. Calls `closed` (may be NULL) once the
+ * tunnel has closed, possibly before returning; the session must count against the caller's limits
+ * until then. Delivers no further events and does not end the exchange. Do not call it from or
  * after `ended`. */
-void tt_http_splice_drop(struct tt_http_splice *splice);
+void tt_http_splice_drop(struct tt_http_splice *splice, void (*closed)(void *ctx), void *ctx);
 
 #endif

@@ -195,6 +195,7 @@ int tt_http_tunnel_open(const struct tt_http_tunnel_config *config,
         .alpn = "http/1.1",
         .offer = "http/1.1",
         .write_queue_max = QUEUE_MAX,
+        .eof_timeout_ms = config->eof_timeout_ms,
         .limits_socket = config->limits_socket,
         .events = {stream_opened, stream_data, stream_writable, stream_closed},
         .ctx = tunnel};

@@ -30,6 +30,7 @@ struct tt_http_tunnel_config {
     const char *host;           /* numeric address, or a name with TLS; all strings are copied */
     uint16_t port;
     const char *server_name; /* TLS: expected SPIFFE URI or name */
+    uint32_t eof_timeout_ms; /* TLS: see tt_tls_stream_set_eof_timeout; 0: not set */
     bool limits_socket;      /* limits the kernel's buffers; set it for a tenant's traffic */
     bool is_plain;           /* raw connection: the next four members are ignored */
     const char *method;      /* "GET" or "POST" */

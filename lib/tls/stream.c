@@ -197,7 +197,9 @@ static void poll_update(struct tt_tls_stream *stream)
         bool writable_due = stream->was_high && stream->ring.size <= stream->ring.size_max / 2;
         mask = (stream->paused || stream->is_deferred ? 0 : UV_READABLE) |
                (stream->write_blocked || writable_due ? UV_WRITABLE : 0);
-    } else if (stream->lingering_size == 0) {
+    } else if (stream->unauth == NULL ||
+               (stream->lingering_size == 0 && stream->lingered_ms == 0)) {
+        /* A lingering server reads only on its timer, because no time slice limits that input. */
         mask = stream->write_blocked ? UV_WRITABLE : UV_READABLE;
     }
     if (mask == stream->poll_mask) {
@@ -350,14 +352,23 @@ static void write_queue(struct tt_tls_stream *stream)
     }
 }
 
+static bool has_received_close_notify(const struct tt_tls_stream *stream)
+{
+    return stream->ssl != NULL && (SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0;
+}
+
 /* Finishes a graceful close. A server first waits while the kernel delivers the last bytes. */
 static void linger(struct tt_tls_stream *stream)
 {
     size_t size = stream->unauth != NULL ? tt_socket_unacknowledged(stream->fd) : 0;
     stream->lingered_ms = size == stream->lingering_size ? stream->lingered_ms + DRAIN_MS : 0;
     stream->lingering_size = size;
-    if (size <= TT_SOCKET_ORPHANED_MAX || !stream->notified_end ||
-        stream->lingered_ms >= LINGER_MS) {
+    bool awaits_eof =
+        stream->eof_timeout_ms > 0 && !has_received_close_notify(stream) && !discard(stream);
+    bool is_done = awaits_eof ? size == 0 && stream->lingered_ms >= stream->eof_timeout_ms
+                              : size <= TT_SOCKET_ORPHANED_MAX ||
+                                    stream->lingered_ms >= LINGER_MS || !stream->notified_end;
+    if (is_done) {
         tt_stream_finish(stream);
         return;
     }
@@ -386,7 +397,7 @@ static void drain(struct tt_tls_stream *stream)
         stream->notified_end = true;
         stream->write_blocked = false;
         (void)shutdown(stream->fd, SHUT_WR);
-        if (stream->ssl != NULL && (SSL_get_shutdown(stream->ssl) & SSL_RECEIVED_SHUTDOWN) != 0) {
+        if (has_received_close_notify(stream)) {
             linger(stream); /* the peer has already closed */
             return;
         }
@@ -756,6 +767,11 @@ void tt_tls_stream_close(struct tt_tls_stream *stream)
     }
 }
 
+void tt_tls_stream_set_eof_timeout(struct tt_tls_stream *stream, uint32_t timeout_ms)
+{
+    stream->eof_timeout_ms = timeout_ms;
+}
+
 void tt_tls_stream_abort(struct tt_tls_stream *stream)
 {
     if (stream->fd >= 0) {
@@ -771,29 +787,4 @@ void tt_tls_stream_orphan(struct tt_tls_stream *stream)
         stream->limits_socket = false;
     }
     tt_stream_finish(stream);
-}
-
-const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *stream)
-{
-    return stream->has_peer ? &stream->peer : NULL;
-}
-
-struct tt_str tt_tls_stream_alpn(const struct tt_tls_stream *stream)
-{
-    const unsigned char *name = NULL;
-    unsigned size = 0;
-    if (stream->ssl != NULL) {
-        SSL_get0_alpn_selected(stream->ssl, &name, &size);
-    }
-    return tt_str((const char *)name, size);
-}
-
-bool tt_tls_stream_refused(const struct tt_tls_stream *stream)
-{
-    return stream->refused;
-}
-
-const char *tt_tls_stream_remote(const struct tt_tls_stream *stream)
-{
-    return stream->remote;
 }

@@ -69,6 +69,10 @@ void tt_tls_stream_autotune(struct tt_tls_stream *stream);
  * error, if the stream is not yet open or the peer accepts none for 1.5 s. Delivers no more data.
  * `closed` runs later. Idempotent. */
 void tt_tls_stream_close(struct tt_tls_stream *stream);
+/* Makes a graceful close wait up to `timeout_ms` (UINT32_MAX: indefinitely) for the peer's EOF. A
+ * server's timeout starts when the peer has acknowledged all bytes. Without this wait, a peer that
+ * still writes causes a reset, and can lose the bytes that it has not read. */
+void tt_tls_stream_set_eof_timeout(struct tt_tls_stream *stream, uint32_t timeout_ms);
 /* Closes the socket immediately with a TCP RST and discards the queued bytes. `closed` runs
  * later. */
 void tt_tls_stream_abort(struct tt_tls_stream *stream);
@@ -88,6 +92,8 @@ bool tt_tls_stream_refused(const struct tt_tls_stream *stream);
 /* Returns the peer's address and port, such as "127.0.0.1:4711", borrowed from the stream. With a
  * proxy, returns those of the proxy. Returns "" while the host name is unresolved. */
 const char *tt_tls_stream_remote(const struct tt_tls_stream *stream);
+/* Reports whether the connection was reset or has timed out, even if the stream is paused. */
+bool tt_tls_stream_is_disconnected(const struct tt_tls_stream *stream);
 
 /* A listener that passes accepted sockets to a callback. */
 struct tt_tls_listener;

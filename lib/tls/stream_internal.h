@@ -56,6 +56,7 @@ struct tt_tls_stream {
     bool (*may_read)(void *ctx);   /* as in the config */
     uint64_t handshake_timeout_ms; /* never 0: the default is applied */
     uint32_t user_timeout_ms;      /* 0: kernel default */
+    uint32_t eof_timeout_ms;       /* 0: not set; see tt_tls_stream_set_eof_timeout */
     struct tt_peer_identity peer;  /* valid when has_peer */
     char remote[TT_REMOTE_SIZE];   /* "" before an address is known */
     uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */

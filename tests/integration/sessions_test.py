@@ -12,12 +12,15 @@ import shutil
 import signal
 import socket
 import ssl
+import struct
 import subprocess
 import sys
 import termios
+import threading
 import time
 import unittest
 import urllib.parse
+import zlib
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
@@ -33,6 +36,41 @@ IMAGE = "tutti.local/sys:busybox"
 BIG = 4 << 20  # larger than all buffers along the path
 LOG = 9 << 20  # just under the log rotation size
 PODS = "/api/v1/namespaces/default/pods"
+SPDY_PING = b"\x80\3\0\6\0\0\0\4\0\0\0\1"
+CLOSE = b"\x88\x80" + bytes(4)
+INPUT_SIZE = 8192
+INPUT = struct.pack(">BBH", 0x82, 0xFE, 1 + INPUT_SIZE) + bytes(5 + INPUT_SIZE)
+
+
+def exec_path(script, streams="stdin=true&stdout=true"):
+    command = "command=sh&command=-c&command=" + urllib.parse.quote(script)
+    return f"exec?container=main&{streams}&{command}"
+
+
+def sockets(pid, state="established"):
+    """Maps the addresses of a process's TCP connections to their unacknowledged bytes."""
+    lines = subprocess.check_output(["ss", "-Htnp", "state", state], text=True).splitlines()
+    rows = [line.split() for line in lines if f"pid={pid}," in line]
+    return {(row[2], row[3]): int(row[1]) for row in rows}
+
+
+@contextlib.contextmanager
+def suspended(pid):
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def queue_input(session, pid):
+    """Sends input until it waits in a socket of `pid`. Returns that socket and the bytes sent."""
+    for size in range(2 * INPUT_SIZE, BIG, 2 * INPUT_SIZE):
+        session.sendall(2 * INPUT)
+        for addresses, queued in sockets(pid).items():
+            if queued > 6 * INPUT_SIZE:
+                return addresses, size
+    raise AssertionError("no socket has queued the input")
 
 
 def container(name, command, **more):
@@ -245,9 +283,10 @@ class SessionsTest(unittest.TestCase):
             received += more
         self.assertIn(b"hello", received)
 
-    def upgrade(self, path, protocol):
+    def upgrade(self, path, protocol, user="admin"):
         """Returns the socket of a new session. `protocol` is a WebSocket subprotocol or SPDY."""
-        connection = self.cluster.client().open()
+        connection = http.client.HTTPSConnection("127.0.0.1", self.cluster.first[0].api_port,
+                                                 context=self.cluster.context(user))  # fmt: skip
         self.addCleanup(connection.close)
         connection.connect()
         connection.sock.settimeout(HANG_S)
@@ -262,17 +301,110 @@ class SessionsTest(unittest.TestCase):
         self.assertIn(b" 101 ", head)
         return connection.sock
 
+    def pids(self):
+        """Returns the process IDs of the server, the agent and the runtime."""
+        node = self.nodes["n1"]
+        return self.cluster.first[0].process.pid, node.agent.process.pid, node.containerd_pid()
+
+    def start_script(self, script, user="admin"):
+        session = self.upgrade(exec_path(f"echo go; {script}"), "v4.channel.k8s.io", user)
+        self.assertIn(b"go\n", session.recv(4096))
+        return session
+
+    def disconnect(self, session, pid):
+        """Closes a session, and waits until the process `pid` has closed a connection."""
+        before = sockets(pid, "connected").keys()
+        session.close()
+        wait_for("the disconnect", lambda: before - sockets(pid, "connected").keys())
+
     def test_input_is_delivered_after_the_client_closes(self):
-        script = urllib.parse.quote("echo go; wc -c > /count; mv /count /received")
-        session = self.upgrade("exec?container=main&stdin=true&stdout=true&command=sh&command=-c"
-                               f"&command={script}", "v4.channel.k8s.io")  # fmt: skip
-        with session.makefile("rb") as output:
-            self.assertIn(b"go", output.readline())
-            frame, close = b"\x82\xfe\x40\x01" + bytes(5 + 16384), b"\x88\x80" + bytes(4)
-            session.sendall(frame * (BIG // 16384) + close)
-            output.read()
-        command = "exec", "shell", "-c", "main", "--", "cat", "/received"
-        self.assertEqual(int(wait_for("the count", lambda: self.kubectl(*command).stdout)), BIG)
+        server, agent, runtime = self.pids()
+        cases = (server, agent, b""), (agent, runtime, b""), (agent, runtime, CLOSE)
+        for i, (sender, receiver, last) in enumerate(cases):
+            with self.subTest(i):
+                session = self.start_script(f"wc -c > /count{i}; true")
+                with suspended(receiver):
+                    tunnel, size = queue_input(session, sender)
+                    session.sendall(last)
+                    self.disconnect(session, sender)
+                    self.assertIn(tunnel, sockets(sender))
+                command = "exec", "shell", "-c", "main", "--", "cat", f"/count{i}"
+                self.assertEqual(int(wait_for("the count", lambda: self.ctl.ok(*command))), size)
+
+    def test_a_revoked_session_discards_its_input(self):
+        server, agent, runtime = self.pids()
+        rule = {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]}
+        # In the last case, the agent has also stopped reading.
+        cases = (server, agent, False), (agent, runtime, False), (agent, runtime, True)
+        for sender, receiver, is_full in cases:
+            self.apply({**ROLE, "rules": [rule]})
+            session = self.start_script("wc -c", "eve")
+            with self.subTest(sender=sender, is_full=is_full), suspended(receiver):
+                tunnel, _ = queue_input(session, sender)
+                if is_full:
+                    queue_input(session, server)
+                self.apply(ROLE)
+                wait_for("the tunnel closes", lambda: tunnel not in sockets(sender), 10)
+
+    def test_a_lingering_session_keeps_its_share(self):
+        _, agent, runtime = self.pids()
+        session = self.start_script("wc -c")
+        request = (f"{PODS}/shell/portforward", "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
+                   "X-Stream-Protocol-Version: portforward.k8s.io\r\n")  # fmt: skip
+        while self.start_unread(*request) == 101:
+            pass
+        with suspended(runtime):
+            queue_input(session, agent)
+            self.disconnect(session, agent)
+            self.assertEqual(self.start_unread(*request), 429)
+        wait_for("the share is released", lambda: self.start_unread(*request) == 101)
+
+    def test_a_slow_client_that_pings_receives_all_output(self):
+        session = self.upgrade(exec_path(f"head -c {BIG} /dev/zero", "stdout=true"), "SPDY")
+        session.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        deflate, received = zlib.compressobj(), {1: bytearray(), 3: bytearray()}
+        for stream, kind in (1, b"error"), (3, b"stdout"):
+            block = deflate.compress(struct.pack(">II10sI", 1, 10, b"streamtype", len(kind)) + kind)
+            block += deflate.flush(zlib.Z_SYNC_FLUSH)
+            session.sendall(struct.pack(">III6x", 0x80030001, 10 + len(block), stream) + block)
+        open_pids, checked = set(self.pids()[:2]), 0
+        with session.makefile("rb") as file:
+            while head := file.read(8):
+                stream, size = struct.unpack(">II", head)
+                received.get(stream, bytearray()).extend(file.read(size & 0xFFFFFF))
+                if len(received[3]) - checked < 1 << 16:
+                    continue
+                checked = len(received[3])
+                session.sendall(SPDY_PING)
+                # Stall after each sender's last byte, for longer than an ordinary close waits.
+                for pid in [pid for pid in open_pids if sockets(pid, "fin-wait-2")]:
+                    open_pids.remove(pid)
+                    for _ in range(6):
+                        time.sleep(0.25)
+                        session.sendall(SPDY_PING)
+        self.assertEqual(len(received[3]), BIG)
+        self.assertIn(b"Success", received[1])
+
+    def test_tuttictl_exec_needs_no_close_notify(self):
+        port = self.cluster.first[0].api_port
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+
+        def copy_without_alerts(source, target):
+            with contextlib.suppress(OSError), source, source.makefile("rb") as file:
+                while (head := file.read(5)) not in (b"", b"\x17\3\3\0\x13"):
+                    target.sendall(head + file.read(int.from_bytes(head[3:], "big")))
+                target.shutdown(socket.SHUT_WR)
+
+        def serve():
+            with contextlib.suppress(OSError):
+                while True:
+                    ends = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+                    for args in ends, ends[::-1]:
+                        threading.Thread(target=copy_without_alerts, args=args, daemon=True).start()
+
+        threading.Thread(target=serve, daemon=True).start()
+        self.ctl.ok(f"--server=https://127.0.0.1:{listener.getsockname()[1]}", "exec", "shell",
+                    "-c", "main", "--", "true")  # fmt: skip
 
     def test_hostile_frames_end_only_their_session(self):
         def frame(payload):
@@ -292,11 +424,10 @@ class SessionsTest(unittest.TestCase):
                 session.sendall(data)
                 while session.recv(4096):  # raises TimeoutError if the session stays open
                     pass
-        ping = b"\x80\3\0\6\0\0\0\4\0\0\0\1"
         session = self.upgrade(shell, "SPDY")
-        session.sendall(b"\x80\3\0\4\0\0\0\4\xff\xff\xff\xff" + ping)  # 4 billion settings
+        session.sendall(b"\x80\3\0\4\0\0\0\4\xff\xff\xff\xff" + SPDY_PING)  # 4 billion settings
         with session.makefile("rb") as file:
-            self.assertEqual(file.read(len(ping)), ping)
+            self.assertEqual(file.read(len(SPDY_PING)), SPDY_PING)
 
     def test_tuttictl_exec(self):
         done = self.ctl.run("exec", "-i", "shell", "-c", "main", "--", "sh", "-c",

@@ -18,7 +18,7 @@ enum { PATH_MAX_SIZE = 40 << 10 };
 static void session_cleanup(struct api_request *rq)
 {
     if (rq->op) {
-        tt_http_splice_drop(TT_TAKE(rq->op));
+        tt_http_splice_drop(TT_TAKE(rq->op), api_tunnel_closed, api_tunnel_linger(rq));
     }
 }
 
@@ -48,9 +48,9 @@ static void agent_ended(void *ctx, const struct tt_err *err)
     rq->op = NULL; /* the splice frees itself */
     if (tt_sm_state(&rq->sm) != API_STREAMING) {
         api_fail(rq, err);
-    } else if (err) {
-        api_stream_abort(rq);
     } else {
+        /* Also after an error, such as a missing close_notify: an abort would discard output. The
+         * session's protocol shows whether the output is complete. */
         api_stream_end(rq);
     }
 }

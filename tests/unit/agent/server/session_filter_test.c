@@ -17,7 +17,7 @@ struct world {
     struct forwarded_streams *streams;
     struct session_filter *filter;
     struct tt_spdy client;
-    struct tt_buf in, out;
+    struct tt_buf in, out, to_client;
 };
 static const char PART[PART_SIZE];
 
@@ -33,6 +33,7 @@ static int set_up(void **state)
     world->streams = forwarded_streams_new(STREAMS_MAX, &world->clock);
     tt_buf_init(&world->in, 1 << 20);
     tt_buf_init(&world->out, 1 << 20);
+    tt_buf_init(&world->to_client, 1 << 20);
     return 0;
 }
 
@@ -44,6 +45,7 @@ static int tear_down(void **state)
     tt_spdy_fini(&world->client);
     tt_buf_fini(&world->in);
     tt_buf_fini(&world->out);
+    tt_buf_fini(&world->to_client);
     tt_free(world);
     return 0;
 }
@@ -62,7 +64,7 @@ static int feed(struct world *world, const char *upgrade, struct tt_str bytes)
 {
     tt_buf_reset(&world->out);
     return session_filter_for(tt_str_c(upgrade))
-        ->from_client(world->filter, bytes, &world->out, NULL);
+        ->from_client(world->filter, bytes, &world->out, &world->to_client);
 }
 
 static int open_stream(struct world *world, uint32_t id, const char *type)
@@ -127,6 +129,7 @@ static void announced_sizes_do_not_reach_the_runtime(void **state)
     assert_int_equal(open_stream(world, 1, type), TT_EPROTO);
 
     /* Settings, a ping that hides the start of another frame, and 16 MiB of data. */
+    world->now_ms = SESSION_IDLE_MS;
     start(world, "a", RT_SESSION_EXEC);
     assert_int_equal(feed(world, "SPDY/3.1",
                           TT_STR("\x80\3\0\4\0\0\0\4\xff\xff\xff\xff"
@@ -208,12 +211,62 @@ static void other_spellings_of_protocols_are_rejected(void **state)
     assert_null(session_filter_for(TT_STR("websocket, SPDY/3.1")));
 }
 
+#define PING "\x80\3\0\6\0\0\0\4\0\0\0\1"
+
+static void feed_output(struct world *world, struct tt_str bytes)
+{
+    const struct tt_http_filter *spdy = session_filter_for(TT_STR("SPDY/3.1"));
+    assert_int_equal(spdy->from_tunnel(world->filter, bytes, NULL, &world->to_client), TT_OK);
+}
+
+static bool is_ping_forwarded(struct world *world)
+{
+    assert_int_equal(feed(world, "SPDY/3.1", TT_STR(PING)), TT_OK);
+    return world->out.len > 0;
+}
+
+static void only_an_idle_runtime_receives_pings(void **state)
+{
+    struct world *world = *state;
+    start(world, "a", RT_SESSION_EXEC);
+    world->now_ms = SESSION_IDLE_MS;
+    feed_output(world, TT_STR("\0\0\0\3\1\0\0\2h"));
+    assert_false(is_ping_forwarded(world));
+    feed_output(world, TT_STR("i"));
+    assert_true(tt_str_eq(tt_buf_view(&world->to_client),
+                          TT_STR("\0\0\0\3\0\0\0\1h" PING "\0\0\0\3\1\0\0\1i")));
+    tt_buf_reset(&world->to_client);
+    assert_false(is_ping_forwarded(world));
+    world->now_ms += SESSION_IDLE_MS;
+    assert_false(is_ping_forwarded(world)); /* the client has not read the last response */
+    tt_buf_reset(&world->to_client);
+    assert_true(is_ping_forwarded(world));
+}
+
+static void a_missing_status_is_a_failure(void **state)
+{
+    struct world *world = *state;
+    /* Part of the output, a Status, and the reset that means success in older protocols. */
+    const struct tt_str last[] = {TT_STR("\0\0\0\3\0\0\0\2h"), TT_STR("\0\0\0\1\0\0\0\2{}"),
+                                  TT_STR("\x80\3\0\3\0\0\0\x08\0\0\0\1\0\0\0\5")};
+    for (size_t i = 0; i < sizeof last / sizeof *last; i++) {
+        start(world, "a", RT_SESSION_EXEC);
+        assert_int_equal(open_stream(world, 1, "error"), TT_OK);
+        feed_output(world, last[i]);
+        tt_buf_reset(&world->to_client);
+        session_filter_for(TT_STR("SPDY/3.1"))->end(world->filter, &world->to_client);
+        assert_int_equal(world->to_client.len, i == 0 ? 8 + strlen(SESSION_INTERRUPTED) : 0);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(headers_with_the_dictionary_are_encoded_again),
         TEST(announced_sizes_do_not_reach_the_runtime),
+        TEST(only_an_idle_runtime_receives_pings),
+        TEST(a_missing_status_is_a_failure),
         TEST(only_stdin_is_unlimited),
         TEST(websocket_frames_are_limited),
         TEST(commands_have_few_streams),

@@ -16,6 +16,7 @@ static void one_client_cannot_take_all_tunnels(void **state)
     struct api_request *all = tt_xcalloc(REQUESTS, sizeof *all);
     (void)state;
     tt_list_init(&worker->tunnels.requests);
+    tt_list_init(&worker->tunnels.lingering);
     worker->tunnels.max = MAX;
     for (size_t i = 0; i < REQUESTS; i++) {
         all[i].worker = worker;
@@ -24,6 +25,11 @@ static void one_client_cannot_take_all_tunnels(void **state)
         bool fits = i < 4 || i == 5 || i == 6 || i == 9; /* each client gets half of the rest */
         assert_int_equal(api_tunnel_acquire(&all[i], NULL), fits ? TT_OK : TT_EBUSY);
     }
+    void *reservation = api_tunnel_linger(&all[9]);
+    api_tunnel_release(&all[9]);
+    assert_int_equal(api_tunnel_acquire(&all[9], NULL), TT_EBUSY); /* it still counts for eve */
+    api_tunnel_closed(reservation);
+    assert_int_equal(api_tunnel_acquire(&all[9], NULL), TT_OK);
     api_tunnel_release(&all[0]);
     api_tunnel_release(&all[0]); /* a second release is a no-op */
     assert_int_equal(worker->tunnels.count, MAX - 2);

@@ -104,6 +104,7 @@ static void admit(void **state, struct tt_http_exchange *ex, struct tt_str body)
     world->worker.cpu = tt_cpu_share_new(&clock, TT_CPU_ALWAYS_CONTENDED);
     world->worker.tunnels.max = 2;
     tt_list_init(&world->worker.tunnels.requests);
+    tt_list_init(&world->worker.tunnels.lingering);
     tt_buf_init(&world->worker.text, 4096);
     world->http.method = TT_HTTP_POST;
     world->http.body = body;
