@@ -359,31 +359,36 @@ class SessionsTest(unittest.TestCase):
             self.assertEqual(self.start_unread(*request), 429)
         wait_for("the share is released", lambda: self.start_unread(*request) == 101)
 
-    def test_a_slow_client_that_pings_receives_all_output(self):
-        session = self.upgrade(exec_path(f"head -c {BIG} /dev/zero", "stdout=true"), "SPDY")
-        session.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
-        deflate, received = zlib.compressobj(), {1: bytearray(), 3: bytearray()}
-        for stream, kind in (1, b"error"), (3, b"stdout"):
+    def test_pings_do_not_reach_a_closed_socket(self):
+        """Such a socket would reset its connection and discard the output for a slow client."""
+        server, agent, runtime = self.pids()
+        session = self.upgrade(exec_path("echo ready; read x"), "SPDY")
+        deflate = zlib.compressobj()
+        for stream, kind in (1, b"error"), (3, b"stdin"), (5, b"stdout"):
             block = deflate.compress(struct.pack(">II10sI", 1, 10, b"streamtype", len(kind)) + kind)
             block += deflate.flush(zlib.Z_SYNC_FLUSH)
             session.sendall(struct.pack(">III6x", 0x80030001, 10 + len(block), stream) + block)
-        open_pids, checked = set(self.pids()[:2]), 0
-        with session.makefile("rb") as file:
-            while head := file.read(8):
-                stream, size = struct.unpack(">II", head)
-                received.get(stream, bytearray()).extend(file.read(size & 0xFFFFFF))
-                if len(received[3]) - checked < 1 << 16:
-                    continue
-                checked = len(received[3])
-                session.sendall(SPDY_PING)
-                # Stall after each sender's last byte, for longer than an ordinary close waits.
-                for pid in [pid for pid in open_pids if sockets(pid, "fin-wait-2")]:
-                    open_pids.remove(pid)
-                    for _ in range(6):
-                        time.sleep(0.25)
-                        session.sendall(SPDY_PING)
-        self.assertEqual(len(received[3]), BIG)
-        self.assertIn(b"Success", received[1])
+
+        def expect(text):
+            received = b""
+            while text not in received and (more := session.recv(4096)):
+                received += more
+            self.assertIn(text, received)
+
+        def assert_waits_for_peer(pid):
+            closing = wait_for("the half-close", lambda: sockets(pid, "fin-wait-2"))
+            time.sleep(1.3)  # an ordinary close waits for 1 s
+            self.assertTrue(closing.keys() & sockets(pid, "fin-wait-2").keys())
+
+        expect(b"ready")
+        with suspended(runtime):
+            session.sendall(b"\0\0\0\3\0\0\0\1\n" + SPDY_PING)
+            expect(SPDY_PING)
+            with suspended(server):
+                os.kill(runtime, signal.SIGCONT)
+                assert_waits_for_peer(agent)
+        assert_waits_for_peer(server)
+        expect(b"Success")
 
     def test_tuttictl_exec_needs_no_close_notify(self):
         port = self.cluster.first[0].api_port
