@@ -65,10 +65,20 @@ def suspended(pid):
 
 def queue_input(session, pid):
     """Sends input until it waits in a socket of `pid`. Returns that socket and the bytes sent."""
+
+    def is_blocked(source, target):
+        deadline = time.monotonic() + HANG_S
+        while sockets(pid).get((source, target), 0) > 6 * INPUT_SIZE:
+            assert time.monotonic() < deadline, "the input is neither acknowledged nor blocked"
+            # Without the zero window probe timer, an acknowledgement may only be delayed.
+            if b"persist" in subprocess.check_output(["ss", "-Htno", "src", source, "dst", target]):
+                return sockets(pid)[source, target] > 6 * INPUT_SIZE
+        return False
+
     for size in range(2 * INPUT_SIZE, BIG, 2 * INPUT_SIZE):
         session.sendall(2 * INPUT)
         for addresses, queued in sockets(pid).items():
-            if queued > 6 * INPUT_SIZE:
+            if queued > 6 * INPUT_SIZE and is_blocked(*addresses):
                 return addresses, size
     raise AssertionError("no socket has queued the input")
 
