@@ -111,6 +111,22 @@ class Audit(unittest.TestCase):
         reads = self.records("secret/db", "--user", "ann", "--verb", "get")
         self.assertEqual([r["detail"] for r in reads], ["JSON Patch"] * 2)
 
+    def test_patch_cannot_hide_its_changes_by_exhausting_memory(self):
+        self.call("POST", f"{self.core}/secrets", named("large", data={"a": "x" * 900000}))
+        fits, exceeds = 0, 400000
+        while exceeds - fits > 4096:  # finds the patch that leaves the least memory
+            size = (fits + exceeds) // 2
+            patch = [{"op": "add", "path": "/metadata/labels", "value": {"changed": str(size)}},
+                     {"op": "add", "path": "/a", "value": "x" * 331250, "padding": [0] * size},
+                     *[{"op": "copy", "from": "/a", "path": "/b"}] * 100,
+                     {"op": "remove", "path": "/a"}, {"op": "remove", "path": "/b"}]
+            code = self.send("PATCH", f"{self.core}/secrets/large", patch, "admin",
+                             {"Content-Type": "application/json-patch+json"}).code
+            self.assertIn(code, (200, 413))
+            fits, exceeds = (size, exceeds) if code == 200 else (fits, size)
+        records = self.records("secret/large", "--verb", "patch")
+        self.assertEqual({"labels" in json.dumps(record) for record in records}, {True})
+
     def test_node_reads_are_recorded(self):
         self.cluster.issue("agent", "n1")
         container = {"name": "c", "image": "c:1", "envFrom": [{"secretRef": {"name": "db"}}]}

@@ -329,11 +329,26 @@ static void set_request_id(struct api_request *rq, struct tt_txn *txn,
     }
 }
 
+static size_t failure_count_of(const struct api_request *rq)
+{
+    return tt_arena_failure_count(rq->arena) + tt_arena_failure_count(rq->worker->scratch);
+}
+
+/* Fails if an allocation has failed since failure_count_of returned `before`, because a check may
+ * have been skipped or a field dropped (ADR 0723). A deletion stores no new fields, and must remain
+ * possible for an object that is too large to return. */
+static int check_memory(const struct api_request *rq, size_t before, struct tt_err *err)
+{
+    return rq->verb == TT_VERB_DELETE || failure_count_of(rq) == before ? TT_OK
+                                                                        : api_no_memory(err);
+}
+
 static int submit(struct api_request *rq, const struct api_write *op,
                   const struct tt_version *version, const struct tt_txn *txn, struct tt_err *err)
 {
     struct tt_buf *changes = &rq->worker->text;
     struct tt_bytes *command = NULL;
+    size_t failure_count = failure_count_of(rq);
     tt_buf_reset(changes);
     if (api_audit_is_enabled(rq->worker)) {
         write_changes(rq, op, version, changes);
@@ -341,7 +356,8 @@ static int submit(struct api_request *rq, const struct api_write *op,
     const struct tt_audit_event event = {
         .key = op->key, .diff = tt_buf_view(changes), .code = (uint32_t)op->http_status};
     rq->returned_key = op->returns_status || op->response_text.len > 0 ? TT_STR("") : op->key;
-    int r = api_audit_encode(rq, txn, &event, &command, err);
+    int r = check_memory(rq, failure_count, err);
+    r = r ? r : api_audit_encode(rq, txn, &event, &command, err);
     if (r == TT_OK) {
         api_propose(rq, command, proposed);
     }
@@ -557,6 +573,7 @@ int api_write_authorize(struct api_request *rq, struct api_write *op, enum tt_ve
 static int run_admission(struct api_request *rq, struct api_write *op, struct tt_version *version,
                          struct tt_err *err)
 {
+    size_t failure_count = failure_count_of(rq);
     int r = api_reviews_begin(rq, version, &op->admission.reviews, err);
     if (r == TT_OK && (rq->subject.kind == TT_SUBJECT_AGENT || rq->uses_rbac)) {
         r = api_authorize(rq, version, err); /* use the permissions of this version */
@@ -575,7 +592,7 @@ static int run_admission(struct api_request *rq, struct api_write *op, struct tt
     if (r == TT_OK && rq->query.planned_at > 0) {
         r = api_write_check_plan(rq, op, version, err);
     }
-    return r;
+    return r ? r : check_memory(rq, failure_count, err);
 }
 
 static int decide(struct api_request *rq, struct tt_version *version, struct tt_err *err)
