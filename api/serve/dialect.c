@@ -8,6 +8,9 @@ void api_subrequest(struct api_request *rq, const struct tt_http_request *http)
 {
     struct tt_err err;
     tt_err_init(&err);
+    if (!api_dialect_may_continue(rq)) {
+        return;
+    }
     TT_ASSERT(rq->dialect && tt_sm_state(&rq->sm) == API_RUNNING);
     rq->http = http;
     rq->kind = NULL;
@@ -29,6 +32,9 @@ void api_subrequest(struct api_request *rq, const struct tt_http_request *http)
 void api_dialect_respond(struct api_request *rq, int http_status, const char *content_type,
                          struct tt_str body)
 {
+    if (!api_dialect_may_continue(rq)) {
+        return;
+    }
     char id[TT_UUID_TEXT_SIZE]; /* AWS clients expect a request ID and show it in errors */
     tt_uuid_v4(id);
     const struct tt_http_header headers[] = {

@@ -27,6 +27,10 @@ struct api_dialect {
     bool (*is_public)(const struct tt_http_request *http);
 };
 
+/* Returns false and logs an error if the request has already ended. A subrequest, wait or response
+ * after the response is a bug in the dialect, and is dropped (ADR 0722). `rq` stays readable until
+ * the handler that ended it returns to the event loop. */
+bool api_dialect_may_continue(const struct api_request *rq);
 /* Serves `http` as an internal API request with the identity of `rq`, and passes the response or
  * error to the on_response callback of rq->dialect, possibly before returning. Reuses `rq` and
  * resets rq->op. `http` and its strings must live as long as `rq`. Streaming is not supported. */

@@ -1,6 +1,7 @@
 /* Begins and ends a request, and defines the legal transitions between its states. */
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
+#include "base/log.h"
 
 static bool request_invariant(const struct tt_sm *sm, uint32_t state)
 {
@@ -106,6 +107,16 @@ void api_request_end(struct api_request *rq, int http_status)
     rq->ex = NULL;
     tt_sm_move(&rq->sm, API_DONE);
     tt_sm_fini(&rq->sm);
+}
+
+bool api_dialect_may_continue(const struct api_request *rq)
+{
+    if (rq->dialect == NULL || tt_sm_state(&rq->sm) != API_DONE) {
+        return true;
+    }
+    TT_LOG(TT_LOG_ERROR, "api", "a handler continued after its response",
+           TT_F_STR("api", tt_str_c(rq->dialect->name)));
+    return false;
 }
 
 /* ---- queueing a write; wait.c submits it ---- */

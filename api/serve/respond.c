@@ -240,7 +240,7 @@ void api_fail(struct api_request *rq, const struct tt_err *err)
 
 void api_settle(struct api_request *rq, int code, struct tt_err *err)
 {
-    if (code && !api_audit_hold_failure(rq, err)) {
+    if (code && api_dialect_may_continue(rq) && !api_audit_hold_failure(rq, err)) {
         api_fail(rq, err);
     }
 }

@@ -22,6 +22,9 @@ static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
                  int (*resume)(struct api_request *rq, struct tt_version *version,
                                struct tt_err *err))
 {
+    if (!api_dialect_may_continue(rq)) {
+        return;
+    }
     rq->resume = resume;
     tt_list_push_back(list, &rq->link);
     tt_sm_move(&rq->sm, state);
@@ -237,6 +240,9 @@ void api_read_version(struct api_request *rq,
                       int (*resume)(struct api_request *rq, struct tt_version *version,
                                     struct tt_err *err))
 {
+    if (!api_dialect_may_continue(rq)) {
+        return;
+    }
     if (rq->query.resource_version.len == 0 && !rq->is_up_to_date) {
         api_barrier(rq, resume);
         return;

@@ -65,11 +65,11 @@ static bool add_route(struct states_call *call, yyjson_val *item, yyjson_mut_val
     }
     call->title = target.title;
     return yyjson_mut_arr_append(routes, TT_JSON_BUILD(call->doc, "{version: %, weight: %}",
-                                                       TT_IN(target.version), TT_IN(weight)));
+                                                       TT_IN(target.version), TT_IN(weight))) ||
+           reject_routing(call, "the request is too large");
 }
 
-/* Parses routingConfiguration. Returns NULL after responding with an error. It must accept the
- * same request again, because send_create and is_same do not expect a response. */
+/* Parses routingConfiguration. Returns NULL after responding with an error. */
 static yyjson_mut_val *read_routes(struct states_call *call)
 {
     yyjson_val *given = yyjson_obj_get(call->in, "routingConfiguration"), *item;
@@ -116,11 +116,10 @@ static void respond_created(struct states_call *call)
 
 static bool is_same(struct states_call *call)
 {
-    yyjson_mut_val *routes = read_routes(call);
     yyjson_val *existing = tt_json_get(call->out, "spec.routes");
     return tt_str_eq(tt_json_get_str(call->out, "spec.description"),
                      states_text(call, "description")) &&
-           tt_json_equal(routes, yyjson_val_mut_copy(call->doc, existing));
+           tt_json_equal(call->routes, yyjson_val_mut_copy(call->doc, existing));
 }
 
 /* Handles an existing alias with the same name. Creation succeeds if the alias is identical. */
@@ -159,7 +158,8 @@ static void send_create(struct states_call *call)
 {
     yyjson_mut_val *spec = TT_JSON_BUILD(
         call->doc, "{stateMachine: %, title: %, description: %?, routes: %}", TT_IN(call->machine),
-        TT_IN(call->alias), TT_IN(states_text(call, "description")), TT_IN(read_routes(call)));
+        TT_IN(call->alias), TT_IN(states_text(call, "description")),
+        TT_IN(tt_json_copy(call->doc, call->routes)));
     struct tt_str name = tt_workflow_alias_name(call->arena, call->machine, call->alias);
     const struct states_subrequest request = {
         .method = TT_HTTP_POST,
@@ -207,7 +207,7 @@ static void create(struct states_call *call)
     call->alias = states_text(call, "name");
     if (!check_name(call, call->alias) ||
         !states_check_description(call, states_text(call, "description"), "description") ||
-        read_routes(call) == NULL) {
+        (call->routes = read_routes(call)) == NULL) {
         return;
     }
     call->machine = states_object_name(call, call->title, "statemachines");

@@ -147,7 +147,9 @@ void states_send(struct states_call *call, const struct states_subrequest *reque
         call->arena, "/apis/%s.tutti.dev/v1/namespaces/%.*s/%s%s%.*s%.*s",
         request->is_event_batch ? "events" : "workflow", TT_STR_ARG(call->ns), request->plural,
         request->name.len > 0 ? "/" : "", TT_STR_ARG(request->name), TT_STR_ARG(suffix));
-    if (http == NULL || path == NULL || body.ptr == NULL) {
+    /* After any failed allocation, the name or the body may be incomplete. */
+    if (http == NULL || path == NULL || body.ptr == NULL ||
+        tt_arena_failure_count(call->arena) != call->failure_count) {
         states_fail(call, "ValidationException", "the request is too large");
         return;
     }
@@ -186,7 +188,11 @@ static void on_response(struct api_request *rq, int http_status, struct tt_str b
         *call = (struct states_call){
             .rq = rq, .arena = rq->arena, .doc = response_doc, .next = states_forward_error};
     }
-    int r = tt_json_read(rq->arena, body, &doc, NULL);
+    int r = tt_json_read_large(rq->arena, body, body.len, &doc, NULL);
+    if (r == TT_ETOOLARGE && http_status < 300) {
+        states_respond(call, NULL); /* a missing body would appear as an empty object or list */
+        return;
+    }
     call->http_status = http_status;
     call->out = r == TT_OK ? yyjson_doc_get_root(doc) : NULL;
     call->next(call);
@@ -227,6 +233,7 @@ static int begin(struct api_request *rq, struct tt_err *err)
     bool is_account = tt_service_account_parse(rq->subject.user, &ns, &name);
     TT_ASSERT(is_account); /* only service accounts sign requests */
     *call = (struct states_call){.rq = rq, .arena = rq->arena, .doc = response_doc, .ns = ns};
+    call->failure_count = tt_arena_failure_count(rq->arena);
     rq->dialect_op = call;
     const struct states_operation *operation = find(target);
     if (operation == NULL) {

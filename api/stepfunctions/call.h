@@ -20,6 +20,7 @@ struct tt_put_events;
 struct states_call {
     struct api_request *rq;                 /* borrowed */
     struct tt_arena *arena;                 /* the arena of rq */
+    size_t failure_count;                   /* of the arena when the call began */
     yyjson_mut_doc *doc;                    /* owns all values built for the call */
     yyjson_val *in;                         /* the client's request body, an object */
     struct tt_str ns;                       /* namespace of the call's objects */
@@ -42,6 +43,7 @@ struct states_call {
     unsigned tries;                          /* writes retried after a conflict */
     struct test_state *test_state;           /* set during TestState */
     struct tt_put_events *put;               /* set during PutEvents */
+    yyjson_mut_val *routes;                  /* set during CreateStateMachineAlias */
     bool is_retry;                           /* this is the second lookup */
     bool is_sync;                            /* respond when the execution ends */
 };

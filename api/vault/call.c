@@ -17,6 +17,9 @@ static void respond_text(struct vault_call *call, int http_status, struct tt_str
     const struct tt_http_header headers[] = {{TT_STR("content-type"), TT_STR("application/json")},
                                              {TT_STR("cache-control"), TT_STR("no-store")}};
     const struct tt_http_part part = {.bytes = text};
+    if (!api_dialect_may_continue(call->rq)) {
+        return;
+    }
     struct tt_http_exchange *ex = call->rq->ex;
     api_request_end(call->rq, http_status);
     tt_http_respond(ex, http_status, headers, 2, &part, text.len > 0 ? 1 : 0);
@@ -170,7 +173,8 @@ void vault_send(struct vault_call *call, const struct vault_subrequest *request)
     bool has_body = request->method != TT_HTTP_GET && request->method != TT_HTTP_DELETE;
     struct tt_str body = has_body ? serialize(call, request->body) : TT_STR("");
     struct tt_str path = path_of(call, request);
-    if (http == NULL || body.ptr == NULL || path.ptr == NULL) {
+    if (http == NULL || body.ptr == NULL || path.ptr == NULL ||
+        tt_arena_failure_count(call->arena) != call->failure_count) {
         vault_respond_json(call, 413, NULL);
         return;
     }

@@ -15,6 +15,7 @@
 struct vault_call {
     struct api_request *rq;                /* borrowed */
     struct tt_arena *arena;                /* the arena of rq */
+    size_t failure_count;                  /* of the arena when the call began */
     yyjson_mut_doc *doc;                   /* owns all values built for the call */
     const struct tt_http_request *http;    /* the client's request */
     yyjson_mut_val *in;                    /* its body, an object; NULL if it has none */

@@ -30,6 +30,7 @@ static struct vault_call *call_new(struct api_request *rq)
     }
     *call = (struct vault_call){
         .rq = rq, .arena = rq->arena, .doc = doc, .http = rq->http, .next = vault_forward_error};
+    call->failure_count = tt_arena_failure_count(rq->arena);
     tt_arena_hold_secret(rq->arena);
     rq->dialect_op = call;
     return call;

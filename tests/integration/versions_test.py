@@ -177,6 +177,19 @@ class VersionsTest(unittest.TestCase):
             "ValidationException",
         )
 
+    def test_versions_with_large_metadata_are_listed(self):
+        arn = self.machine("annotated", returning(0))
+        for n in range(1, 14):
+            self.good("UpdateStateMachine", stateMachineArn=arn, definition=returning(n),
+                      publish=True)
+        path = f"{API}/statemachineversions"
+        own = self.cluster.call("GET", f"{path}?fieldSelector=spec.stateMachine%3Dannotated")
+        for version in own["items"]:
+            version["metadata"]["annotations"] = {"a": "x" * 250000}
+            self.cluster.call("PUT", f"{path}/{version['metadata']['name']}", version)
+        listed = self.good("ListStateMachineVersions", stateMachineArn=arn)
+        self.assertEqual(len(listed["stateMachineVersions"]), 13)
+
     def test_versions_and_aliases_are_api_objects(self):
         self.machine("plain", returning("a"))
         ctl = self.cluster.ctl
