@@ -391,6 +391,10 @@ static int run_with_outputs(struct stack_pass *stack, void *ctx, struct tt_err *
 int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
 {
     struct tt_str failure = TT_STR("");
+    if (tt_arena_failure_count(stack->pass->arena) > 0) {
+        /* `idle` may be empty only because it did not fit, and an idle Stack has no states. */
+        return TT_TOO_LARGE(err, "the stack status");
+    }
     /* The writers of the referenced objects determine the size of the outputs. */
     if (idle.len == 0 && yyjson_obj_size(yyjson_obj_get(stack->spec, "outputs")) > 0) {
         int r = stack_attempt_now(stack, run_with_outputs, NULL, &failure, err);

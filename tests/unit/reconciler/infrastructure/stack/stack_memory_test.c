@@ -279,11 +279,33 @@ static void mark_that_names_no_stack_enqueues_nothing(void **state)
     world_free(world);
 }
 
+/* A Stack that is paused, invalid or denied has a message and no resource states. */
+static void idle_message_that_does_not_fit_fails_the_pass(void **state)
+{
+    const struct tt_object_ref ref = {TT_STR("infra.tutti.dev"), TT_STR("stacks"),
+                                      TT_STR("default"), TT_STR("s")};
+    struct world *world = world_new();
+    (void)state;
+    world_create(world, "infra.tutti.dev/v1", "Stack", "default",
+                 "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"Rollback\","
+                 "\"resources\":[]}}");
+    struct tt_pass *pass = world_pass(world);
+    struct stack_pass stack = {
+        .pass = pass, .generation = 2, .last_ready = 1, .graph.resource_count = 1};
+    assert_int_equal(tt_pass_get(pass, &ref, &stack.view, NULL), TT_OK);
+    assert_null(tt_arena_alloc(pass->arena, TT_PASS_ARENA_MAX)); /* the message */
+    assert_int_equal(stack_write_status(&stack, TT_STR(""), NULL), TT_ETOOLARGE);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(cache_does_not_change_the_writes),
-                                       cmocka_unit_test(mark_that_names_no_stack_enqueues_nothing),
-                                       cmocka_unit_test(caches_are_divided_among_namespaces)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(cache_does_not_change_the_writes),
+        cmocka_unit_test(mark_that_names_no_stack_enqueues_nothing),
+        cmocka_unit_test(idle_message_that_does_not_fit_fails_the_pass),
+        cmocka_unit_test(caches_are_divided_among_namespaces)};
     if (argc > 1 && !tt_str_to_u64(tt_str_c(argv[1]), &first_seed)) {
         return 2;
     }
