@@ -215,6 +215,8 @@ class Credentials(Base):
 
     def test_revocation_ends_only_the_users_starting_sessions(self):
         self.database()
+        self.addCleanup(self.db.sql, "ALTER DATABASE shop RESET ALL")
+        self.db.sql("ALTER DATABASE shop SET exit_on_error = on")
         secrets, sessions = [self.claim("db"), self.claim("other")], []
         for secret in secrets:
             login = f"{self.db.login(secret)} options='-c post_auth_delay=600'"

@@ -84,14 +84,16 @@ static void create(struct pq *pq, const struct user *user, const char *until)
  * such a backend, so each one is signalled with the user's privileges. */
 static void terminate_starting(struct pq *pq, const struct user *user)
 {
-    static const char starting[] = "SELECT pid FROM pg_locks WHERE locktype = 'virtualxid' EXCEPT "
-                                   "SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL";
-    if (*pq_run(pq, "%s", starting) != '\0') {
-        pq_run(pq,
-               "SET LOCAL ROLE %s; DO $$ DECLARE backend int; BEGIN FOR backend IN %s LOOP "
-               "BEGIN PERFORM pg_terminate_backend(backend); "
-               "EXCEPTION WHEN insufficient_privilege THEN END; END LOOP; END $$",
-               user->id, starting);
+    struct tt_str text,
+        pids = tt_str_c(pq_run(
+            pq,
+            "SELECT string_agg(pid::text, ' ') FROM (SELECT pid FROM pg_locks WHERE locktype = "
+            "'virtualxid' EXCEPT SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL) s"));
+    uint64_t pid;
+    while (pq->code == TT_OK && tt_str_cut(&pids, ' ', &text) && tt_str_to_u64(text, &pid)) {
+        pq->ignores_denial = true; /* the backend may belong to another user */
+        pq_run(pq, "SET LOCAL ROLE %s; SELECT pg_terminate_backend(%d)", user->id, (int)pid);
+        pq->ignores_denial = false;
     }
 }
 

@@ -21,7 +21,7 @@
  * functions out of the administrator's statements. */
 #define OPTIONS                                                                                    \
     "-c search_path=pg_catalog,pg_temp -c statement_timeout=10s -c lock_timeout=3s -c role=none "  \
-    "-c default_transaction_read_only=off"
+    "-c default_transaction_read_only=off -c exit_on_error=off"
 enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64, CONNECT_TIMEOUT_MS = 5000 };
 enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
 
@@ -264,6 +264,12 @@ static PGresult *next_result(struct pq *pq)
     return pq->code == TT_OK ? pq->getResult(pq->conn) : NULL;
 }
 
+static bool is_ignored(const struct pq *pq, const PGresult *result)
+{
+    return pq->ignores_denial &&
+           tt_str_eq_c(tt_str_c(pq->resultErrorField(result, PG_DIAG_SQLSTATE)), "42501");
+}
+
 const char *pq_run(struct pq *pq, const char *fmt, ...)
 {
     const char *value = "";
@@ -283,7 +289,7 @@ const char *pq_run(struct pq *pq, const char *fmt, ...)
         ExecStatusType status = pq->resultStatus(result);
         if (status == PGRES_TUPLES_OK) {
             value = pq->ntuples(result) > 0 ? copy(pq, pq->getvalue(result, 0, 0)) : "";
-        } else if (status != PGRES_COMMAND_OK) {
+        } else if (status != PGRES_COMMAND_OK && !is_ignored(pq, result)) {
             const char *message = pq->resultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
             fail(pq, TT_EINVALID, message != NULL ? message : pq->errorMessage(pq->conn));
         }

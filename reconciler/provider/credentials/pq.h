@@ -27,6 +27,7 @@ struct pq {
     struct issuer_job *job;
     PGconn *conn;           /* NULL: not connected */
     uint64_t received_size; /* on `conn` */
+    bool ignores_denial;    /* pq_run accepts SQLSTATE 42501, insufficient_privilege */
     int code;
     struct tt_err *err;
 };
