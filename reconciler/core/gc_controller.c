@@ -282,93 +282,6 @@ static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent
     return r == TT_OK ? tt_authorize_placement(&identity.admission, &object, err) : r;
 }
 
-/* Reports whether the foreground deletion of the referenced owner, which must be resolvable, also
- * waits for the dependents of `dependent`. A tenant must not delay a cluster-scoped owner. */
-static bool propagates(const struct gc_pass *rec, const struct tt_view *dependent,
-                       yyjson_val *reference)
-{
-    char term[SCOPE_TERM_SIZE];
-    const struct tt_index *owners = rec->self->owners;
-    struct tt_str ns = dependent->ref.ns;
-    bool may_be_owner = tt_index_count(owners, tt_view_uid(dependent)) > 0 ||
-                        tt_index_count(owners, scope_term(ns, term)) > 0;
-    return may_be_owner && (ns.len == 0 || kind_of(rec, reference)->namespaced ||
-                            !tt_pass_has_tenants(rec->pass, ns));
-}
-
-/* Deletes a dependent, or reports why it stays. */
-static int collect(struct gc_pass *rec, const struct tt_view *dependent, bool is_foreground,
-                   struct tt_err *err)
-{
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = deletion_check_cascade(rec->pass, dependent, &why);
-    if (r == TT_OK) {
-        r = authorize_deputy(rec, dependent, &why);
-    }
-    if (r == TT_OK) {
-        r = tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why);
-    }
-    if (r == TT_OK) {
-        return is_foreground ? tt_pass_delete_foreground(rec->pass, dependent, err)
-                             : tt_pass_delete(rec->pass, dependent, -1, err);
-    }
-    if (r == TT_EPENDING) {
-        tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
-        return TT_OK;
-    }
-    if (r == TT_EBUSY) {
-        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
-    }
-    tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING, "DeletionBlocked",
-                  "its owners are deleted, but it is not collected: %s", tt_err_cause(&why));
-    tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
-    return TT_OK;
-}
-
-/* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
- * waiting owners. */
-static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *dependent,
-                               struct tt_err *err)
-{
-    struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
-    size_t left_count = 0;
-    size_t held = 0;
-    bool is_foreground = false;
-    struct tt_str orphaning = TT_STR("");
-    size_t i;
-    size_t count;
-    yyjson_val *reference;
-    if (tt_view_is_deleting(dependent)) {
-        return TT_OK;
-    }
-    yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
-                       reference)
-    {
-        enum owner owner;
-        int r = classify_owner(rec, dependent, reference, &owner, err);
-        if (r != TT_OK) {
-            return r;
-        }
-        held += owner == OWNER_EXISTS || owner == OWNER_ORPHANS ? 1 : 0;
-        is_foreground |= owner == OWNER_WAITS && propagates(rec, dependent, reference);
-        struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
-        if (owner == OWNER_ORPHANS) {
-            orphaning = uid;
-        } else if (owner != OWNER_EXISTS && left_count < REFERENCES_MAX) {
-            left[left_count++] = uid;
-        }
-    }
-    if (left_count == 0 && orphaning.len > 0) { /* last, because it keeps the object */
-        left[left_count++] = orphaning;
-    }
-    if (left_count == 0) {
-        return TT_OK;
-    }
-    return held > 0 ? drop_references(rec->pass, dependent, left, left_count, err)
-                    : collect(rec, dependent, is_foreground, err);
-}
-
 static bool is_waiting(const struct gc_pass *rec, struct tt_str key)
 {
     for (size_t i = 0; i < rec->waiting_count; i++) {
@@ -377,28 +290,6 @@ static bool is_waiting(const struct gc_pass *rec, struct tt_str key)
         }
     }
     return false;
-}
-
-/* Reports whether the owner's deletion ignores the possible dependent with this key. */
-static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
-{
-    struct tt_object_ref ref;
-    if (is_waiting(rec, key)) {
-        return true;
-    }
-    return rec->skips_invalid && rec->object.ref.ns.len > 0 && tt_key_parse(key, &ref) &&
-           !tt_str_eq(ref.ns, rec->object.ref.ns);
-}
-
-/* Reports whether a reference to the uid of rec->object is valid. For a cluster-scoped owner, the
- * kind and name that admission has authorized must match too. */
-static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
-{
-    const struct tt_object_ref *owner = &rec->object.ref;
-    const struct tt_kind *kind = kind_of(rec, reference);
-    return owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
-                                 tt_str_eq(kind->plural, owner->resource) &&
-                                 tt_str_eq(tt_json_get_str(reference, "name"), owner->name));
 }
 
 /* Adds the referenced owner to rec->waiting if it waits for its dependent in `ns`. Returns the
@@ -422,8 +313,9 @@ static size_t add_waiting_owner(struct gc_pass *rec, struct tt_str ns, yyjson_va
     return owner.item->value.bytes.len;
 }
 
-/* Fills rec->waiting. A dependent in that list closes an ownership cycle, so it must not block. */
-static void find_waiting_owners(struct gc_pass *rec)
+/* Fills rec->waiting. A dependent in that list closes an ownership cycle, so it must not block.
+ * Returns false if the search reached its limits. */
+static bool find_waiting_owners(struct gc_pass *rec)
 {
     size_t count = 0, size = 0;
     rec->waiting[rec->waiting_count++] = rec->object;
@@ -435,7 +327,125 @@ static void find_waiting_owners(struct gc_pass *rec)
              count++) {
             size += add_waiting_owner(rec, rec->object.ref.ns, yyjson_arr_iter_next(&references));
         }
+        if (yyjson_arr_iter_has_next(&references)) {
+            return false;
+        }
     }
+    return true;
+}
+
+/* Reports whether the foreground deletion of the referenced owner, which must be resolvable, also
+ * waits for the dependents of `dependent`. A tenant must not delay a cluster-scoped owner, and
+ * `dependent` must be able to detect a cycle that it closes. */
+static bool propagates(const struct gc_pass *rec, const struct tt_view *dependent,
+                       yyjson_val *reference)
+{
+    char term[SCOPE_TERM_SIZE];
+    const struct tt_index *owners = rec->self->owners;
+    struct tt_str ns = dependent->ref.ns;
+    bool may_be_owner = tt_index_count(owners, tt_view_uid(dependent)) > 0 ||
+                        tt_index_count(owners, scope_term(ns, term)) > 0;
+    struct gc_pass search = {.pass = rec->pass, .object = *dependent};
+    return may_be_owner &&
+           (ns.len == 0 || kind_of(rec, reference)->namespaced ||
+            !tt_pass_has_tenants(rec->pass, ns)) &&
+           find_waiting_owners(&search);
+}
+
+/* Deletes a dependent, or reports why it stays. `waiting` refers to a waiting owner or is NULL. */
+static int collect(struct gc_pass *rec, const struct tt_view *dependent, yyjson_val *waiting,
+                   struct tt_err *err)
+{
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = deletion_check_cascade(rec->pass, dependent, &why);
+    if (r == TT_OK) {
+        r = authorize_deputy(rec, dependent, &why);
+    }
+    if (r == TT_OK) {
+        r = tt_round_review_delete(&rec->round, rec->pass, dependent, NULL, &why);
+    }
+    if (r == TT_OK) {
+        return waiting != NULL && propagates(rec, dependent, waiting)
+                   ? tt_pass_delete_foreground(rec->pass, dependent, err)
+                   : tt_pass_delete(rec->pass, dependent, -1, err);
+    }
+    if (r == TT_EPENDING) {
+        tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
+        return TT_OK;
+    }
+    if (r == TT_EBUSY) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    }
+    tt_pass_event(rec->pass, dependent, TT_EVENT_WARNING, "DeletionBlocked",
+                  "its owners are deleted, but it is not collected: %s", tt_err_cause(&why));
+    tt_pass_requeue_after(rec->pass, BLOCKED_RETRY_MS);
+    return TT_OK;
+}
+
+/* Deletes a dependent that has no remaining owner. Otherwise removes its references to deleted and
+ * waiting owners. */
+static int reconcile_dependent(struct gc_pass *rec, const struct tt_view *dependent,
+                               struct tt_err *err)
+{
+    struct tt_str left[REFERENCES_MAX]; /* uids of deleted or waiting owners */
+    size_t left_count = 0;
+    size_t held = 0;
+    yyjson_val *waiting = NULL; /* the reference to a waiting owner */
+    struct tt_str orphaning = TT_STR("");
+    size_t i;
+    size_t count;
+    yyjson_val *reference;
+    if (tt_view_is_deleting(dependent)) {
+        return TT_OK;
+    }
+    yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
+                       reference)
+    {
+        enum owner owner;
+        int r = classify_owner(rec, dependent, reference, &owner, err);
+        if (r != TT_OK) {
+            return r;
+        }
+        held += owner == OWNER_EXISTS || owner == OWNER_ORPHANS ? 1 : 0;
+        waiting = owner == OWNER_WAITS ? reference : waiting;
+        struct tt_str uid = tt_json_str_of(yyjson_obj_get(reference, "uid"));
+        if (owner == OWNER_ORPHANS) {
+            orphaning = uid;
+        } else if (owner != OWNER_EXISTS && left_count < REFERENCES_MAX) {
+            left[left_count++] = uid;
+        }
+    }
+    if (left_count == 0 && orphaning.len > 0) { /* last, because it keeps the object */
+        left[left_count++] = orphaning;
+    }
+    if (left_count == 0) {
+        return TT_OK;
+    }
+    return held > 0 ? drop_references(rec->pass, dependent, left, left_count, err)
+                    : collect(rec, dependent, waiting, err);
+}
+
+/* Reports whether the owner's deletion ignores the possible dependent with this key. */
+static bool is_skipped(const struct gc_pass *rec, struct tt_str key)
+{
+    struct tt_object_ref ref;
+    if (is_waiting(rec, key)) {
+        return true;
+    }
+    return rec->skips_invalid && rec->object.ref.ns.len > 0 && tt_key_parse(key, &ref) &&
+           !tt_str_eq(ref.ns, rec->object.ref.ns);
+}
+
+/* Reports whether a reference to the uid of rec->object is valid. For a cluster-scoped owner, the
+ * kind and name that admission has authorized must match too. */
+static bool is_valid(const struct gc_pass *rec, yyjson_val *reference)
+{
+    const struct tt_object_ref *owner = &rec->object.ref;
+    const struct tt_kind *kind = kind_of(rec, reference);
+    return owner->ns.len > 0 || (kind != NULL && tt_str_eq(kind->group, owner->group) &&
+                                 tt_str_eq(kind->plural, owner->resource) &&
+                                 tt_str_eq(tt_json_get_str(reference, "name"), owner->name));
 }
 
 /* Reports whether an indirect dependent is a pod that has long outlived its grace period, as on a
@@ -546,7 +556,7 @@ static int reconcile_owner(struct gc_pass *rec, const char *finalizer, struct tt
     rec->skips_invalid = skips_invalid(rec);
     rec->round = tt_round_begin(rec->self->rounds, rec->pass, tt_str_hash(rec->uid));
     if (!rec->orphan) {
-        find_waiting_owners(rec);
+        (void)find_waiting_owners(rec); /* a partial list can still reveal a cycle */
     }
     int r = visit_dependents(rec, err);
     if (r != TT_OK) {

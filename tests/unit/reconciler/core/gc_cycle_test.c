@@ -68,9 +68,38 @@ static void only_dependents_outside_the_cycle_block_the_deletion(void **state)
     }
 }
 
+static void propagation_does_not_close_a_cycle_that_is_too_long_to_detect(void **state)
+{
+    enum { LENGTH = 40 };
+    char names[LENGTH][16];
+    struct world *world = world_new();
+    (void)state;
+    world_add(world, tt_gc_controller_new(TT_GC_OWNERS_MAX));
+    for (int i = 0; i < LENGTH; i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%d", i);
+        TT_AUTO_FREE char *json =
+            tt_xasprintf("{\"metadata\":{\"name\":\"m%d\",\"finalizers\":[%s]}}", i,
+                         i == 0 ? "\"foregroundDeletion\"" : "");
+        world_create(world, "v1", "ConfigMap", "shop", json);
+    }
+    for (int i = 0; i < LENGTH; i++) {
+        set_owner(world, names[i], names[(i + 1) % LENGTH]);
+    }
+    world_delete(world, world_ref("", "configmaps", "shop", "m0"));
+    for (int i = 0; i < 2 * LENGTH; i++) {
+        world_run(world);
+        world->now_ms += 1000;
+    }
+    struct tt_pass *pass = world_pass(world);
+    assert_null(get(pass, "m0").item);
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(propagation_does_not_close_a_cycle_that_is_too_long_to_detect),
         cmocka_unit_test(only_dependents_outside_the_cycle_block_the_deletion)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
