@@ -670,6 +670,7 @@ static const struct tt_controller declaration = {
                  .enqueue = TT_ENQUEUE_ALL}},
     .observe = stack_observe,
     .reconcile = reconcile_stack,
+    .needs_all_kinds = true,
     .reset = stack_reset,
     .free = stack_free,
 };

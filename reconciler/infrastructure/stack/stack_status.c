@@ -391,7 +391,7 @@ static int run_with_outputs(struct stack_pass *stack, void *ctx, struct tt_err *
 int stack_write_status(struct stack_pass *stack, struct tt_str idle, struct tt_err *err)
 {
     struct tt_str failure = TT_STR("");
-    if (tt_arena_failure_count(stack->pass->arena) > 0) {
+    if (idle.len == 0 && tt_arena_failure_count(stack->pass->arena) > 0) {
         /* `idle` may be empty only because it did not fit, and an idle Stack has no states. */
         return TT_TOO_LARGE(err, "the stack status");
     }
