@@ -201,7 +201,13 @@ static void write_expired(struct tt_buf *buf, const struct tt_status *status, st
 
 void api_fail(struct api_request *rq, const struct tt_err *err)
 {
-    TT_ASSERT(err->code != TT_OK);
+    struct tt_err unknown;
+    if (err->code == TT_OK) { /* a handler's bug must not stop the server */
+        tt_err_init(&unknown);
+        (void)TT_FAIL(&unknown, TT_EINTERNAL,
+                      "the request failed without a cause; report this bug");
+        err = &unknown;
+    }
     struct tt_status status = {0};
     tt_status_from_err(&status, err, rq->arena);
     api_audit_failure(rq, status.http_code);
