@@ -148,7 +148,16 @@ class Upgrade(unittest.TestCase):
         sent = {r["objects"][0]["apiVersion"] for r in self.webhook.requests_to("/convert")}
         self.assertEqual(sent, {f"{self.group}/v3"})
 
-    def test_a_tenant_cannot_block_a_migration(self):
+    def test_a_migration_is_limited_to_the_reserves(self):
+        for i in range(30):
+            self.create(f"d{i}")
+        limit = {"metadata": {"annotations": {"tutti.dev/store-limit": "1Mi"}}}
+        self.call("PATCH", f"/api/v1/namespaces/{self.ns}", limit)
+        self.define(version("v2", added={**STRING, "default": "d" * 500_000}), V1)
+        urls = [self.url("v2", f"d{i}") for i in range(30)]
+        self.assertIn(403, (self.client.call("PATCH", url, {}, MERGE).code for url in urls))
+
+    def test_a_full_namespace_can_migrate(self):
         host = "x" * 700_000
         for api in "v1", "v2":
             self.create(api, host + ":1")

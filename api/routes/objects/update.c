@@ -153,8 +153,8 @@ static int encode_custom(struct api_request *rq, struct api_write *op,
         return r;
     }
     choose_action(rq, op, object, old);
-    if (migrates) { /* a full namespace must not block it */
-        op->is_system = tt_object_equal(object, &before) && tt_managed_equal(object, &before);
+    if (migrates) {
+        op->is_migration = tt_object_equal(object, &before) && tt_managed_equal(object, &before);
         op->action = API_WRITE_PUT;
     } else if (op->action == API_WRITE_PUT && tt_str_eq(op->text, stored)) {
         op->action = API_WRITE_NOTHING; /* the conversion discards the change */
@@ -238,7 +238,7 @@ static int update_missing(struct api_request *rq, struct api_write *op, struct t
 static void reset_attempt(struct api_write *op)
 {
     op->response_text = TT_STR("");
-    op->is_system = false;
+    op->is_migration = false;
 }
 
 static int admit_update(struct api_request *rq, struct api_write *op, struct tt_err *err)

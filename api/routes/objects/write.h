@@ -46,6 +46,7 @@ struct api_write {
     int http_status;               /* on success: 200 or 201 */
     bool returns_status;           /* respond with a Status instead of the object */
     bool is_system;                /* the server, not the client, produces the content */
+    bool is_migration;             /* changes only the storage version and its defaults */
     bool confirmed;                /* the version is known to be up to date */
     uint64_t seen_revision;        /* version of the latest attempt */
     unsigned attempts;             /* proposals so far */

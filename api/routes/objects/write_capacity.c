@@ -43,9 +43,10 @@ int api_write_check_capacity(const struct api_request *rq, struct tt_version *ve
         tt_capacity_charge(version, changes + 1, op->admission.extra_op_count, request.ns);
     /* Terraform must be able to lock a state and to save what it has created or destroyed. */
     bool is_state = is_edit && tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/"));
-    request.priority = *ret_is_essential || is_state ? TT_WRITE_REPORT
-                       : is_small || is_status       ? TT_WRITE_PROGRESS
-                                                     : TT_WRITE_NEW;
+    bool uses_last_reserve = *ret_is_essential || is_state || op->is_migration;
+    request.priority = uses_last_reserve       ? TT_WRITE_REPORT
+                       : is_small || is_status ? TT_WRITE_PROGRESS
+                                               : TT_WRITE_NEW;
     return is_free
                ? TT_OK
                : tt_capacity_check_write(version, &op->admission, op->key, is_edit, request, err);

@@ -95,7 +95,7 @@ static int check_migrated(void *ctx, const struct tt_item *item, struct tt_err *
     }
     return TT_FAIL(err, TT_EINVALID,
                    "spec.versions must include %.*s until all objects are migrated: apply an empty "
-                   "patch to %.*s%s%.*s",
+                   "patch to %.*s%s%.*s, or delete it",
                    TT_STR_ARG(version), TT_STR_ARG(ref.ns), ref.ns.len > 0 ? "/" : "",
                    TT_STR_ARG(ref.name));
 }
