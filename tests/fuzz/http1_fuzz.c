@@ -79,6 +79,11 @@ const struct tt_peer_identity *tt_tls_stream_peer(const struct tt_tls_stream *st
     return NULL;
 }
 
+bool tt_tls_stream_is_disconnected(const struct tt_tls_stream *stream)
+{
+    return stream->is_closed;
+}
+
 const char *tt_tls_stream_remote(const struct tt_tls_stream *stream)
 {
     (void)stream;
