@@ -10,6 +10,7 @@
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "model/stack/policy/drift.h"
 
 enum {
     BATCH_ROWS_MAX = 20000,   /* rows examined by one request */
@@ -60,12 +61,34 @@ static bool rewrap_embedded(const struct tt_seal_ring *ring, const struct tt_ite
     return ret_text->len > 0;
 }
 
+/* Rewraps the manifest digest with which a Stack's inventory row begins (ADR 0727). */
+static bool rewrap_digest(const struct tt_seal_ring *ring, struct tt_str row,
+                          struct tt_buf *ret_text)
+{
+    const struct tt_str start = TT_STR(TT_MANIFEST_DIGEST_START);
+    char bytes[TT_SEAL_OVERHEAD + TT_MANIFEST_DIGEST_SIZE], hex[2 * sizeof bytes + 1];
+    TT_AUTO_BUF struct tt_buf sealed = {0};
+    if (!tt_str_starts(row, start) ||
+        tt_hex_decode(tt_str_head(tt_str_skip(row, start.len), 2 * sizeof bytes), bytes,
+                      sizeof bytes) != (ptrdiff_t)sizeof bytes ||
+        !rewrap(ring, TT_STR(TT_MANIFEST_DIGEST_NAME), tt_str(bytes, sizeof bytes), &sealed)) {
+        return false;
+    }
+    tt_buf_init(ret_text, row.len + 1);
+    tt_buf_str(ret_text, row);
+    memcpy(ret_text->ptr + start.len, hex, tt_hex_encode(sealed.ptr, sealed.len, hex));
+    return true;
+}
+
 /* Returns whether the row needs an old key. If so, `ret_bytes` is its value with the active key. */
 static bool rewrap_item(const struct tt_seal_ring *ring, const struct tt_item *item,
                         struct tt_buf *ret_bytes)
 {
     if (item->value.codec == TT_CODEC_SEALED) {
         return rewrap(ring, item->key, item->value.bytes, ret_bytes);
+    }
+    if (tt_str_starts(item->key, TT_STR("t/" TT_STACK_TABLE "/"))) {
+        return rewrap_digest(ring, item->value.bytes, ret_bytes);
     }
     return tt_str_starts(item->key, TT_STR(EFFECTS_PREFIX)) &&
            rewrap_embedded(ring, item, ret_bytes);
@@ -76,7 +99,7 @@ static bool is_open_effect(const struct tt_item *item)
 {
     const struct tt_str field = TT_STR("\"state\":\"");
     ptrdiff_t at = tt_str_find_str(item->value.bytes, field);
-    return item->value.codec == TT_CODEC_JSON &&
+    return item->value.codec == TT_CODEC_JSON && tt_str_starts(item->key, TT_STR(EFFECTS_PREFIX)) &&
            (at < 0 ||
             !tt_str_starts(tt_str_skip(item->value.bytes, (size_t)at + field.len), TT_STR("done")));
 }

@@ -425,9 +425,7 @@ static int normalise(const struct tt_stack_world *world, struct tt_stack_change 
         return TT_OK;
     }
     change->kind = TT_STACK_UPDATE;
-    if (change->is_reapplied && tt_drift_is_annotation_only(&admitted, &change->old)) {
-        change->is_drift = false; /* the Stack restores its annotation under any drift policy */
-    }
+    tt_drift_refine(change, &admitted);
     r = change->unknown_count == 0
             ? tt_object_validate_update(&admitted, &change->old, TT_PART_MAIN, &causes, &cause)
             : TT_OK;
@@ -521,12 +519,12 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     tt_crd_prune(&change->old); /* on both sides, so that pruning alone causes no update */
     const struct tt_stack_change unmerged = *change;
     r = compare_merged(world, change, desired.root, true, err);
-    if (r != TT_OK || !change->is_reapplied ||
+    if (r != TT_OK || !change->is_reapplied || !tt_object_is_stateful(kind, change->stored) ||
         (change->kind != TT_STACK_REPLACE && change->kind != TT_STACK_REJECTED)) {
         return r;
     }
     /* A field that another client has applied, such as a claim's volumeName, was not removed from
-     * the Stack's manifest, so it must not cause a replacement. */
+     * the Stack's manifest, so it must not cause a replacement that loses data. */
     const struct tt_stack_change replacement = *change;
     *change = unmerged;
     r = compare_merged(world, change, desired.root, false, err);

@@ -30,6 +30,7 @@ struct tt_stack_change {
     bool is_adoption;           /* no Stack owned the object */
     bool is_drift;              /* caused by an external change, not by the spec */
     bool is_reapplied;          /* another client has rewritten the last-applied annotation */
+    bool has_other_drift;       /* besides a count whose repair would delete data */
     bool is_kept;               /* a rollback keeps the immutable fields in `why` */
     bool lacks_preview;         /* the provider has not planned it, so it may be a replacement */
     bool is_trimmed;            /* old and desired omit unchanged resources (edit.h) */

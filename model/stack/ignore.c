@@ -316,8 +316,8 @@ bool tt_ignore_drop_foreign(const struct tt_stack_change *change, const struct t
     return true;
 }
 
-/* Marks the target of `autoscaler`. If the target's name is an expression, marks the autoscaler's
- * dependencies of that kind. */
+/* Marks the target of `autoscaler`. If the target's name is an expression, marks the dependency of
+ * that kind with which it begins, or else all of them. */
 static void mark_target(struct tt_graph *graph, const struct tt_stack_resource *autoscaler)
 {
     yyjson_val *target = tt_json_get(autoscaler->object, "spec.scaleTargetRef");
@@ -328,8 +328,14 @@ static void mark_target(struct tt_graph *graph, const struct tt_stack_resource *
     const struct tt_object_ref ref = {kind->group, kind->plural, autoscaler->ref.ns,
                                       tt_json_get_str(target, "name")};
     const struct tt_stack_resource *named = tt_graph_find_object(graph, &ref);
+    struct tt_str path = tt_str_skip(ref.name, 2), root;
+    if (named == NULL && tt_str_starts(ref.name, TT_STR("${")) && tt_path_next(&path, &root)) {
+        named = tt_graph_find(graph, root);
+        named = named != NULL && named->kind == kind ? named : NULL;
+    }
     if (named != NULL) {
         graph->resources[named - graph->resources].is_autoscaled = true;
+        return;
     }
     for (uint32_t i = 0; tt_str_starts(ref.name, TT_STR("${")) && i < autoscaler->need_count; i++) {
         struct tt_stack_resource *needed = &graph->resources[autoscaler->needs[i]];

@@ -15,6 +15,7 @@ from real_providers import add_provider, provider_manifest
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 PASSWORDS = "/apis/terraform.tutti.dev/v1/namespaces/default/randompasswords"
+STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 KEYS = "/tutti/v1/encryption-keys"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 
@@ -66,6 +67,23 @@ class Rotation(unittest.TestCase):
         return {item["metadata"]["name"]: base64.b64decode(item["data"]["value"]).decode()
                 for item in self.cluster.call("GET", SECRETS)["items"]}  # fmt: skip
 
+    def create_drifted_secret(self):
+        """Applies a change to a Stack's Secret. Only an encrypted digest shows that it is drift."""
+        secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"value": "declared"}}
+        spec = {"driftPolicy": "Report", "resources": [{"name": "drifted", "object": secret}]}
+        self.cluster.call("POST", STACKS, {"metadata": {"name": "s"}, "spec": spec},
+                          codes=(201, 409))  # fmt: skip
+        wait_for("the Secret", lambda: "drifted" in self.stored())
+        metadata = {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": "{}"}}
+        self.cluster.call("PATCH", f"{SECRETS}/drifted",
+                          {"metadata": metadata, "stringData": {"value": "applied"}}, MERGE)
+        self.values["drifted"] = "applied"
+
+    def assert_drift_is_kept(self):
+        self.cluster.call("PATCH", f"{STACKS}/s", {"spec": {"driftPolicy": "Ignore"}}, MERGE)
+        wait_for("the pass", lambda: "Synced" in str(self.cluster.call("GET", f"{STACKS}/s")))
+        self.assertEqual(self.stored()["drifted"], "applied")
+
     def assert_readable_with_only_the_new_key(self):
         for server in self.cluster.servers.values():
             self.assertEqual(read(f"{server.dir}/seal.key"), read(self.new_key))
@@ -75,6 +93,7 @@ class Rotation(unittest.TestCase):
 
     def test_rotation_survives_writes_and_the_loss_of_the_leader(self):
         self.start(3)
+        self.create_drifted_secret()
         for number in range(140):  # more than one batch
             self.create(f"before-{number}", "x" * (700_000 if number < 2 else 10))
         leader = self.cluster.leader()
@@ -111,6 +130,7 @@ class Rotation(unittest.TestCase):
                     self.assertNotIn(read(self.new_key).strip().encode(),
                                      pathlib.Path(path).read_bytes())
         self.assert_readable_with_only_the_new_key()
+        self.assert_drift_is_kept()
 
     def test_provider_state_is_reencrypted(self):
         programs = self.enterContext(tempfile.TemporaryDirectory(prefix="tutti-providers-"))

@@ -126,6 +126,16 @@ class Drift(DeputyTest):
         self.cluster.ctl("drift", "--repair", "-n", self.ns)
         wait_for("the reset", lambda: self.call("GET", self.db)["spec"]["replicas"] == 1)
 
+    def test_held_count_does_not_prevent_other_repairs(self):
+        resource = stateful_set("db", 1, whenScaled="Delete")
+        resource["object"]["spec"]["minReadySeconds"] = 1
+        self.create(resource)
+        self.wait_owner("")
+        self.call("PATCH", self.db, {"spec": {"replicas": 3, "minReadySeconds": 2}})
+        self.assertIn("would delete replicas", self.wait_reason(self.web, "Drifted"))
+        spec = self.call("GET", self.db)["spec"]
+        self.assertEqual((spec["replicas"], spec["minReadySeconds"]), (3, 1))
+
     def test_only_a_rolling_replacement_overlaps(self):
         def pods(selector):
             return self.call("GET", f"{self.core}/pods?labelSelector={selector}")["items"]

@@ -65,7 +65,9 @@ int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change
     return TT_OK;
 }
 
-bool tt_drift_is_annotation_only(const struct tt_object *updated, const struct tt_object *old)
+/* Compares two objects without the last-applied annotation and the field `path`, which may be NULL. */
+static bool equal_except(const struct tt_object *updated, const struct tt_object *old,
+                         const char *path)
 {
     struct tt_object copies[] = {*updated, *old};
     for (size_t i = 0; i < sizeof copies / sizeof copies[0]; i++) {
@@ -77,6 +79,9 @@ bool tt_drift_is_annotation_only(const struct tt_object *updated, const struct t
                              TT_STR(TT_LAST_APPLIED)); /* may be absent */
         /* The generation of a Deployment also counts changes of its annotations. */
         (void)tt_json_remove_path(copies[i].root, "metadata.generation");
+        if (path != NULL) {
+            (void)tt_json_remove_path(copies[i].root, path); /* may be absent */
+        }
     }
     return tt_stack_convert_equal(&copies[0], &copies[1]);
 }
@@ -97,4 +102,22 @@ const char *tt_drift_destructive_scale(const struct tt_stack_change *change)
                    tt_json_mut_get_i64(desired, path, 0) < tt_json_get_i64(change->stored, path, 0)
                ? path
                : NULL;
+}
+
+void tt_drift_refine(struct tt_stack_change *change, const struct tt_object *admitted)
+{
+    if (change->is_reapplied && equal_except(admitted, &change->old, NULL)) {
+        change->is_drift = false; /* the Stack restores its annotation under any drift policy */
+    }
+    const char *count = change->is_drift ? tt_drift_destructive_scale(change) : NULL;
+    change->has_other_drift = count != NULL && !equal_except(admitted, &change->old, count);
+}
+
+bool tt_drift_keep_count(struct tt_stack_change *change)
+{
+    const struct tt_object *desired = &change->desired;
+    const char *path = tt_drift_destructive_scale(change);
+    return path == NULL ||
+           tt_json_set(desired->doc, desired->root, path,
+                       yyjson_val_mut_copy(desired->doc, tt_json_get(change->stored, path)));
 }

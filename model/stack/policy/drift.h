@@ -12,6 +12,8 @@
 
 /* The associated data of an encrypted digest. */
 #define TT_MANIFEST_DIGEST_NAME "t/" TT_STACK_TABLE "/applied"
+/* The text that precedes the digest in its row. */
+#define TT_MANIFEST_DIGEST_START "{\"applied\":\""
 enum { TT_MANIFEST_DIGEST_SIZE = 16, TT_MANIFEST_SEALED_SIZE_MAX = 256 };
 
 /* Computes the digest of `manifest`, the text of a last-applied annotation. */
@@ -22,10 +24,12 @@ struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
 /* Sets change->is_drift and change->is_reapplied for an existing object. */
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err) TT_MUST_USE;
-/* Reports whether `updated` equals `old` except for the last-applied annotation. */
-bool tt_drift_is_annotation_only(const struct tt_object *updated, const struct tt_object *old);
+/* Updates change->is_drift and change->has_other_drift, given the `admitted` result of an update. */
+void tt_drift_refine(struct tt_stack_change *change, const struct tt_object *admitted);
 /* Returns the path of the replica count if the update `change` lowers it and may thereby delete
  * machines, volume claims or other data. Returns NULL otherwise. */
 const char *tt_drift_destructive_scale(const struct tt_stack_change *change);
+/* Keeps the stored value of that count in change->desired. Returns false if the arena is full. */
+bool tt_drift_keep_count(struct tt_stack_change *change) TT_MUST_USE;
 
 #endif

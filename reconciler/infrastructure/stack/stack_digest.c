@@ -65,7 +65,7 @@ void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_chan
         tt_buf_str(json, old->item->value.bytes);
         return;
     }
-    tt_buf_printf(json, "{\"applied\":\"%.*s\",", TT_STR_ARG(applied));
+    tt_buf_printf(json, TT_MANIFEST_DIGEST_START "%.*s\",", TT_STR_ARG(applied));
     if (keeps_revision) {
         tt_buf_printf(json, "\"revision\":%llu,", (unsigned long long)old->revision);
     }

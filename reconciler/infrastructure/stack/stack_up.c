@@ -746,6 +746,10 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
     if (r != TT_OK) {
         return r;
     }
+    if (change->has_other_drift && needs_repair_request(stack, change) &&
+        !tt_drift_keep_count(change)) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
     state->is_stale = !change->is_drift;
     if (change->is_drift && (!may_repair || needs_repair_request(stack, change))) {
         return handle_drift(stack, change, state, err);
