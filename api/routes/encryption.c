@@ -76,7 +76,8 @@ static bool rewrap_digest(const struct tt_seal_ring *ring, struct tt_str row,
     }
     tt_buf_init(ret_text, row.len + 1);
     tt_buf_str(ret_text, row);
-    memcpy(ret_text->ptr + start.len, hex, tt_hex_encode(sealed.ptr, sealed.len, hex));
+    size_t size = tt_hex_encode(sealed.ptr, sealed.len, hex);
+    memcpy(ret_text->ptr + start.len, hex, size);
     return true;
 }
 

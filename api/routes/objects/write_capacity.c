@@ -27,6 +27,15 @@ static int64_t growth_of(const struct api_write *op, const struct tt_version *ve
                : tt_capacity_growth(version, change);
 }
 
+/* Reports whether the write may use all reserves. Terraform must be able to lock a state and to
+ * save what it has created or destroyed. */
+static bool uses_last_reserve(const struct api_write *op)
+{
+    return op->is_migration ||
+           (op->old_revision > 0 &&
+            tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/")));
+}
+
 int api_write_check_capacity(const struct api_request *rq, struct tt_version *version,
                              struct tt_txn_op *changes, bool *ret_is_essential, struct tt_err *err)
 {
@@ -41,12 +50,9 @@ int api_write_check_capacity(const struct api_request *rq, struct tt_version *ve
                         ((is_free || is_small) && tt_capacity_is_deleting(op->text, op->splice));
     request.growth +=
         tt_capacity_charge(version, changes + 1, op->admission.extra_op_count, request.ns);
-    /* Terraform must be able to lock a state and to save what it has created or destroyed. */
-    bool is_state = is_edit && tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/"));
-    bool uses_last_reserve = *ret_is_essential || is_state || op->is_migration;
-    request.priority = uses_last_reserve       ? TT_WRITE_REPORT
-                       : is_small || is_status ? TT_WRITE_PROGRESS
-                                               : TT_WRITE_NEW;
+    request.priority = *ret_is_essential || uses_last_reserve(op) ? TT_WRITE_REPORT
+                       : is_small || is_status                    ? TT_WRITE_PROGRESS
+                                                                  : TT_WRITE_NEW;
     return is_free
                ? TT_OK
                : tt_capacity_check_write(version, &op->admission, op->key, is_edit, request, err);

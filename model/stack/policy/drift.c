@@ -65,7 +65,7 @@ int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change
     return TT_OK;
 }
 
-/* Compares two objects without the last-applied annotation and the field `path`, which may be NULL. */
+/* Compares two objects without the last-applied annotation and the optional field `path`. */
 static bool equal_except(const struct tt_object *updated, const struct tt_object *old,
                          const char *path)
 {

@@ -24,7 +24,7 @@ struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
 /* Sets change->is_drift and change->is_reapplied for an existing object. */
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err) TT_MUST_USE;
-/* Updates change->is_drift and change->has_other_drift, given the `admitted` result of an update. */
+/* Updates change->is_drift and change->has_other_drift from the `admitted` result of an update. */
 void tt_drift_refine(struct tt_stack_change *change, const struct tt_object *admitted);
 /* Returns the path of the replica count if the update `change` lowers it and may thereby delete
  * machines, volume claims or other data. Returns NULL otherwise. */

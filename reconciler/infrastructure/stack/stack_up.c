@@ -746,10 +746,6 @@ static int apply_change(struct stack_pass *stack, struct tt_stack_change *change
     if (r != TT_OK) {
         return r;
     }
-    if (change->has_other_drift && needs_repair_request(stack, change) &&
-        !tt_drift_keep_count(change)) {
-        return TT_TOO_LARGE(err, "the stack");
-    }
     state->is_stale = !change->is_drift;
     if (change->is_drift && (!may_repair || needs_repair_request(stack, change))) {
         return handle_drift(stack, change, state, err);
@@ -786,6 +782,10 @@ int stack_apply_resource(struct stack_pass *stack, const struct tt_stack_resourc
     if (pending.len > 0) {
         set_step(state, STACK_WAITING, pending);
         return sync_row(stack, &change, err);
+    }
+    if (change.has_other_drift && needs_repair_request(stack, &change) &&
+        !tt_drift_keep_count(&change)) {
+        return TT_TOO_LARGE(err, "the stack");
     }
     return apply_change(stack, &change, may_repair, err);
 }
