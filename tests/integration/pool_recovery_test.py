@@ -108,7 +108,10 @@ class Recovery(PoolTest):
         self.execute("new", f"echo {orders} > /data/orders")
         self.release("old", old)
 
-        self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}")
+        result = self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}", codes=(200, 409))
+        if result.get("code") == 409:  # the pool has already reported the new volume
+            self.assertIn("stores persistent volumes", result["message"])
+            return
         self.assertEqual(self.recover("new", new), "42")
         self.release("new", new)
         self.until("the namespace is deleted",
