@@ -525,20 +525,31 @@ static bool part_may_hold_secret(const struct gitops_rendering *rendering, size_
     return is_found;
 }
 
-/* Returns the part of a message that precedes any value. An issue in a Stack's template can repeat
- * text without quotes, such as what follows "${" in a password, so only its path is kept. */
+/* Returns the length of the standard error type with which `detail` starts, or 0. */
+static size_t error_type_size(struct tt_str detail)
+{
+    static const char *const types[] = {": Invalid",   ": Required",  ": Unsupported",
+                                        ": Duplicate", ": Forbidden", ": Too long",
+                                        ": Too many",  ": Not found"};
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        if (tt_str_starts(detail, tt_str_c(types[i]))) {
+            return strlen(types[i]);
+        }
+    }
+    return 0;
+}
+
+/* Returns the part of a message that precedes any value. The detail of an issue can repeat text
+ * without quotes, such as what follows "${" in a password, so only its path and type are kept. */
 static struct tt_str without_values(struct tt_str message)
 {
     static const char *const value_starts[] = {"\"", "'", "${", " value:"};
-    static const char *const templates[] = {".stringData", ".data", ".object.spec.parameter",
-                                            "spec.locals"};
     for (size_t i = 0; i < sizeof value_starts / sizeof value_starts[0]; i++) {
         message = before(message, tt_str_c(value_starts[i]));
     }
-    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++) {
-        size_t at = before(message, tt_str_c(templates[i])).len;
-        message.len = at + before(tt_str_skip(message, at), TT_STR(": ")).len;
-    }
+    size_t path_end = before(message, TT_STR(".")).len;
+    path_end += before(tt_str_skip(message, path_end), TT_STR(": ")).len;
+    message.len = path_end + error_type_size(tt_str_skip(message, path_end));
     return message;
 }
 

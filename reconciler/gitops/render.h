@@ -79,7 +79,7 @@ int gitops_render(const struct gitops_render_input *input, struct gitops_renderi
 void gitops_write_spec(const struct gitops_rendering *rendering, size_t part, struct tt_buf *out);
 /* Appends `why`, the reason for which a Stack's plan or admission rejects the part `part`, preceded
  * by the file and line of the object at fault. `resource` names that object and may be empty.
- * Omits quoted values if they could belong to a Secret. */
+ * Omits the details if they could quote a Secret. */
 void gitops_explain(const struct gitops_rendering *rendering, size_t part, struct tt_str resource,
                     struct tt_str why, struct tt_buf *out);
 

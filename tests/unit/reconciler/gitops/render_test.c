@@ -133,6 +133,8 @@ static void rejections_name_the_line_and_hide_secrets(void **state)
         {"spec.resources[1].object.data: Invalid value: \"hidden\"",
          "a.yaml:4: data: Invalid (details hidden because of a Secret)"},
         {"configmaps \"a\" is forbidden", "a.yaml:2: configmaps \"a\" is forbidden"},
+        {"spec.resources[1].object.spec.outputs.url: hidden is undefined",
+         "a.yaml:4: spec.outputs.url (details hidden because of a Secret)"},
         {"a policy rejects 'hidden'", "a policy rejects (details hidden because of a Secret)"},
         {"spec.resources[1].object.spec.resources[0].object.stringData.p: hidden: invalid",
          "a.yaml:4: spec.resources[0].object.stringData.p (details hidden because of a Secret)"},
