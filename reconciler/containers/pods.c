@@ -253,31 +253,34 @@ static int check_taints(const struct tt_pass *pass, yyjson_val *pod, struct tt_e
     return TT_OK;
 }
 
-/* Rejects a pod without the metadata by which its owner tracks it. The owner would replace such a
- * pod, or repeat its work, indefinitely. */
-static int check_tracked(const struct tt_view *owner, yyjson_val *pod, struct tt_err *err)
+/* Rejects a pod if admission changed the metadata by which its owner tracks it. The owner would
+ * replace such a pod, or repeat its work, indefinitely. */
+static int check_tracked(const struct tt_view *owner, yyjson_mut_val *requested, yyjson_val *pod,
+                         struct tt_err *err)
 {
-    const char *map = "metadata.labels", *key = NULL;
+    const char *map = "labels", *key = NULL;
     if (tt_str_eq_c(tt_view_str(owner, "spec.updateStrategy.type"), "RollingUpdate")) {
         key = POD_REVISION_LABEL;
     } else if (tt_str_eq_c(tt_view_str(owner, "spec.completionMode"), "Indexed")) {
-        map = "metadata.annotations";
+        map = "annotations";
         key = POD_COMPLETION_INDEX;
     }
-    if (key == NULL || yyjson_obj_get(tt_json_get(pod, map), key) != NULL) {
+    yyjson_val *admitted = yyjson_obj_get(yyjson_obj_get(tt_json_get(pod, "metadata"), map), key);
+    yyjson_mut_val *expected = yyjson_mut_obj_get(yyjson_mut_obj_get(requested, map), key);
+    if (expected == NULL || yyjson_mut_equals_str(expected, yyjson_get_str(admitted))) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
-                   "admission removed %s from %s of the new pod; check the mutating webhooks and "
+                   "admission %s %s in the %s of the new pod; check the mutating webhooks and "
                    "policies for pods",
-                   key, map);
+                   admitted == NULL ? "removed" : "changed", key, map);
 }
 
-static int check_admitted(struct tt_pass *pass, const struct tt_view *owner, yyjson_val *pod,
-                          struct tt_err *err)
+static int check_admitted(struct tt_pass *pass, const struct tt_view *owner,
+                          yyjson_mut_val *requested, yyjson_val *pod, struct tt_err *err)
 {
     int r = check_selected(pass, owner, pod, err);
-    r = r != TT_OK ? r : check_tracked(owner, pod, err);
+    r = r != TT_OK ? r : check_tracked(owner, requested, pod, err);
     return r != TT_OK ? r : check_taints(pass, pod, err);
 }
 

@@ -44,9 +44,10 @@ int template_compare(struct tt_pass *pass, yyjson_mut_val *desired, yyjson_val *
     return TT_OK;
 }
 
-int template_check_set(struct tt_pass *pass, const struct tt_view *deployment, yyjson_val *set,
-                       struct tt_err *err)
+int template_check_set(struct tt_pass *pass, const struct tt_view *deployment,
+                       yyjson_mut_val *requested, yyjson_val *set, struct tt_err *err)
 {
+    (void)requested; /* the template identifies a set */
     yyjson_mut_doc *desired;
     yyjson_mut_val *completed = NULL;
     bool is_same = false;

@@ -18,7 +18,7 @@ int template_copy(struct tt_pass *pass, yyjson_val *owner, yyjson_mut_doc **ret_
 int template_compare(struct tt_pass *pass, yyjson_mut_val *desired, yyjson_val *set,
                      yyjson_mut_val **completed, bool *ret_same, struct tt_err *err) TT_MUST_USE;
 /* Returns TT_EFORBIDDEN if the template of a new set differs from the Deployment's. */
-int template_check_set(struct tt_pass *pass, const struct tt_view *deployment, yyjson_val *set,
-                       struct tt_err *err) TT_MUST_USE;
+int template_check_set(struct tt_pass *pass, const struct tt_view *deployment,
+                       yyjson_mut_val *requested, yyjson_val *set, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -126,6 +126,11 @@ int tt_reviewed_create(struct tt_pass *pass, const struct tt_view *owner,
     size_t write_count = pass->write_count, side_write_count = pass->side_write_count;
     struct tt_txn_op side_writes[TT_ADMISSION_EXTRA_OPS_MAX];
     memcpy(side_writes, pass->side_writes, sizeof side_writes);
+    yyjson_mut_val *requested =
+        yyjson_mut_val_mut_copy(doc, tt_json_mut_get(yyjson_mut_doc_get_root(doc), "metadata"));
+    if (requested == NULL) {
+        return TT_FAIL(err, TT_ETOOLARGE, "copy the new object's metadata: memory limit exceeded");
+    }
     struct tt_err why;
     tt_err_init(&why);
     int r = tt_pass_create(pass, kind, owner->ref.ns, doc, &why);
@@ -133,7 +138,7 @@ int tt_reviewed_create(struct tt_pass *pass, const struct tt_view *owner,
         yyjson_doc *admitted;
         r = tt_json_read(pass->arena, pass->writes[write_count].json, &admitted, &why);
         if (r == TT_OK) {
-            r = check(pass, owner, yyjson_doc_get_root(admitted), &why);
+            r = check(pass, owner, requested, yyjson_doc_get_root(admitted), &why);
         }
         if (r != TT_OK) {
             tt_pass_truncate(pass, write_count);

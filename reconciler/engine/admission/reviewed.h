@@ -19,9 +19,11 @@
 struct tt_controller *tt_reviewed_controller_new(const struct tt_controller *declaration);
 
 /* Fails if `owner` would not recognize `admitted`, its new object in the form to be stored. The
- * controller would create such an object again in every pass. */
+ * controller would create such an object again in every pass. `requested` is the object's metadata
+ * before admission. */
 typedef int tt_created_check_fn(struct tt_pass *pass, const struct tt_view *owner,
-                                yyjson_val *admitted, struct tt_err *err);
+                                yyjson_mut_val *requested, yyjson_val *admitted,
+                                struct tt_err *err);
 /* Calls tt_pass_create in the namespace of `owner`, and discards the write if `check`, which may be
  * NULL, fails. Returns TT_EFORBIDDEN and the cause for every rejection, whatever status a policy or
  * webhook chose, and for a failed webhook call. */

@@ -458,6 +458,16 @@ static void pod_that_loses_its_revision_is_not_created(void **state)
     assert_int_equal(pods(world), 1);
 }
 
+static void pod_with_a_changed_revision_is_not_created(void **state)
+{
+    struct world *world = *state;
+    mutate(world, "pods", "replace", "/metadata/labels/controller-revision-hash");
+    create(world, "apps/v1", "StatefulSet", NS, SPEC(TEMPLATE));
+    run(world, 1);
+    assert_int_equal(pods(world), 0);
+    assert_true(world_has_event(world, "admission changed controller-revision-hash"));
+}
+
 static void pod_that_loses_its_completion_index_is_not_created(void **state)
 {
     struct world *world = *state;
@@ -610,6 +620,7 @@ int main(void)
         TEST(terminating_pod_does_not_delay_a_safety_stop),
         TEST(pod_that_leaves_the_selector_is_not_created),
         TEST(pod_that_loses_its_revision_is_not_created),
+        TEST(pod_with_a_changed_revision_is_not_created),
         TEST(pod_that_loses_its_completion_index_is_not_created),
         TEST(replica_set_backs_off_while_new_pods_fail),
         TEST(stateful_set_delays_the_replacement_of_a_young_pod),
