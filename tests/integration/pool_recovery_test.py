@@ -111,9 +111,11 @@ class Recovery(PoolTest):
         result = self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}", codes=(200, 409))
         if result.get("code") == 409:  # the pool has already reported the new volume
             self.assertIn("stores persistent volumes", result["message"])
-            return
+            self.cluster.call("DELETE", self.pool_path)
         self.assertEqual(self.recover("new", new), "42")
         self.release("new", new)
+        self.until("the pool is deleted", lambda: not self.items(f"{self.infra}/serverpools"))
+        self.cluster.call("DELETE", f"/api/v1/namespaces/{self.ns}", codes=(200, 404))
         self.until("the namespace is deleted",
                    lambda: self.ns not in self.items("/api/v1/namespaces"))
 

@@ -25,7 +25,7 @@ import zlib
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import (  # noqa: E402
-    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, Settings, free_ports, run_tests, wait_for,
+    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, run_tests, wait_for,
 )  # fmt: skip
 from console_session_test import Tab, console_cluster  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
@@ -356,9 +356,8 @@ class SessionsTest(unittest.TestCase):
                 self.apply(ROLE)
                 wait_for("the tunnel closes", lambda: tunnel not in sockets(sender), 10)
 
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     def test_a_lingering_session_keeps_its_share(self):
-        if Settings.rounds == 1:
-            self.skipTest("opens 192 sessions; needs --long")
         _, agent, runtime = self.pids()
         session = self.start_script("wc -c")
         request = (f"{PODS}/shell/portforward", "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
