@@ -16,9 +16,10 @@ enum {
 };
 
 struct tt_clock_filter {
-    uint64_t offset_ms; /* the accepted wall clock minus the monotonic one, modulo 2^64 */
-    uint64_t start_ms;  /* monotonic time of the first reading */
-    uint64_t step_ms;   /* monotonic time of the pending step */
+    uint64_t offset_ms;      /* the accepted wall clock minus the monotonic one, modulo 2^64 */
+    uint64_t start_ms;       /* monotonic time of the first reading */
+    uint64_t step_ms;        /* monotonic time of the pending step */
+    uint64_t step_offset_ms; /* the offset that the pending step began with */
     bool is_started, has_step;
 };
 
@@ -34,6 +35,11 @@ static inline bool tt_time_is_future(uint64_t time_ms, uint64_t now_ms)
     return time_ms > now_ms && time_ms - now_ms > TT_CLOCK_TOLERANCE_MS;
 }
 
+static inline bool tt_time_differs(uint64_t a_ms, uint64_t b_ms)
+{
+    return tt_time_is_future(a_ms, b_ms) || tt_time_is_future(b_ms, a_ms);
+}
+
 /* Records a reading of both clocks, and returns the bounds of the true time. */
 static inline struct tt_time_bounds tt_clock_filter_update(struct tt_clock_filter *filter,
                                                            uint64_t wall_ms, uint64_t monotonic_ms)
@@ -43,10 +49,13 @@ static inline struct tt_time_bounds tt_clock_filter_update(struct tt_clock_filte
             .offset_ms = wall_ms - monotonic_ms, .start_ms = monotonic_ms, .is_started = true};
     }
     uint64_t projected_ms = monotonic_ms + filter->offset_ms;
-    bool differs =
-        tt_time_is_future(wall_ms, projected_ms) || tt_time_is_future(projected_ms, wall_ms);
-    filter->step_ms = filter->has_step ? filter->step_ms : monotonic_ms;
-    filter->has_step = differs && monotonic_ms - filter->step_ms < TT_CLOCK_STEPOUT_MS;
+    /* A further step must last for the whole interval too. */
+    if (!filter->has_step || tt_time_differs(wall_ms, monotonic_ms + filter->step_offset_ms)) {
+        filter->step_ms = monotonic_ms;
+        filter->step_offset_ms = wall_ms - monotonic_ms;
+    }
+    filter->has_step = tt_time_differs(wall_ms, projected_ms) &&
+                       monotonic_ms - filter->step_ms < TT_CLOCK_STEPOUT_MS;
     if (!filter->has_step) {
         filter->offset_ms = wall_ms - monotonic_ms;
         projected_ms = wall_ms;

@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "base/clock_filter.h"
+
 static void known_instants_format_as_known(void **state)
 {
     (void)state; /* no fixture */
@@ -109,10 +111,24 @@ static void dates_convert_to_days_and_back(void **state)
     }
 }
 
+static void filter_distrusts_a_jump_after_a_pending_step(void **state)
+{
+    (void)state; /* no fixture */
+    const uint64_t hour = TT_CLOCK_STEPOUT_MS, start = 1000 * hour, jump = 500 * hour;
+    struct tt_clock_filter filter = {0};
+    assert_int_equal(tt_clock_filter_update(&filter, start, 0).earliest_ms, start);
+    assert_int_equal(tt_clock_filter_update(&filter, start + hour / 10, 0).earliest_ms, start);
+    uint64_t wall = start + hour + jump;
+    assert_int_equal(tt_clock_filter_update(&filter, wall, hour).earliest_ms, start + hour);
+    assert_int_equal(tt_clock_filter_update(&filter, wall + hour, 2 * hour).earliest_ms,
+                     wall + hour);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_instants_format_as_known),
+        cmocka_unit_test(filter_distrusts_a_jump_after_a_pending_step),
         cmocka_unit_test(every_day_round_trips_for_centuries),
         cmocka_unit_test(times_before_1970_round_trip),
         cmocka_unit_test(offsets_and_fractions_are_understood),
