@@ -14,6 +14,7 @@
 #include "api/serve/selection.h"
 #include "api/serve/throttle.h"
 #include "api/serve/worker.h"
+#include "model/crd/crd.h"
 #include "store/pause.h"
 
 /* Parses the parameters of one alternative of an Accept header. Returns false if they are not
@@ -320,10 +321,21 @@ static bool must_confirm(const struct api_request *rq, int code)
            (api_guard_needed(rq) || (rq->path.access == TT_ACCESS_ADMIN && rq->uses_rbac));
 }
 
+/* Reports whether the request needs the latest custom kinds: its kind is unknown, or it updates a
+ * definition, which admission compares with the other definitions. */
+static bool needs_current_kinds(const struct api_request *rq, int code)
+{
+    if (code == TT_ENOTFOUND) {
+        return api_path_is_resource(&rq->path) && !rq->kind;
+    }
+    return code == TT_OK && (rq->verb == TT_VERB_UPDATE || rq->verb == TT_VERB_PATCH) &&
+           tt_str_eq(rq->path.group, TT_STR(TT_DEFINITION_GROUP));
+}
+
 /* Continues a request for which prepare has returned `r`. */
 static int serve_prepared(struct api_request *rq, int r, struct tt_err *err)
 {
-    if (r == TT_ENOTFOUND && api_path_is_resource(&rq->path) && !rq->kind) {
+    if (needs_current_kinds(rq, r)) {
         api_barrier(rq, dispatch_with_kinds);
         return TT_OK;
     }

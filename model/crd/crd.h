@@ -23,6 +23,11 @@
  * exceeded limit. */
 int kinds_unit_define(const struct tt_definition *definition, const struct tt_type *metadata,
                       struct kinds_unit **ret_unit, struct tt_err *err) TT_MUST_USE;
+/* Checks that `definition`, the validated update of a definition in `kinds`, leaves all served
+ * definitions served. Returns TT_EINVALID for a name conflict or an exceeded limit of the cluster,
+ * or the error of kinds_unit_define. Any thread may call it. */
+int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definition *definition,
+                          struct tt_err *err) TT_MUST_USE;
 /* Returns a private snapshot with the kinds of `kinds` and of `definitions`, except those that are
  * invalid or have a name conflict. The caller releases it. Any thread may call it. */
 struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,

@@ -37,6 +37,7 @@ struct name {
 struct defined {
     char *name;              /* owned; NUL-terminated */
     uint64_t revision;       /* of its row */
+    size_t size;             /* of its row; 0 if the cluster's limits exclude it */
     struct kinds_unit *unit; /* a reference; NULL if loading failed */
     char problem[256];       /* why it is not served, or "" */
 };
@@ -304,14 +305,20 @@ static const struct defined *find_defined(const struct tt_kinds *kinds, struct t
     return NULL;
 }
 
+static const struct tt_type *metadata_type(const struct tt_kinds *kinds)
+{
+    return tt_kinds_type(kinds, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
+}
+
 /* Reads `current` without the lock, because only the single writer changes it. */
 static void define_one(struct tt_registry *registry, const struct tt_definition *definition,
                        struct defined *defined)
 {
     struct tt_kinds *current = registry->current;
     const struct defined *previous = find_defined(current, definition->name);
-    *defined =
-        (struct defined){.name = tt_str_xdup(definition->name), .revision = definition->revision};
+    *defined = (struct defined){.name = tt_str_xdup(definition->name),
+                                .revision = definition->revision,
+                                .size = definition->json.len};
     if (previous != NULL && previous->revision == definition->revision && previous->unit != NULL) {
         (void)pthread_mutex_lock(&registry->lock);
         defined->unit = previous->unit;
@@ -321,9 +328,7 @@ static void define_one(struct tt_registry *registry, const struct tt_definition 
     }
     struct tt_err err;
     tt_err_init(&err);
-    const struct tt_type *metadata =
-        tt_kinds_type(current, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
-    if (kinds_unit_define(definition, metadata, &defined->unit, &err) != TT_OK) {
+    if (kinds_unit_define(definition, metadata_type(current), &defined->unit, &err) != TT_OK) {
         (void)snprintf(defined->problem, sizeof defined->problem, "%s", tt_err_cause(&err));
     }
 }
@@ -420,13 +425,11 @@ void tt_registry_define(struct tt_registry *registry, const struct tt_definition
 struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
                                  const struct tt_definition *definitions, size_t count)
 {
-    const struct tt_type *metadata =
-        tt_kinds_type(kinds, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
     struct defined *all = tt_xcalloc(count + 1, sizeof *all);
     size_t total = kinds->count;
     for (size_t i = 0; i < count; i++) {
         all[i].name = tt_str_xdup(definitions[i].name);
-        if (kinds_unit_define(&definitions[i], metadata, &all[i].unit, NULL) == TT_OK) {
+        if (kinds_unit_define(&definitions[i], metadata_type(kinds), &all[i].unit, NULL) == TT_OK) {
             total += all[i].unit->kind_count;
         }
     }
@@ -445,6 +448,59 @@ struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
     }
     snapshot_sort(next);
     return next;
+}
+
+/* Checks the names of `kind`, the new form of `own`. The older of two conflicting definitions is
+ * the one that is served. */
+static int check_names(const struct tt_kinds *kinds, const struct defined *own,
+                       const struct tt_kind *kind, struct tt_err *err)
+{
+    for (size_t i = 0; i < kinds->defined_count; i++) {
+        const struct defined *other = &kinds->defined[i];
+        if (other == own || other->problem[0] != '\0' || other->unit == NULL ||
+            other->unit->kind_count == 0) {
+            continue;
+        }
+        const struct tt_kind *served = other->unit->kinds[0];
+        if (!tt_str_eq(served->group, kind->group) ||
+            !(other < own ? is_ambiguous(kind, served) : is_ambiguous(served, kind))) {
+            continue;
+        }
+        bool stays_unserved = other < own && own->problem[0] != '\0';
+        return stays_unserved ? TT_OK
+                              : TT_FAIL(err, TT_EINVALID,
+                                        "spec.names: a name is already in use by %s; choose "
+                                        "another name, or update that definition first",
+                                        other->name);
+    }
+    return TT_OK;
+}
+
+int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definition *definition,
+                          struct tt_err *err)
+{
+    const struct defined *own = find_defined(kinds, definition->name);
+    if (own == NULL || own->size == 0) {
+        return TT_OK;
+    }
+    size_t size = definition->json.len;
+    for (size_t i = 0; i < kinds->defined_count; i++) {
+        size += &kinds->defined[i] != own ? kinds->defined[i].size : 0;
+    }
+    if (size > TT_DEFINITIONS_SIZE_MAX) {
+        return TT_FAIL(err, TT_EINVALID,
+                       "the cluster's definitions would exceed %d MiB; delete unused definitions",
+                       TT_DEFINITIONS_SIZE_MAX >> 20);
+    }
+    struct kinds_unit *unit = NULL;
+    int r =
+        kinds_unit_define(definition, metadata_type(kinds), &unit, own->unit != NULL ? err : NULL);
+    if (r != TT_OK) {
+        return own->unit != NULL ? r : TT_OK;
+    }
+    r = unit->kind_count > 0 ? check_names(kinds, own, unit->kinds[0], err) : TT_OK;
+    kinds_unit_free(unit);
+    return r;
 }
 
 uint64_t tt_registry_revision(const struct tt_registry *registry)

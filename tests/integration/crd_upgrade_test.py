@@ -90,6 +90,27 @@ class Upgrade(unittest.TestCase):
             self.define(V2, *others, has_webhook=has_webhook)
             self.assertEqual(self.hosts(), list(hosts))
 
+    def test_conflicting_names_keep_both_kinds_served(self):
+        def create(plural, kind, short):
+            body = self.definition(V1, has_webhook=False)
+            body["metadata"]["name"] = f"{plural}.{self.group}"
+            body["spec"]["names"] = {"plural": plural, "kind": kind, "shortNames": [short]}
+            self.call("POST", CRDS, body, 201)
+
+        def rename(plural, short, code=200):
+            return self.call("PATCH", f"{CRDS}/{plural}.{self.group}",
+                             {"spec": {"names": {"shortNames": [short]}}}, code)
+
+        create("gates", "Gate", "dg")
+        create("bars", "Bar", "dg")  # is not served, so it can have any name
+        self.assertIn(f"in use by gates.{self.group}", rename("doors", "dg", 422)["message"])
+        rename("gates", "door", 422)
+        rename("bars", "door")
+        rename("gates", "g")
+        rename("doors", "dg")
+        for plural in "doors", "gates":
+            self.call("GET", f"/apis/{self.group}/v1/{plural}")
+
     def test_unchanged_writes_migrate(self):
         cases = [(method, api) for method in ("PUT", "PATCH") for api in ("v1", "v2")]
         for method, api in cases:

@@ -120,6 +120,21 @@ static int definition_update(struct tt_admission *admission, struct tt_object *d
     return admission_each(admission, &objects, check_migrated, &check, err);
 }
 
+/* Rejects an update after which this definition or another one would no longer be served. */
+static int definition_validate(const struct tt_admission *admission, const struct tt_object *object,
+                               struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    tt_buf_init(&json, TT_DEFINITIONS_SIZE_MAX);
+    tt_json_mut_write(&json, object->root);
+    if (!tt_buf_ok(&json)) {
+        return TT_TOO_LARGE(err, "the definition");
+    }
+    const struct tt_definition definition = {
+        .name = tt_json_mut_get_text(object->root, "metadata.name"), .json = tt_buf_view(&json)};
+    return tt_kinds_check_update(admission->kinds, &definition, err);
+}
+
 /* Restores the finalizer, which is lost when a client replaces the definition with its manifest. */
 static int definition_delete(struct tt_admission *admission, struct tt_object *definition,
                              const struct tt_delete_options *options, struct tt_err *err)
@@ -155,6 +170,7 @@ const struct tt_admission_plugin admission_definition_plugin = {
     .on_create = definition_create,
     .on_update = definition_update,
     .on_status_update = definition_update,
+    .validate = definition_validate,
     .on_delete = definition_delete,
     .check_unused = definition_check_unused,
 };
