@@ -59,7 +59,7 @@ static const char *reason_of(const struct tt_view *stack)
 {
     static const char *const reasons[] = {
         "RolledBack", "RollingBack", "RollbackFailed", "Failed",           "Drifted",     "Paused",
-        "Suspended",  "Invalid",     "PlanDenied",     "AwaitingApproval", "OutputFailed"};
+        "Suspended",  "Invalid",     "PlanDenied",     "AwaitingApproval", "OutputFailed", "AwaitingStart"};
     struct tt_str reason = tt_json_get_str(tt_condition_find(stack->root, "Ready"), "reason");
     bool is_observed = tt_view_i64(stack, "status.observedGeneration", 0) ==
                        tt_view_i64(stack, "metadata.generation", 0);

@@ -34,6 +34,7 @@ enum stack_step {
     STACK_FAILED,
     STACK_DELETING,
     STACK_UNAPPROVED, /* its replacement, or one in a nested Stack, waits for an Approval */
+    STACK_AWAITING_START, /* it, or a resource of a nested Stack, has a stopped dependency */
 };
 struct stack_state {
     struct tt_str name;       /* of the resource */
@@ -107,6 +108,8 @@ struct stack_pass {
     struct tt_inventory_index rows;    /* its own inventory, by object */
     size_t writing_size;               /* memory that the attempts with writes have used */
     size_t message_size;               /* of the messages that stack_keep_message has copied */
+    /* The name of a stopped dependency or "", by resource index; NULL: not computed yet. */
+    const struct tt_str *stopped_needs;
     /* Set if a parent Stack or a row did not fit in the pass's arena, which fails the pass. */
     bool *has_failed_read;
     bool has_read_root;    /* stack_root_is_planning has cached its result */
@@ -125,6 +128,10 @@ struct tt_str stack_former_of(struct tt_str row);
 /* Checks that the pass's transaction can hold another object and its internal records. Otherwise
  * returns TT_EBUSY, which makes the engine commit and reconcile again. */
 int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the change may start a Job or Execution while a direct or indirect dependency is
+ * stopped. If so, sets the resource's `state`. */
+bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state);
 /* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
  * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it
  * instead of only marking it. If other objects still need it, it contains a protected object, or

@@ -273,8 +273,8 @@ static bool is_interrupted(const struct tt_stack_change *change, bool has_failed
            tt_condition_is_true(change->stored, TT_CONDITION_INTERRUPTED);
 }
 
-/* Reports whether the object is a Stack with an output that fails for its current spec. */
-static bool has_failed_output(const struct tt_stack_change *change)
+/* Reports whether the object is a Stack whose current spec is not ready for this reason. */
+static bool has_reason(const struct tt_stack_change *change, const char *reason)
 {
     yyjson_val *root = change->stored;
     return tt_kind_is_stack(change->resource->kind) &&
@@ -282,7 +282,7 @@ static bool has_failed_output(const struct tt_stack_change *change)
                tt_json_get_i64(root, "metadata.generation", -1) &&
            tt_str_eq_c(tt_json_get_str(yyjson_arr_get_first(tt_json_get(root, "status.conditions")),
                                        "reason"),
-                       STACK_OUTPUT_FAILED);
+                       reason);
 }
 
 /* Adds to the resource's state what its readiness does not show. */
@@ -290,12 +290,15 @@ static void refine_state(struct stack_pass *stack, const struct tt_stack_change 
                          struct stack_state *state)
 {
     stack->keeps_arguments |= change->is_kept && tt_str_eq_c(state->ref.group, TT_MANAGED_GROUP);
-    state->has_failed_output = has_failed_output(change);
+    state->has_failed_output = has_reason(change, STACK_OUTPUT_FAILED);
     if (state->has_failed_output) {
         state->step = STACK_FAILED;
     } else if (state->step == STACK_PROGRESSING && tt_kind_is_stack(change->resource->kind) &&
                stack_has_unapproved(change->stored)) {
         state->step = STACK_UNAPPROVED;
+    } else if (state->step == STACK_PROGRESSING &&
+               has_reason(change, stack_step_names[STACK_AWAITING_START])) {
+        state->step = STACK_AWAITING_START;
     } else if (change->is_kept && state->step == STACK_READY) {
         state->message =
             stack_printf(stack, "the rollback kept %s, because %s", change->why,

@@ -518,7 +518,7 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
         set_step(state, STACK_WAITING,
                  stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     }
-    return change->unknown_count > 0;
+    return change->unknown_count > 0 || stack_awaits_start(stack, change, state);
 }
 
 /* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do

@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""Tests how ScalingBounds and credentials affect the order of a Stack's changes.
+
+Usage: stack_order_test.py [--seed N] [unittest arguments]
+"""
+from cluster import run_tests, wait_for
+from deputy import DeputyTest, config_map, named, stack
+from stack_safeguards_test import nested, stateful_set
+
+
+def resource(name, version, kind, **members):
+    return {"name": name, "object": named(name, apiVersion=version, kind=kind, **members)}
+
+
+def job(name, *needs, **spec):
+    pod = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "x"}]}}
+    return {**resource(name, "batch/v1", "Job", spec={"template": pod, **spec}), "dependsOn": needs}
+
+
+def stop(kind, name, **spec):
+    return resource("stop", "cost.tutti.dev/v1", "ScalingBound",
+                    spec={"targetRef": {"kind": kind, "name": name}, "max": 0, **spec})
+
+
+class Order(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.web = f"{self.stacks}/web"
+        self.core = f"/api/v1/namespaces/{self.ns}"
+        self.db = self.path("apps", "statefulsets") + "/db"
+        self.bounds = self.path("cost.tutti.dev", "scalingbounds")
+
+    def create(self, *resources, **spec):
+        self.call("POST", self.stacks, stack("web", *resources, **spec))
+
+    def edit(self, *resources):
+        edited = self.call("PATCH", self.web, {"spec": {"resources": resources}})["metadata"]
+        wait_for("the pass",
+                 lambda: self.status(self.web).get("observedGeneration") == edited["generation"])
+
+    def jobs(self):
+        return {i["metadata"]["name"] for i in self.call("GET", self.path("batch", "jobs"))["items"]}
+
+    def wait_phase(self, phase):
+        wait_for(phase, lambda: f'"phase":"{phase}"' in self.send("GET", self.db).text)
+
+    def test_jobs_wait_for_stopped_dependencies(self):
+        db = stateful_set("db", 0)
+        self.create(nested("app", nested("data", db)))
+        self.wait_reason(self.web, "Synced")
+        self.call("POST", self.bounds, stop("Stack", "web")["object"])
+        self.wait_phase("Stopped")
+        self.edit(nested("app", nested("data", db), config_map("url", dependsOn=["data"]),
+                         job("indirect", "url"), job("suspended", "url", suspend=True),
+                         {**nested("tasks", job("inner")), "dependsOn": ["data"]}))
+        wait_for("the update", self.jobs)
+        self.assertEqual(self.jobs(), {"suspended"})
+        self.assertIn("data is stopped", self.wait_reason(self.web, "AwaitingStart"))
+        self.call("DELETE", f"{self.bounds}/stop")
+        wait_for("the Jobs", lambda: self.jobs() == {"suspended", "indirect", "inner"})
+
+    def test_declared_stop_defers_no_job(self):
+        resources = stateful_set("db", 0), stop("StatefulSet", "db")
+        self.create(*resources)
+        self.wait_phase("Stopped")
+        self.edit(*resources, job("offline", "db", "stop"))
+        wait_for("the Job", self.jobs)
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
