@@ -370,6 +370,22 @@ class FaultTest(Base):
         self.push({"g.json": self.gadget("g", size=1)})
         self.push({"g.json": self.gadget("g", size=2)}, "AwaitingApproval")
 
+    def test_replacing_a_dns_record_requires_approval(self):
+        def files(server, ttl):
+            return {"r.json": manifest("DNSRecordSet", "www", "dns.tutti.dev/v1", spec={
+                "zone": "example.com", "name": "www", "type": "A", "values": ["192.0.2.1"],
+                "server": server, "ttl": ttl})}  # fmt: skip
+
+        path = f"/apis/dns.tutti.dev/v1/namespaces/{self.ns}/dnsrecordsets/www"
+        self.post(f"{RBAC}/namespaces/{self.ns}/rolebindings", "records",
+                  roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                  subjects=[{"kind": "ServiceAccount", "name": "deployer", "namespace": self.ns}])
+        self.start(files("127.0.0.1:1", 30), "Progressing")
+        self.push(files("127.0.0.1:1", 60), "Progressing")
+        wait_for("the update", lambda: self.read(path).get("spec", {}).get("ttl") == 60)
+        self.decide(self.push(files("127.0.0.1:2", 60), "AwaitingApproval"))
+        wait_for("the replacement", lambda: "127.0.0.1:2" in str(self.get(path)))
+
     def test_pruning_what_a_rollback_has_kept_requires_approval(self):
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         self.post(f"{self.core}/persistentvolumeclaims", "d-db-0", spec=spec)

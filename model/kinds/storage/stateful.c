@@ -3,6 +3,7 @@
 enum loss {
     LOSS_NONE,          /* the object only grants access or runs work */
     LOSS_CONFIGURATION, /* its manifest restores it; the default for built-in kinds */
+    LOSS_EXTERNAL,      /* its finalizer removes external state that its manifest restores */
     LOSS_DATA,          /* it holds data, or its deletion cascades to objects that may */
 };
 
@@ -17,6 +18,11 @@ static const struct {
     {"cost.tutti.dev", "idlepolicies", LOSS_NONE},
     {"events.tutti.dev", "workflowschedules", LOSS_NONE},
     {"rbac.authorization.k8s.io", NULL, LOSS_NONE},
+    {"dns.tutti.dev", "dnsrecordsets", LOSS_EXTERNAL},
+    {"infra.tutti.dev", "loadbalancerbackends", LOSS_EXTERNAL},
+    {"secrets.tutti.dev", "credentialclaims", LOSS_EXTERNAL},
+    {"secrets.tutti.dev", "credentialleases", LOSS_EXTERNAL},
+    {"secrets.tutti.dev", "credentialsources", LOSS_EXTERNAL},
     {"", "namespaces", LOSS_DATA},
     {"", "persistentvolumeclaims", LOSS_DATA},
     {"", "persistentvolumes", LOSS_DATA},
@@ -59,6 +65,11 @@ bool tt_object_is_stateful(const struct tt_kind *kind, yyjson_val *object)
 {
     return kind == NULL || kind->defined_at != 0 ||
            loss_of(kind->group, kind->plural) == LOSS_DATA || may_delete_claims(object);
+}
+
+bool tt_kind_has_external_state(const struct tt_kind *kind)
+{
+    return loss_of(kind->group, kind->plural) == LOSS_EXTERNAL;
 }
 
 const char *tt_object_replacement_hazard(const struct tt_kind *kind, yyjson_val *stored)

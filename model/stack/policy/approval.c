@@ -30,7 +30,8 @@ static void format_hash(struct tt_str kind, struct tt_str ns, struct tt_str name
 
 bool tt_replacement_needs_approval(const struct tt_kind *kind)
 {
-    return tt_object_is_stateful(kind, NULL) && !expects_replacement(kind);
+    return tt_object_is_stateful(kind, NULL) ? !expects_replacement(kind)
+                                             : tt_kind_has_external_state(kind);
 }
 
 void tt_replacements_add(struct tt_replacements *list, struct tt_str kind, struct tt_str ns,
