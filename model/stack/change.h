@@ -58,6 +58,8 @@ struct tt_stack_world {
     bool is_rolled_back;           /* rollback: it has finished, so later changes revert nothing */
     uint64_t ready_revision;       /* rollback: store revision at which the spec was ready */
     uint64_t update_revision;      /* rollback: store revision at which the failed update began */
+    /* The inventory of `stack`, for renamed resources; borrowed; may be NULL. */
+    struct tt_inventory_index *rows;
     /* Returns an item's JSON in the arena, decrypted if necessary. Returns false if decryption
      * fails. */
     bool (*text)(void *ctx, const struct tt_item *item, struct tt_arena *arena,

@@ -527,6 +527,8 @@ static int plan_stack(struct planner *planner, struct stack *stack, yyjson_val *
     int r = tt_inventory_bind(planner->source->version, planner->keep, &stack->id, graph, err);
     struct tt_stack_world world = world_of(planner, graph);
     world.stack = stack->id;
+    world.rows = &(struct tt_inventory_index){
+        .stack = stack->id, .arena = planner->keep, .scanned_size = &(uint64_t){0}};
     if (!tt_dependency_cache_init(&stack->cache, graph, tt_json_get(stack->root, "spec.outputs"),
                                   planner->keep)) {
         return TT_TOO_LARGE(err, "the plan");

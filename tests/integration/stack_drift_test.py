@@ -152,6 +152,29 @@ class Drift(DeputyTest):
                  lambda: self.send("GET", deployments).text.count('"foregroundDeletion"') == 3)
         self.assertEqual(len(pods("")), 4)
 
+    def test_renamed_resource_keeps_its_drift(self):
+        def resources(*names):
+            items = ("ConfigMap", "applied"), ("Secret", "applied"), ("ConfigMap", "patched")
+            return [{"name": key, "object": named(name, apiVersion="v1", kind=kind, data={"a": "AAAA"})}
+                    for key, (kind, name) in zip(names, items)]  # fmt: skip
+
+        paths = f"{self.maps}/applied", f"{self.core}/secrets/applied", f"{self.maps}/patched"
+        self.create(*resources(*"abc"), driftPolicy="Report")
+        self.wait_reason(self.web, "Synced")
+        for path in paths[:2]:
+            self.apply(path, data={"a": "BBBB"}, immutable=True)
+        self.call("PATCH", paths[2], {"data": {"a": "BBBB"}})
+        for names in "def", "efd", "ghi":
+            self.edit(resources=resources(*names))
+            self.assertEqual([self.call("GET", path)["data"]["a"] for path in paths], ["BBBB"] * 3)
+        edited = resources(*"jkl")
+        edited[0]["object"]["data"]["a"] = "CCCC"
+        self.edit(resources=edited)
+        wait_for("the edit", lambda: "CCCC" in self.send("GET", paths[0]).text)
+        self.call("DELETE", self.web)
+        wait_for("the deletion", lambda: not self.exists(self.web))
+        self.assertFalse(any(map(self.exists, paths)))
+
 
 if __name__ == "__main__":
     run_tests(__doc__)

@@ -40,6 +40,30 @@ static bool has_digest(struct tt_str manifest, struct tt_str expected)
     return tt_str_eq(tt_str(digest, sizeof digest), expected);
 }
 
+/* Reads the entry of the resource's object. After a rename, that is the object's newest entry under
+ * another name. ret_entry->item is NULL if there is none. */
+static int find_entry(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
+                      struct tt_inventory_entry *ret_entry, struct tt_err *err)
+{
+    struct tt_inventory others = {0};
+    int r = tt_inventory_get(world->version, world->arena, &world->stack, resource->name, ret_entry,
+                             err);
+    if (r != TT_OK || (ret_entry->item && tt_is_same_object(&ret_entry->ref, &resource->ref))) {
+        return r;
+    }
+    *ret_entry = (struct tt_inventory_entry){0};
+    if (world->rows != NULL) {
+        r = tt_inventory_find(world->version, world->arena, world->rows, &resource->ref, &others,
+                              err);
+    }
+    for (size_t i = 0; i < others.count; i++) {
+        if (others.items[i].revision > ret_entry->revision) {
+            *ret_entry = others.items[i];
+        }
+    }
+    return r;
+}
+
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err)
 {
@@ -53,10 +77,8 @@ int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change
     if (change->is_drift || world->stack.name.len == 0) {
         return TT_OK;
     }
-    int r = tt_inventory_get(world->version, world->arena, &world->stack, change->resource->name,
-                             &entry, err);
-    if (r != TT_OK || entry.item == NULL ||
-        !tt_is_same_object(&entry.ref, &change->resource->ref)) {
+    int r = find_entry(world, change->resource, &entry, err);
+    if (r != TT_OK || entry.item == NULL) {
         return r;
     }
     struct tt_str recorded = tt_manifest_recorded(world, &entry);

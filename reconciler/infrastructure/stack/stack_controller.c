@@ -580,6 +580,7 @@ static int reconcile_stack(struct tt_controller *self, struct tt_pass *pass, str
                                            .arena = scratch,
                                            .graph = &stack->graph,
                                            .stack = stack->id,
+                                           .rows = &stack->rows,
                                            .text = text_of,
                                            .convert = convert,
                                            .ctx = pass,

@@ -391,6 +391,8 @@ static int plan_nested(struct planning *planning, const struct tt_stack_change *
     nested.inputs = nested.is_unedited ? none : *impact;
     nested.world.graph = &graph;
     nested.world.stack = (struct tt_stack_id){resource->ref.ns, resource->ref.name};
+    nested.world.rows = &(struct tt_inventory_index){
+        .stack = nested.world.stack, .arena = pass->arena, .scanned_size = &pass->scanned_size};
     const struct tt_graph_source source = {.arena = pass->arena,
                                            .kinds = pass->kinds,
                                            .ns = resource->ref.ns,

@@ -672,6 +672,13 @@ static bool needs_repair_request(const struct stack_pass *stack,
     return loses_data && !stack_repair_covers(stack, change);
 }
 
+/* Writes the row of a drifted resource. After a rename, pruning removes its earlier row. */
+static int keep_drifted(struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct tt_err *err)
+{
+    return change->item != NULL ? write_row(stack, change, 0, err) : sync_row(stack, change, err);
+}
+
 /* Handles an object that was changed or deleted externally, according to the drift policy. */
 static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state, struct tt_err *err)
@@ -691,7 +698,7 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
                  exists
                      ? TT_STR("changed outside the stack: run \"tuttictl drift\" for details")
                      : TT_STR("deleted outside the stack, and driftPolicy does not recreate it"));
-        return sync_row(stack, change, err);
+        return keep_drifted(stack, change, err);
     }
     if (needs_repair_request(stack, change)) {
         const char *count = tt_drift_destructive_scale(change);
@@ -701,12 +708,12 @@ static int handle_drift(struct stack_pass *stack, const struct tt_stack_change *
                               "manifest, or run \"tuttictl drift --repair\"",
                               count != NULL ? count : change->why,
                               count != NULL ? "replicas and their" : "the object and its"));
-        return sync_row(stack, change, err);
+        return keep_drifted(stack, change, err);
     }
     const struct tt_contested contested = tt_pass_contested(stack->pass, &state->ref);
     if (contested.wait_ms > 0) { /* the Stack polls while a resource is not ready */
         mark_contested(stack, state, contested.conflict);
-        return sync_row(stack, change, err);
+        return keep_drifted(stack, change, err);
     }
     state->is_drifted = true;
     set_step(state, STACK_WAITING,
