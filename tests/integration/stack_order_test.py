@@ -66,6 +66,29 @@ class Order(DeputyTest):
         self.edit(*resources, job("offline", "db", "stop"))
         wait_for("the Job", self.jobs)
 
+    def test_secrets_outlive_their_records(self):
+        def record(name):
+            item = resource(f"{name}-record", "dns.tutti.dev/v1", "DNSRecordSet", spec={
+                "zone": "example.com", "name": name, "type": "A", "values": ["192.0.2.1"],
+                "server": "127.0.0.1:1", "tsigSecretRef": {"name": name}})  # fmt: skip
+            item["object"]["metadata"]["finalizers"] = ["example.com/hold"]
+            return item
+
+        def secrets():
+            return {i["metadata"]["name"] for i in self.call("GET", f"{self.core}/secrets")["items"]}
+
+        records = self.path("dns.tutti.dev", "dnsrecordsets")
+        a, b, c, unused = (resource(name, "v1", "Secret") for name in "abcd")
+        self.create(a, record("a"), b, nested("records", record("b"), record("c")),
+                    nested("keys", c), unused)
+        wait_for("the objects", lambda: len(secrets()) == 4 and self.exists(f"{records}/c-record"))
+        self.edit()
+        wait_for("the pruning", lambda: self.send("GET", records).text.count("deletionTime") == 3)
+        self.assertEqual(secrets(), set("abc"))
+        for name in "abc":
+            self.call("PATCH", f"{records}/{name}-record", {"metadata": {"finalizers": None}})
+        wait_for("the Secrets", lambda: not secrets())
+
 
 if __name__ == "__main__":
     run_tests(__doc__)

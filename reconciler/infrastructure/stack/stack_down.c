@@ -505,14 +505,9 @@ static void find_in_use(const struct stack_pass *stack, const struct tt_inventor
     tt_map_free(names);
 }
 
-static int find_removals(struct stack_pass *stack, struct pruning *ret, struct tt_err *err)
+static int find_removals(struct stack_pass *stack, struct tt_inventory inventory,
+                         struct pruning *ret, struct tt_err *err)
 {
-    struct tt_inventory inventory;
-    int r =
-        tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &inventory, err);
-    if (r != TT_OK) {
-        return r;
-    }
     size_t count = inventory.count + 1;
     *ret = (struct pruning){
         .all = tt_arena_alloc(stack->pass->arena, count * sizeof *ret->all),
@@ -549,6 +544,16 @@ static int find_removals(struct stack_pass *stack, struct pruning *ret, struct t
     }
     return extend_states(stack, ret->count) ? TT_OK
                                             : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
+}
+
+static int read_removals(struct stack_pass *stack, bool only_urgent, struct pruning *ret,
+                         struct tt_err *err)
+{
+    struct tt_inventory rows;
+    int r = tt_inventory_read(stack->pass->version, stack->pass->arena, &stack->id, &rows, err);
+    /* The use of a credential must not make a deletion urgent. */
+    r = r || only_urgent ? r : stack_add_credential_needs(stack, &rows, err);
+    return r ? r : find_removals(stack, rows, ret, err);
 }
 
 /* An element of the list of entries that depend on one entry. */
@@ -750,7 +755,7 @@ static bool has_remaining_objects(const struct stack_pass *stack, const struct p
 static int prune(struct stack_pass *stack, bool only_urgent, size_t *ret_left, struct tt_err *err)
 {
     struct pruning pruning;
-    int r = find_removals(stack, &pruning, err);
+    int r = read_removals(stack, only_urgent, &pruning, err);
     *ret_left = 0;
     if (r == TT_OK && only_urgent) {
         find_urgent(stack, &pruning);
