@@ -6,6 +6,7 @@
 #include "model/object/ready.h"
 #include "model/object/selector.h"
 #include "model/stack/inventory.h"
+#include "model/stack/inventory.h"
 #include "reconciler/cost/arbiter.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/engine/condition.h"
@@ -132,7 +133,8 @@ static void collect_bound(void *ctx, struct tt_str name)
 }
 
 /* Deletes an expired bound, unless the arbitration has already written it. Waits after a clock
- * step, so that the bound applies again if the clock is corrected. */
+ * step, so that the bound applies again if the clock is corrected. Keeps the bound of a Stack,
+ * which would create it again (ADR 0737). */
 static void delete_if_expired(void *ctx, struct tt_str name)
 {
     struct collector *collector = ctx;
@@ -142,7 +144,7 @@ static void delete_if_expired(void *ctx, struct tt_str name)
     if (collector->r == TT_OK) {
         collector->r = peek_bound(pass, collector->ns, name, &view, collector->err);
     }
-    if (view.root != NULL && !tt_view_is_deleting(&view) &&
+    if (view.root != NULL && !tt_view_is_deleting(&view) && tt_stack_mark(view.root).len == 0 &&
         tt_time_parse(tt_view_str(&view, "spec.expires"), &expires_ms) &&
         expires_ms <= pass->now_ms && !tt_pass_has_written(pass, view.item->key)) {
         if (expires_ms <= collector->earliest_ms) {

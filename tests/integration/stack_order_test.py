@@ -89,6 +89,17 @@ class Order(DeputyTest):
             self.call("PATCH", f"{records}/{name}-record", {"metadata": {"finalizers": None}})
         wait_for("the Secrets", lambda: not secrets())
 
+    def test_expired_bound_is_not_recreated(self):
+        db, expired = stateful_set("db", 0), stop("StatefulSet", "db", expires="2020-01-01T00:00:00Z")
+        self.create(db, stop("StatefulSet", "db"))
+        self.wait_phase("Stopped")
+        uid = self.call("GET", f"{self.bounds}/stop")["metadata"]["uid"]
+        self.edit(db, {**expired, "deletionPolicy": "Retain"})
+        self.wait_phase("Running")
+        self.assertEqual(self.call("GET", f"{self.bounds}/stop")["metadata"]["uid"], uid)
+        self.edit(db)
+        wait_for("the deletion of the released bound", lambda: not self.exists(f"{self.bounds}/stop"))
+
 
 if __name__ == "__main__":
     run_tests(__doc__)
