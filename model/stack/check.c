@@ -155,9 +155,10 @@ static int check_outputs(struct check *check, yyjson_val *outputs, struct tt_err
                                     .issues = check->issues,
                                     .work = &check->usage->work};
     yyjson_mut_val *value = NULL;
-    return outputs == NULL || interp.doc == NULL
-               ? TT_OK
-               : tt_interpolate(&interp, NULL, outputs, &path, &value, err);
+    if (interp.doc == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    return outputs != NULL ? tt_interpolate(&interp, NULL, outputs, &path, &value, err) : TT_OK;
 }
 
 /* Reports whether the resource must be checked again. The result depends on its own text, the

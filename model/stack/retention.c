@@ -124,13 +124,25 @@ bool tt_retention_protects(yyjson_val *stack, bool only_deleted)
  * retains its protected resources. The stored Stack may not have that setting yet. */
 static bool relies_on_retain(const struct tt_stack_resource *resource)
 {
-    return tt_kind_is_stack(resource->kind) && tt_retention_protects(resource->object, false) &&
+    return resource->kind != NULL && tt_kind_is_stack(resource->kind) && tt_retention_protects(resource->object, false) &&
            !tt_retention_protects(resource->object, true);
 }
 
 static bool has_settings(const struct tt_stack_resource *resource)
 {
     return resource->is_retained || resource->is_protected || relies_on_retain(resource);
+}
+
+/* Returns the entry of the resource's object, or NULL. `own` is the entry with the resource's name,
+ * which alone identifies the object if its kind is no longer served. */
+static const struct tt_inventory_entry *entry_of(const struct tt_map *rows,
+                                                 const struct tt_stack_resource *resource,
+                                                 const struct tt_inventory_entry *own)
+{
+    if (resource->ref.name.len == 0) {
+        return own->item != NULL ? own : NULL;
+    }
+    return own->item != NULL && keeps_object(resource, own) ? own : row_of(rows, &resource->ref);
 }
 
 /* Records the settings of an old resource that is being removed. Its object's row may have the name
@@ -140,12 +152,9 @@ static int record_resource(const struct tt_retention_edit *edit, const struct tt
                            struct tt_err *err)
 {
     struct tt_inventory_entry own;
-    const struct tt_inventory_entry *entry = &own;
     int r = tt_inventory_get(edit->version, edit->arena, &edit->stack, resource->name, &own, err);
-    if (r == TT_OK && (own.item == NULL || !keeps_object(resource, &own))) {
-        entry = row_of(rows, &resource->ref);
-    }
-    if (r != TT_OK || entry == NULL || is_listed(edit->after, entry)) {
+    const struct tt_inventory_entry *entry = r == TT_OK ? entry_of(rows, resource, &own) : NULL;
+    if (entry == NULL || is_listed(edit->after, entry)) {
         return r;
     }
     if (resource->is_protected && edit->is_by_user) { /* a successor, which no spec names */
@@ -233,9 +242,10 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
     tt_arena_hold_secret(scratch);
     tt_issues_init(&issues, scratch);
     tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
-    if (spec != NULL) {
-        tt_json_mut_write(&text, spec);
+    if (spec == NULL) {
+        return TT_OK;
     }
+    tt_json_mut_write(&text, spec);
     const struct tt_retention_edit edit = {
         .version = version,
         .arena = scratch,
@@ -247,8 +257,9 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
                                            .kinds = kinds,
                                            .ns = edit.stack.ns,
                                            .spec = r == TT_OK ? yyjson_doc_get_root(doc) : NULL};
-    if (r != TT_OK || tt_graph_read(&source, &issues, &graph, NULL) != TT_OK) {
-        return TT_OK;
+    /* A spec becomes invalid if a kind is no longer served. Its graph still has the resources. */
+    if (r != TT_OK || tt_graph_read(&source, &issues, &graph, NULL) == TT_ETOOLARGE) {
+        return TT_TOO_LARGE(err, "the stack");
     }
     return tt_retention_record(&edit, stack, stack, err);
 }

@@ -39,8 +39,8 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                       struct tt_err *err) TT_MUST_USE;
 /* Updates the TT_STACK_RETAINED annotation of a Stack that is being deleted, as tt_retention_record
- * does for an edit that removes all resources. Protected resources do not cause an error. Does
- * nothing for an invalid spec, which has created no objects. */
+ * does for an edit that removes all resources. Protected resources do not cause an error. Nor
+ * does an invalid spec, whose settings apply as far as it can be read. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
 /* Indexes the Stack's TT_STACK_RETAINED annotation. Returns NULL if the Stack has none. The caller

@@ -250,6 +250,21 @@ class Safeguards(DeputyTest):
             self.edit(resources=resources)
             self.wait_keeping(before, "web", f"'lastReadyGeneration': {generation}")
 
+    def test_invalid_spec_still_retains(self):
+        web, reels = f"{self.stacks}/web", self.path("example.com", "reels")
+        self.call("POST", CRDS, definition("Reel"))
+        wait_for("the kind", lambda: self.exists(reels))
+        self.call("POST", self.stacks, stack("web", config_map("db")))
+        self.wait_reason(web, "Synced")
+        self.call("PATCH", web, {"spec": {"suspend": True, "resources": [
+            {**item, "deletionPolicy": "Retain"}
+            for item in (config_map("db"), custom("Reel", "reel", 1))]}})  # fmt: skip
+        self.call("DELETE", f"{CRDS}/reels.example.com")
+        wait_for("the removal of the kind", lambda: not self.exists(reels))
+        self.call("DELETE", web)
+        wait_for("the deletion", lambda: not self.exists(web))
+        self.assertTrue(self.exists(f"{self.maps}/db"))
+
 
 if __name__ == "__main__":
     run_tests(__doc__)
