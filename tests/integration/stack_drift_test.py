@@ -7,6 +7,7 @@ import json
 
 from cluster import run_tests, wait_for
 from deputy import DeputyTest, config_map, named, stack
+from stack_order_test import job
 from stack_safeguards_test import claim, stateful_set
 
 APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
@@ -174,6 +175,33 @@ class Drift(DeputyTest):
         self.call("DELETE", self.web)
         wait_for("the deletion", lambda: not self.exists(self.web))
         self.assertFalse(any(map(self.exists, paths)))
+
+    def test_reapplied_job_is_replaced_only_by_an_edit(self):
+        path = self.path("batch", "jobs") + "/task"
+        self.create(job("task", suspend=True, completions=2))
+        self.wait_reason(self.web, "Synced")
+        stored = self.call("GET", path)
+        annotation, uid = stored["metadata"]["annotations"][APPLIED], stored["metadata"]["uid"]
+
+        def metadata():
+            return self.send("GET", path).json["metadata"]
+
+        self.apply(path, spec=stored["spec"])
+        wait_for("the repair", lambda: metadata().get("annotations", {}).get(APPLIED) == annotation)
+        self.assertEqual(metadata()["uid"], uid)
+        self.edit(suspend=True)
+        self.apply(path, spec=stored["spec"])
+        self.edit(suspend=False, resources=[job("task", suspend=True)])
+        wait_for("the replacement", lambda: metadata().get("uid", uid) != uid)
+
+    def test_autoscaler_exempts_only_its_target(self):
+        scaler = {"name": "auto", "object": autoscaler("auto", 1), "dependsOn": ["other"]}
+        scaler["object"]["spec"]["scaleTargetRef"]["name"] = "${db.metadata.name}"
+        other = self.path("apps", "statefulsets") + "/other"
+        self.create(stateful_set("db", 0), stateful_set("other", 1), scaler)
+        wait_for("the workload", lambda: self.exists(other))
+        self.call("PATCH", other, {"spec": {"replicas": 2}})
+        wait_for("the reset", lambda: self.call("GET", other)["spec"]["replicas"] == 1)
 
 
 if __name__ == "__main__":
