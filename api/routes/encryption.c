@@ -62,10 +62,10 @@ static bool rewrap_embedded(const struct tt_seal_ring *ring, const struct tt_ite
 }
 
 /* Rewraps the manifest digest with which a Stack's inventory row begins (ADR 0727). */
-static bool rewrap_digest(const struct tt_seal_ring *ring, struct tt_str row,
+static bool rewrap_digest(const struct tt_seal_ring *ring, const struct tt_item *item,
                           struct tt_buf *ret_text)
 {
-    const struct tt_str start = TT_STR(TT_MANIFEST_DIGEST_START);
+    const struct tt_str row = item->value.bytes, start = TT_STR(TT_MANIFEST_DIGEST_START);
     char bytes[TT_SEAL_OVERHEAD + TT_MANIFEST_DIGEST_SIZE], hex[2 * sizeof bytes + 1];
     TT_AUTO_BUF struct tt_buf sealed = {0};
     if (!tt_str_starts(row, start) ||
@@ -74,11 +74,10 @@ static bool rewrap_digest(const struct tt_seal_ring *ring, struct tt_str row,
         !rewrap(ring, TT_STR(TT_MANIFEST_DIGEST_NAME), tt_str(bytes, sizeof bytes), &sealed)) {
         return false;
     }
-    tt_buf_init(ret_text, row.len + 1);
-    tt_buf_str(ret_text, row);
-    size_t size = tt_hex_encode(sealed.ptr, sealed.len, hex);
-    memcpy(ret_text->ptr + start.len, hex, size);
-    return true;
+    tt_buf_init(ret_text, TT_VALUE_SIZE_MAX);
+    tt_manifest_replace_digest(item, tt_str(hex, tt_hex_encode(sealed.ptr, sealed.len, hex)),
+                               ret_text);
+    return tt_buf_ok(ret_text);
 }
 
 /* Returns whether the row needs an old key. If so, `ret_bytes` is its value with the active key. */
@@ -89,7 +88,7 @@ static bool rewrap_item(const struct tt_seal_ring *ring, const struct tt_item *i
         return rewrap(ring, item->key, item->value.bytes, ret_bytes);
     }
     if (tt_str_starts(item->key, TT_STR("t/" TT_STACK_TABLE "/"))) {
-        return rewrap_digest(ring, item->value.bytes, ret_bytes);
+        return rewrap_digest(ring, item, ret_bytes);
     }
     return tt_str_starts(item->key, TT_STR(EFFECTS_PREFIX)) &&
            rewrap_embedded(ring, item, ret_bytes);

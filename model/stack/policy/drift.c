@@ -33,6 +33,17 @@ struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
                : TT_STR("");
 }
 
+void tt_manifest_replace_digest(const struct tt_item *item, struct tt_str hex, struct tt_buf *text)
+{
+    struct tt_str members =
+        tt_str_skip(item->value.bytes, strlen(TT_MANIFEST_DIGEST_START "\",") + hex.len);
+    tt_buf_printf(text, TT_MANIFEST_DIGEST_START "%.*s\",", TT_STR_ARG(hex));
+    if (!tt_str_starts(members, TT_STR("\"revision\":"))) {
+        tt_buf_printf(text, "\"revision\":%llu,", (unsigned long long)item->mod_revision);
+    }
+    tt_buf_str(text, members);
+}
+
 static bool has_digest(struct tt_str manifest, struct tt_str expected)
 {
     char digest[TT_MANIFEST_DIGEST_SIZE];

@@ -21,6 +21,9 @@ void tt_manifest_digest(struct tt_str manifest, char ret_digest[TT_MANIFEST_DIGE
 /* Returns the digest that `entry` records, or "". */
 struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
                                    const struct tt_inventory_entry *entry);
+/* Appends the inventory row `item` to `text`, with `hex` in place of its digest of the same size.
+ * Keeps the entry's revision, which orders deletions and tells a rollback what was updated. */
+void tt_manifest_replace_digest(const struct tt_item *item, struct tt_str hex, struct tt_buf *text);
 /* Sets change->is_drift and change->is_reapplied for an existing object. */
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err) TT_MUST_USE;
