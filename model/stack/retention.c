@@ -124,7 +124,8 @@ bool tt_retention_protects(yyjson_val *stack, bool only_deleted)
  * retains its protected resources. The stored Stack may not have that setting yet. */
 static bool relies_on_retain(const struct tt_stack_resource *resource)
 {
-    return resource->kind != NULL && tt_kind_is_stack(resource->kind) && tt_retention_protects(resource->object, false) &&
+    return resource->kind != NULL && tt_kind_is_stack(resource->kind) &&
+           tt_retention_protects(resource->object, false) &&
            !tt_retention_protects(resource->object, true);
 }
 

@@ -251,19 +251,21 @@ class Safeguards(DeputyTest):
             self.wait_keeping(before, "web", f"'lastReadyGeneration': {generation}")
 
     def test_invalid_spec_still_retains(self):
-        web, reels = f"{self.stacks}/web", self.path("example.com", "reels")
+        names, reels = ("deleted", "edited"), self.path("example.com", "reels")
         self.call("POST", CRDS, definition("Reel"))
         wait_for("the kind", lambda: self.exists(reels))
-        self.call("POST", self.stacks, stack("web", config_map("db")))
-        self.wait_reason(web, "Synced")
-        self.call("PATCH", web, {"spec": {"suspend": True, "resources": [
-            {**item, "deletionPolicy": "Retain"}
-            for item in (config_map("db"), custom("Reel", "reel", 1))]}})  # fmt: skip
+        for name in names:
+            self.call("POST", self.stacks, stack(name, config_map(name)))
+            self.wait_reason(f"{self.stacks}/{name}", "Synced")
+            self.call("PATCH", f"{self.stacks}/{name}", {"spec": {"suspend": True, "resources": [
+                {**item, "deletionPolicy": "Retain"}
+                for item in (config_map(name), custom("Reel", "reel", 1))]}})  # fmt: skip
         self.call("DELETE", f"{CRDS}/reels.example.com")
         wait_for("the removal of the kind", lambda: not self.exists(reels))
-        self.call("DELETE", web)
-        wait_for("the deletion", lambda: not self.exists(web))
-        self.assertTrue(self.exists(f"{self.maps}/db"))
+        self.call("DELETE", f"{self.stacks}/deleted")
+        self.call("PATCH", f"{self.stacks}/edited", {"spec": {"suspend": False, "resources": []}})
+        wait_for("the pruning", lambda: 'dev/stack":' not in self.send("GET", self.maps).text)
+        self.assertEqual([self.exists(f"{self.maps}/{name}") for name in names], [True, True])
 
 
 if __name__ == "__main__":

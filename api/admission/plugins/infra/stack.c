@@ -759,9 +759,8 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
     if (r || !old || (r = check_deputy_removals(&write, old, err)) != TT_OK) {
         return r;
     }
-    return !is_known || is_unchanged(admission, object, old)
-               ? tt_retention_keep(old, object, err)
-               : record_removals(&now, &before, object, old, err);
+    return is_unchanged(admission, object, old) ? tt_retention_keep(old, object, err)
+                                                : record_removals(&now, &before, object, old, err);
 }
 
 /* Orphan deletion of a stack also retains its objects. */
