@@ -59,6 +59,21 @@ class Order(DeputyTest):
         self.call("DELETE", f"{self.bounds}/stop")
         wait_for("the Jobs", lambda: self.jobs() == {"suspended", "indirect", "inner"})
 
+    def test_wakeable_dependency_defers_no_job(self):
+        db = stateful_set("db", 1)
+        self.call("POST", f"{self.core}/services",
+                  named("db", spec={"selector": {"app": "db"}, "ports": [{"port": 80}]}))
+        days = "Mon Tue Wed Thu Fri Sat Sun".split()
+        self.call("POST", self.bounds, stop("StatefulSet", "db", source="Idle")["object"])
+        self.create(db)
+        self.wait_phase("Stopped")
+        self.call("POST", self.path("cost.tutti.dev", "schedules"), named("day", spec={
+            "start": "OnRequest", "timeZone": "UTC", "targets": [{"selector": {}, "kinds": ["StatefulSet"]}],
+            "windows": [{"days": days, "start": "00:00", "end": "24:00"}]}))  # fmt: skip
+        self.edit(db, job("client", "db"))
+        wait_for("the Job", self.jobs)
+        self.wait_phase("Stopped")
+
     def test_declared_stop_defers_no_job(self):
         resources = stateful_set("db", 0), stop("StatefulSet", "db")
         self.create(*resources)

@@ -222,6 +222,31 @@ static void objects_from_before_leadership_are_reconciled(void **state)
     assert_true(wait_for_copy(f, "early", "x"));
 }
 
+static int copy_ticks(struct tt_controller *self, struct tt_pass *pass, const struct tt_view *view,
+                      struct tt_err *err)
+{
+    return tt_str_eq_c(view->ref.name, "tick") ? reconcile(self, pass, view, err) : 0;
+}
+
+static void controller_waits_for_custom_kinds(void **state)
+{
+    struct fixture *f = *state;
+    f->controller.needs_all_kinds = true;
+    f->busy = (struct tt_controller){
+        .name = "other", .resource = {.plural = "configmaps"}, .reconcile_object = copy_ticks};
+    f->first = OTHERS - 1;
+    tt_store_mark(f->store, TT_MARK_DEFINITIONS, TT_STR("o/core/configmaps/default/a"));
+    put(f, "a", "x");
+    start(f);
+    for (char want[] = "0"; want[0] < '4'; want[0]++) {
+        put(f, "tick", want);
+        assert_true(wait_for_copy(f, "tick", want));
+    }
+    assert_false(has(f, "a", "x"));
+    tt_registry_define(f->registry, NULL, 0, UINT32_MAX);
+    assert_true(wait_for_copy(f, "a", "x"));
+}
+
 /* Stores a Quarantine as a version without scopes leaves it. */
 static void put_quarantine(struct fixture *f, const char *name, const char *spec)
 {
@@ -755,6 +780,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(change_after_unrelated_traffic_is_observed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(listed_and_new_effects_are_observed, setup, teardown),
+        cmocka_unit_test_setup_teardown(controller_waits_for_custom_kinds, setup, teardown),
         cmocka_unit_test_setup_teardown(work_resumes_in_a_new_term, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failed_commit_is_tried_again, setup, teardown),
         cmocka_unit_test_setup_teardown(busy_controller_does_not_starve_others, setup, teardown),
