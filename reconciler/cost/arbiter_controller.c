@@ -6,7 +6,6 @@
 #include "model/object/ready.h"
 #include "model/object/selector.h"
 #include "model/stack/inventory.h"
-#include "model/stack/inventory.h"
 #include "reconciler/cost/arbiter.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/engine/condition.h"

@@ -156,7 +156,8 @@ class Drift(DeputyTest):
     def test_renamed_resource_keeps_its_drift(self):
         def resources(*names):
             items = ("ConfigMap", "applied"), ("Secret", "applied"), ("ConfigMap", "patched")
-            return [{"name": key, "object": named(name, apiVersion="v1", kind=kind, data={"a": "AAAA"})}
+            return [{"name": key,
+                     "object": named(name, apiVersion="v1", kind=kind, data={"a": "AAAA"})}
                     for key, (kind, name) in zip(names, items)]  # fmt: skip
 
         paths = f"{self.maps}/applied", f"{self.core}/secrets/applied", f"{self.maps}/patched"

@@ -38,8 +38,11 @@ class Order(DeputyTest):
         wait_for("the pass",
                  lambda: self.status(self.web).get("observedGeneration") == edited["generation"])
 
+    def names(self, path):
+        return {item["metadata"]["name"] for item in self.call("GET", path)["items"]}
+
     def jobs(self):
-        return {i["metadata"]["name"] for i in self.call("GET", self.path("batch", "jobs"))["items"]}
+        return self.names(self.path("batch", "jobs"))
 
     def wait_phase(self, phase):
         wait_for(phase, lambda: f'"phase":"{phase}"' in self.send("GET", self.db).text)
@@ -68,7 +71,8 @@ class Order(DeputyTest):
         self.create(db)
         self.wait_phase("Stopped")
         self.call("POST", self.path("cost.tutti.dev", "schedules"), named("day", spec={
-            "start": "OnRequest", "timeZone": "UTC", "targets": [{"selector": {}, "kinds": ["StatefulSet"]}],
+            "start": "OnRequest", "timeZone": "UTC",
+            "targets": [{"selector": {}, "kinds": ["StatefulSet"]}],
             "windows": [{"days": days, "start": "00:00", "end": "24:00"}]}))  # fmt: skip
         self.edit(db, job("client", "db"))
         wait_for("the Job", self.jobs)
@@ -90,7 +94,7 @@ class Order(DeputyTest):
             return item
 
         def secrets():
-            return {i["metadata"]["name"] for i in self.call("GET", f"{self.core}/secrets")["items"]}
+            return self.names(f"{self.core}/secrets")
 
         records = self.path("dns.tutti.dev", "dnsrecordsets")
         a, b, c, unused = (resource(name, "v1", "Secret") for name in "abcd")
@@ -105,7 +109,8 @@ class Order(DeputyTest):
         wait_for("the Secrets", lambda: not secrets())
 
     def test_expired_bound_is_not_recreated(self):
-        db, expired = stateful_set("db", 0), stop("StatefulSet", "db", expires="2020-01-01T00:00:00Z")
+        db = stateful_set("db", 0)
+        expired = stop("StatefulSet", "db", expires="2020-01-01T00:00:00Z")
         self.create(db, stop("StatefulSet", "db"))
         self.wait_phase("Stopped")
         uid = self.call("GET", f"{self.bounds}/stop")["metadata"]["uid"]
@@ -113,7 +118,7 @@ class Order(DeputyTest):
         self.wait_phase("Running")
         self.assertEqual(self.call("GET", f"{self.bounds}/stop")["metadata"]["uid"], uid)
         self.edit(db)
-        wait_for("the deletion of the released bound", lambda: not self.exists(f"{self.bounds}/stop"))
+        wait_for("the deletion of the released bound", lambda: not self.names(self.bounds))
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ enum stack_step {
     STACK_DRIFTED, /* drift is only reported, or its repair is backing off */
     STACK_FAILED,
     STACK_DELETING,
-    STACK_UNAPPROVED, /* its replacement, or one in a nested Stack, waits for an Approval */
+    STACK_UNAPPROVED,     /* its replacement, or one in a nested Stack, waits for an Approval */
     STACK_AWAITING_START, /* it, or a resource of a nested Stack, has a stopped dependency */
 };
 struct stack_state {

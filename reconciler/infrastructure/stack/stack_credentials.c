@@ -46,7 +46,7 @@ static char *format_key(struct tt_str plural, struct tt_str ns, struct tt_str na
     return tt_xasprintf("%.*s/%.*s/%.*s", TT_STR_ARG(plural), TT_STR_ARG(ns), TT_STR_ARG(name));
 }
 
-/* Adds the current entry to `map` for the object. Returns false if it is present or does not fit. */
+/* Maps the object to the current entry. Returns false if it is present or does not fit. */
 static bool insert(struct search *search, struct tt_map *map, const struct tt_object_ref *ref)
 {
     TT_AUTO_FREE char *key = format_key(ref->resource, ref->ns, ref->name);

@@ -49,9 +49,9 @@ void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_chan
 {
     char hex[HEX_SIZE_MAX];
     bool is_same = old->item != NULL && tt_is_same_object(&old->ref, &change->resource->ref);
-    bool is_applied = (flags & (TT_INVENTORY_CREATED | TT_INVENTORY_APPLIED)) ||
-                      (change->is_drift && change->stored != NULL &&
-                       (!is_same || has_room(stack, old)));
+    bool is_applied =
+        (flags & (TT_INVENTORY_CREATED | TT_INVENTORY_APPLIED)) ||
+        (change->is_drift && change->stored != NULL && (!is_same || has_room(stack, old)));
     struct tt_str applied = is_applied ? encode_digest(stack, change, old, hex)
                             : is_same  ? old->applied
                                        : TT_STR("");

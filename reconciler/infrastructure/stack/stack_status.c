@@ -11,11 +11,16 @@
 enum { LISTED_MAX = 256, MESSAGE_SIZE_MIN = 512, MESSAGES_SIZE = 128 << 10 };
 
 const char *const stack_step_names[] = {
-    [STACK_WAITING] = "Waiting",         [STACK_CREATING] = "Creating",
-    [STACK_UPDATING] = "Updating",       [STACK_REPLACING] = "Replacing",
-    [STACK_PROGRESSING] = "Progressing", [STACK_READY] = "Ready",
-    [STACK_DRIFTED] = "Drifted",         [STACK_FAILED] = "Failed",
-    [STACK_DELETING] = "Deleting",       [STACK_UNAPPROVED] = STACK_AWAITING_APPROVAL,
+    [STACK_WAITING] = "Waiting",
+    [STACK_CREATING] = "Creating",
+    [STACK_UPDATING] = "Updating",
+    [STACK_REPLACING] = "Replacing",
+    [STACK_PROGRESSING] = "Progressing",
+    [STACK_READY] = "Ready",
+    [STACK_DRIFTED] = "Drifted",
+    [STACK_FAILED] = "Failed",
+    [STACK_DELETING] = "Deleting",
+    [STACK_UNAPPROVED] = STACK_AWAITING_APPROVAL,
     [STACK_AWAITING_START] = "AwaitingStart",
 };
 
@@ -211,9 +216,9 @@ static struct tt_condition summary(const struct stack_pass *stack)
         return rollback_summary(stack);
     }
     const struct stack_state *first = NULL;
-    static const enum stack_step by_severity[] = {STACK_FAILED,   STACK_UNAPPROVED,  STACK_DELETING,
-                                                  STACK_DRIFTED,  STACK_REPLACING,   STACK_CREATING,
-                                                  STACK_UPDATING, STACK_PROGRESSING, STACK_AWAITING_START, STACK_WAITING};
+    static const enum stack_step by_severity[] = {
+        STACK_FAILED,   STACK_UNAPPROVED, STACK_DELETING,    STACK_DRIFTED,        STACK_REPLACING,
+        STACK_CREATING, STACK_UPDATING,   STACK_PROGRESSING, STACK_AWAITING_START, STACK_WAITING};
     for (size_t w = 0; first == NULL && w < sizeof by_severity / sizeof by_severity[0]; w++) {
         for (size_t i = 0; first == NULL && i < stack->state_count; i++) {
             first = stack->states[i].step == by_severity[w] ? &stack->states[i] : NULL;
