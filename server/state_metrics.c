@@ -138,7 +138,7 @@ static enum state credential_state(yyjson_val *ready)
         return STATE_NOT_REVOKED;
     }
     if (tt_str_eq_c(reason, "CheckFailed") || tt_str_eq_c(reason, "IssueFailed") ||
-        tt_str_eq_c(reason, "RenewalFailed")) {
+        tt_str_eq_c(reason, "RenewalFailed") || tt_str_eq_c(reason, "CAChangeHeld")) {
         return STATE_SOURCE_FAILED;
     }
     return ready_is_true(ready) ? STATE_READY : STATE_NOT_READY;

@@ -13,17 +13,20 @@
 #include "model/object/ready.h"
 #include "model/object/strategy.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/secrets/ca_rotation.h"
 #include "reconciler/secrets/consumers.h"
 #include "reconciler/secrets/credentials.h"
 
 #define ROTATE TT_SECRETS_GROUP "/rotate" /* a new value requests a rotation */
 enum { POLL_MS = 500, BLOCKED_POLL_MS = 5000, RETAINED_POLL_MS = 30000, WATCH_DELAY_MS = 100 };
+enum { SLOW_MS = 60000 };            /* a longer rotation is polled less often */
 enum { OVERLAP_MS = 5 * 60 * 1000 }; /* see overlap_left_ms */
 
 struct claim_pass {
     struct tt_controller *controller; /* borrowed */
     struct tt_pass *pass;             /* borrowed */
-    struct tt_view view, secret;
+    struct tt_view view, source, secret;
     struct tt_object object;    /* mutable copy */
     struct tt_view newest;      /* the newest lease; item NULL: none */
     struct tt_view current;     /* the lease in status.leaseName; item NULL: none */
@@ -34,6 +37,7 @@ struct claim_pass {
     bool has_live_pods, has_running_pods; /* that use the Secret; set by note_pod */
     bool outlives_consumer;               /* spec.consumerRef has ended, but pods use the Secret */
     bool is_delivered;                    /* a Placement delivers the Secret to a site */
+    bool is_derived;                      /* a Stack references the Secret */
     bool is_revoking;                     /* a previous lease is being deleted */
     bool is_postdated; /* the newest lease was issued while the clock was ahead */
 };
@@ -145,16 +149,17 @@ static uint64_t rotate_ms(const struct tt_view *lease)
 }
 
 /* Returns how much longer a previous lease stays valid for indirect consumers, such as those of a
- * Secret that a Stack derives from the claim's. Only a scheduled rotation waits for them. */
+ * Secret that a Stack derives from the claim's. A scheduled rotation always waits. */
 static uint64_t overlap_left_ms(const struct claim_pass *rec, const struct tt_view *lease)
 {
-    if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease) ||
-        !tt_str_eq(rotation_of(lease), rotation_of(&rec->current))) {
+    if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease)) {
         return 0;
     }
     uint64_t now_ms = rec->pass->now_ms;
     uint64_t end_ms = credential_time_ms(&rec->current, "status.issueTime") + OVERLAP_MS;
-    return now_ms >= rotate_ms(lease) && now_ms < end_ms ? end_ms - now_ms : 0;
+    bool is_scheduled =
+        now_ms >= rotate_ms(lease) && tt_str_eq(rotation_of(lease), rotation_of(&rec->current));
+    return (is_scheduled || rec->is_derived) && now_ms < end_ms ? end_ms - now_ms : 0;
 }
 
 static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_err *err)
@@ -172,7 +177,10 @@ static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_
     }
     uint64_t left_ms = overlap_left_ms(rec, lease);
     if (left_ms > 0) {
-        rec->awaited = "previous credentials stay valid for 5 minutes after a scheduled rotation";
+        rec->awaited =
+            rec->is_derived
+                ? "previous credentials stay valid for 5 minutes, because a Stack uses the Secret"
+                : "previous credentials stay valid for 5 minutes after a scheduled rotation";
         tt_pass_requeue_after(rec->pass, left_ms);
         return TT_OK;
     }
@@ -196,13 +204,28 @@ static int find_delivery(void *ctx, const struct tt_view *site, struct tt_err *e
     return rec->is_delivered ? TT_EBUSY : r;
 }
 
-/* Deletes the leases other than rec->current, except those that a site may still use. */
+static int note_stack(void *ctx, const struct tt_view *stack, struct tt_err *err)
+{
+    struct claim_pass *rec = ctx;
+    (void)err; /* cannot fail */
+    rec->is_derived |=
+        stack->root == NULL ||
+        consumer_references_secret(yyjson_obj_get(stack->root, "spec"), secret_name(rec));
+    return TT_OK;
+}
+
+/* Deletes the leases other than rec->current, except those that a site or Stack may still use. */
 static int revoke_other_leases(struct claim_pass *rec, struct tt_err *err)
 {
     const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
                                         TT_STR("")};
+    const struct tt_object_ref stacks = {TT_STR("infra.tutti.dev"), TT_STR("stacks"),
+                                         rec->view.ref.ns, TT_STR("")};
     bool has_others = rec->lease_count > (rec->current.item != NULL ? 1u : 0u);
     int r = has_others ? tt_pass_each(rec->pass, &sites, find_delivery, rec, err) : TT_OK;
+    if (r == TT_OK && has_others) {
+        r = tt_pass_each(rec->pass, &stacks, note_stack, rec, err);
+    }
     return r == TT_OK || rec->is_delivered ? each_lease(rec, delete_other_lease, err) : r;
 }
 
@@ -227,7 +250,8 @@ static bool needs_lease(const struct claim_pass *rec)
     return lease->item == NULL || !tt_view_has_same(lease, &rec->view, "spec.sourceName") ||
            !tt_view_has_same(lease, &rec->view, "spec.dnsNames") ||
            (rotation.len > 0 && !tt_str_eq(rotation, rotation_of(lease))) || rec->is_postdated ||
-           (is_issued(lease) && rec->pass->now_ms >= rotate_ms(lease));
+           (is_issued(lease) &&
+            (rec->pass->now_ms >= rotate_ms(lease) || ca_rotation_is_due(&rec->source, lease)));
 }
 
 static int create_lease(struct claim_pass *rec, struct tt_err *err)
@@ -266,10 +290,14 @@ static int create_lease(struct claim_pass *rec, struct tt_err *err)
 
 /* ---- the Secret ---- */
 
+static bool is_terminal(struct tt_str phase)
+{
+    return tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
+}
+
 static bool is_live_consumer(const struct claim_pass *rec, const struct tt_view *pod)
 {
-    struct tt_str phase = tt_view_str(pod, "status.phase");
-    return !tt_str_eq_c(phase, "Succeeded") && !tt_str_eq_c(phase, "Failed") &&
+    return !is_terminal(tt_view_str(pod, "status.phase")) &&
            consumer_uses_secret(yyjson_obj_get(pod->root, "spec"), secret_name(rec));
 }
 
@@ -430,7 +458,9 @@ static int complete_rotation(struct claim_pass *rec, struct tt_err *err)
         return r;
     }
     if (rec->awaited != NULL) {
-        tt_pass_requeue_after(rec->pass, POLL_MS);
+        bool is_slow =
+            rec->pass->now_ms > credential_time_ms(&rec->current, "status.issueTime") + SLOW_MS;
+        tt_pass_requeue_after(rec->pass, is_slow ? BLOCKED_POLL_MS : POLL_MS);
     } else {
         (void)tt_json_remove_path(object->root, "status.restarting"); /* may be absent */
         if ((r = revoke_other_leases(rec, err)) != TT_OK) {
@@ -466,10 +496,7 @@ static int find_consumer_end(struct claim_pass *rec, bool *ret_has_ended, struct
     if (*ret_has_ended && tt_view_str(&rec->view, "status.leaseName").len > 0) {
         r = each_pod(rec, note_pod, err);
         rec->outlives_consumer = rec->has_live_pods;
-    }
-    if (rec->outlives_consumer) {
-        *ret_has_ended = false;
-        tt_pass_requeue_after(rec->pass, POLL_MS);
+        *ret_has_ended = !rec->has_live_pods;
     }
     return r;
 }
@@ -558,18 +585,17 @@ static int reconcile_claim(struct tt_controller *self, struct tt_pass *pass,
                            const struct tt_view *view, struct tt_err *err)
 {
     struct claim_pass rec = {.controller = self, .pass = pass, .view = *view};
-    struct tt_view source;
     struct tt_str message;
     bool has_ended;
     int r;
     if ((r = tt_pass_edit(pass, view, &rec.object, err)) != TT_OK ||
-        (r = credential_get_source(pass, view, &source, err)) != TT_OK ||
+        (r = credential_get_source(pass, view, &rec.source, err)) != TT_OK ||
         (r = get(&rec, "", "secrets", secret_name(&rec), &rec.secret, err)) != TT_OK ||
         (r = each_lease(&rec, note_lease, err)) != TT_OK ||
         (r = find_consumer_end(&rec, &has_ended, err)) != TT_OK) {
         return r;
     }
-    const char *refusal = credential_check_request(pass, &source, view, &message);
+    const char *refusal = credential_check_request(pass, &rec.source, view, &message);
     if (has_ended && (refusal == NULL || rec.newest.item != NULL)) {
         return release(&rec, err);
     }
@@ -594,6 +620,17 @@ static bool is_created_or_deleted(const struct tt_change *change, const struct t
     return change->item == NULL || change->prev == NULL;
 }
 
+/* Reports whether a pod that may use a Secret has ended or was deleted. */
+static bool has_pod_ended(const struct tt_change *change, const struct tt_object_ref *ref,
+                          struct tt_observer *observer)
+{
+    (void)ref; /* the change is sufficient */
+    return (change->item == NULL ||
+            is_terminal(
+                tt_observe_text(observer, change->item, TT_STR("status"), TT_STR("phase")))) &&
+           tt_observe_contains(observer, change->prev, "\"secret");
+}
+
 #define CONSUMERS(group, plural, filter)                                                           \
     {                                                                                              \
         (group), (plural), TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = WATCH_DELAY_MS,                \
@@ -611,7 +648,9 @@ static const struct tt_controller declaration = {
                 CONSUMERS("apps", "deployments", is_created_or_deleted),
                 CONSUMERS("apps", "statefulsets", is_created_or_deleted),
                 CONSUMERS("apps", "daemonsets", is_created_or_deleted),
-                CONSUMERS("batch", "jobs", NULL)},
+                CONSUMERS("batch", "jobs", NULL),
+                {NULL, "pods", TT_ENQUEUE_ALL_IN_NAMESPACE, .delay_ms = POLL_MS,
+                 .predicate = has_pod_ended}},
     .reconcile_object = reconcile_claim,
 };
 

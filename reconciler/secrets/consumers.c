@@ -2,6 +2,9 @@
  * count, because running containers do not use them. */
 #include "reconciler/secrets/consumers.h"
 
+#include "model/stack/graph.h"
+#include "model/stack/reference.h"
+
 struct walk {
     int (*each)(void *ctx, const struct consumer_reference *reference);
     void *ctx;
@@ -69,6 +72,23 @@ static int is_secret(void *ctx, const struct consumer_reference *reference)
 bool consumer_uses_secret(yyjson_val *spec, struct tt_str name)
 {
     return consumer_each_reference(spec, is_secret, &name) != 0;
+}
+
+static int is_secret_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
+{
+    const struct tt_str *name = ctx;
+    struct tt_reference reference;
+    (void)path; /* every field counts */
+    return tt_reference_parse(text, &reference) && reference.kind == TT_REFERENCE_OBJECT &&
+           tt_str_eq(reference.name, *name) &&
+           (tt_str_eq_nocase(reference.type, TT_STR("secret")) ||
+            tt_str_eq_nocase(reference.type, TT_STR("secrets")));
+}
+
+bool consumer_references_secret(yyjson_val *value, struct tt_str name)
+{
+    const struct tt_reference_visit visit = {is_secret_reference, &name};
+    return tt_references_each(NULL, value, NULL, &visit) != 0;
 }
 
 int consumer_search(struct tt_pass *pass, struct tt_str ns, struct tt_pass_search search,

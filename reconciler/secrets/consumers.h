@@ -21,6 +21,8 @@ int consumer_each_reference(yyjson_val *spec,
                             int (*each)(void *ctx, const struct consumer_reference *reference),
                             void *ctx);
 bool consumer_uses_secret(yyjson_val *spec, struct tt_str name);
+/* Reports whether a string in `value`, a part of a Stack, has a reference ${secret/NAME:FIELD}. */
+bool consumer_references_secret(yyjson_val *value, struct tt_str name);
 /* Calls search.each for the Deployments, StatefulSets and DaemonSets of the namespace `ns` whose
  * stored text contains search.needle (see tt_pass_search). Ignores search.prefix. Stops at the
  * first non-zero result and returns it. */

@@ -84,6 +84,14 @@ const char *credential_check_request(struct tt_pass *pass, const struct tt_view 
     return reason;
 }
 
+struct tt_str credential_address(struct tt_pass *pass, yyjson_val *spec)
+{
+    struct tt_str host = tt_json_get_str(spec, "postgres.host");
+    int port = (int)tt_json_get_i64(spec, "postgres.port", 0);
+    return tt_str_c(host.len > 0 ? tt_arena_printf(pass->arena, "%.*s:%d", TT_STR_ARG(host), port)
+                                 : "");
+}
+
 int credential_begin(struct tt_pass *pass, const struct credential_call *call, struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(call->source->root, "spec");

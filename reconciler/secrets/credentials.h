@@ -39,6 +39,8 @@ int credential_get_source(struct tt_pass *pass, const struct tt_view *request,
  * a condition, such as "NotGranted", and sets *ret_message. */
 const char *credential_check_request(struct tt_pass *pass, const struct tt_view *source,
                                      const struct tt_view *request, struct tt_str *ret_message);
+/* Returns HOST:PORT of the database in a source's `spec`, or "" for another type of source. */
+struct tt_str credential_address(struct tt_pass *pass, yyjson_val *spec);
 /* An operation on the CredentialSource `source` for the object `about`. Each `action` and its
  * `input`, which belongs to `doc`, is described in reconciler/provider/provider.h. */
 struct credential_call {

@@ -70,11 +70,23 @@ static int64_t max_ttl_s(const struct lease_pass *rec)
         tt_view_str(&rec->source, rec->is_database ? "spec.maxTtl" : "spec.ttl"));
 }
 
+/* Returns the address at which the user was created, if the source now has another one and the
+ * password has not expired. A revocation then fails unless it finds the user (ADR 0731). */
+static struct tt_str previous_address(const struct lease_pass *rec)
+{
+    struct tt_str address = tt_view_str(&rec->view, "status.address");
+    struct tt_str current = credential_address(rec->pass, yyjson_obj_get(rec->source.root, "spec"));
+    bool is_valid = rec->pass->now_ms < credential_time_ms(&rec->view, "status.expireTime");
+    return is_valid && !tt_str_eq(address, current) ? address : TT_STR("");
+}
+
 /* Begins `action`, or reports its last failure until the backoff has passed. */
 static int run(struct lease_pass *rec, const char *action, const char *failure, struct tt_err *err)
 {
     uint64_t retry_ms = credential_retry_ms(rec->pass, &rec->row, &rec->source);
-    if (retry_ms > 0 && last_was(rec, action)) {
+    struct tt_str ca = tt_view_str(&rec->source, "status.ca.fingerprint");
+    if (retry_ms > 0 && last_was(rec, action) &&
+        tt_str_eq(ca, tt_json_get_str(rec->row.request, "input.acceptedCa"))) {
         tt_pass_requeue_after(rec->pass, retry_ms);
         return report(rec, failure, rec->row.message, err);
     }
@@ -87,13 +99,14 @@ static int run(struct lease_pass *rec, const char *action, const char *failure, 
         &rec->view, &rec->source, action, rec->object.doc,
         TT_JSON_BUILD(rec->object.doc,
                       "{namespace: %, name: %, generation: %, username: %, ttlSeconds: %,"
-                      " maxExpireMs: %?, dnsNames: %?}",
+                      " maxExpireMs: %?, dnsNames: %?, previousAddress: %?, acceptedCa: %?}",
                       TT_IN(rec->view.ref.ns), TT_IN(rec->view.ref.name),
                       TT_IN(tt_view_i64(&rec->view, "metadata.generation", 0)),
                       TT_IN(username_of(rec)),
                       TT_IN(ttl_s < max_ttl_s(rec) ? ttl_s : max_ttl_s(rec)),
                       TT_IN((int64_t)credential_time_ms(&rec->view, "status.maxExpireTime")),
-                      TT_IN(tt_json_get(rec->view.root, "spec.dnsNames")))};
+                      TT_IN(tt_json_get(rec->view.root, "spec.dnsNames")),
+                      TT_IN(previous_address(rec)), TT_IN(ca))};
     int r = credential_begin(rec->pass, &call, err);
     if (r == TT_OK) {
         r = tt_pass_rely(rec->pass, &rec->source, err);
@@ -102,6 +115,21 @@ static int run(struct lease_pass *rec, const char *action, const char *failure, 
 }
 
 /* ---- results ---- */
+
+/* Records which system issued the credential. */
+static bool record_issuer(struct lease_pass *rec)
+{
+    struct tt_object *object = &rec->object;
+    yyjson_val *spec = yyjson_obj_get(rec->row.request, "source");
+    yyjson_val *ca = yyjson_obj_get(rec->row.result, "ca");
+    if (ca != NULL) {
+        return tt_json_set(object->doc, object->root, "status.ca",
+                           yyjson_val_mut_copy(object->doc, ca));
+    }
+    return !rec->is_database || tt_view_str(&rec->view, "status.address").len > 0 ||
+           tt_json_set_str(object->doc, object->root, "status.address",
+                           credential_address(rec->pass, spec));
+}
 
 /* Records the lifetime that the finished effect gave to the credential. */
 static int record_lifetime(struct lease_pass *rec, struct tt_err *err)
@@ -122,7 +150,7 @@ static int record_lifetime(struct lease_pass *rec, struct tt_err *err)
         ok = credential_set_time(object, "status.issueTime", start_ms) &&
              credential_set_time(object, "status.maxExpireTime", tt_u64_max(max_ms, expire_ms));
     }
-    if (!ok) {
+    if (!ok || !record_issuer(rec)) {
         return TT_TOO_LARGE(err, "the lease status");
     }
     int r = tt_effect_remove(rec->pass, &rec->view, CREDENTIAL_EFFECT, err);
@@ -290,6 +318,11 @@ static int finalize(struct lease_pass *rec, struct tt_err *err)
     if (has_user && rec->source.item == NULL) { /* an administrator removed its finalizer */
         tt_pass_event(rec->pass, &rec->view, TT_EVENT_WARNING, "NotRevoked",
                       "the source no longer exists, so %.*s was not revoked",
+                      TT_STR_ARG(username_of(rec)));
+    } else if (rec->is_issued && yyjson_is_true(yyjson_obj_get(rec->row.result, "gone"))) {
+        tt_pass_event(rec->pass, &rec->view, TT_EVENT_WARNING, "UserNotFound",
+                      "%.*s does not exist at the source's address; if the database server was "
+                      "replaced, end the user's sessions and drop it on the previous server",
                       TT_STR_ARG(username_of(rec)));
     }
     int r = tt_pass_remove_finalizer(rec->pass, &rec->view, &rec->object, TT_LEASE_FINALIZER, err);

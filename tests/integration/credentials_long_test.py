@@ -2,9 +2,11 @@
 """The slow tests of dynamic secrets: expiry, Stacks, and leaders that are killed at each step."""
 import concurrent.futures
 import datetime
+import subprocess
 import sys
 
 from cluster import HANG_S, SKIP, Cluster, Settings, run_tests, wait_for
+from credentials_ca_test import CaBase
 from credentials_test import Base, condition
 from postgres import Postgres, Proxy, skip_reason
 
@@ -81,6 +83,92 @@ class Lifetimes(Base):
         self.assertFalse(self.db.accepts(old))
         self.assertEqual(self.get("deployments", "web")["metadata"]["generation"], 3)
         self.cluster.ctl("drift", "-n", self.ns)
+
+
+class Databases(Base):
+    """Changes the database's administrator, privileges and address."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(1))
+
+    def setUp(self):
+        super().setUp()
+        self.db = self.enterContext(Postgres())
+        self.database(self.db.port)
+
+    def lease(self, name, **spec):
+        self.request("credentialleases", name, **spec)
+        self.wait_reason("credentialleases", name, "Issued")
+        return self.secret(name)
+
+    def starting_session(self, secret):
+        login = f"{self.db.login(secret)} options='-c post_auth_delay=600'"
+        session = self.enterContext(subprocess.Popen(self.db.command(login, "SELECT 1")))
+        self.addCleanup(session.kill)
+        wait_for("the session", lambda: self.db.sql(
+            "SELECT pid FROM pg_locks WHERE classid = 'pg_database'::regclass "
+            "EXCEPT SELECT pid FROM pg_stat_activity WHERE usesysid > 0"))
+        return session
+
+    def test_replaced_administrator_revokes_existing_users(self):
+        grants = ["GRANT issuer TO {admin}", ""]
+        if int(self.db.sql("SHOW server_version_num")[0]) >= 160000:
+            grants[1:] = [f"GRANT {{user}} TO {{admin}} WITH ADMIN TRUE, {option} FALSE"
+                          for option in ("SET", "INHERIT")]  # fmt: skip
+        secrets = [self.lease(f"a{i}") for i in range(len(grants))]
+        for i, (grant, secret) in enumerate(zip(grants, secrets)):
+            name = f"a{i}"
+            self.db.sql(f"CREATE ROLE {name} LOGIN CREATEROLE PASSWORD 'x';"
+                        f"GRANT shop TO {name} WITH ADMIN OPTION;"
+                        + grant.format(admin=name, user=secret["username"]))  # fmt: skip
+            self.patch("secrets", "issuer", {"stringData": {"username": name, "password": "x"}})
+            session = self.starting_session(secret)
+            self.delete("credentialleases", name)
+            wait_for("the end of the session", session.poll)
+            wait_for("the revocation", lambda: not self.get("credentialleases", name))
+        self.wait_revoked()
+
+    def test_denied_termination_is_reported(self):
+        session = self.starting_session(self.lease("mine"))
+        privilege, shop = "EXECUTE ON FUNCTION pg_terminate_backend", self.db.superuser("shop")
+        for database in (shop, None):
+            self.db.sql(f"REVOKE {privilege} FROM PUBLIC; GRANT {privilege} TO issuer", database)
+        self.delete("credentialleases", "mine")
+        self.assertIn("permission denied",
+                      self.wait_reason("credentialleases", "mine", "RevocationFailed"))
+        self.db.sql(f"GRANT {privilege} TO shop", shop)
+        wait_for("the end of the session", session.poll)
+        self.wait_revoked()
+
+    def test_users_on_a_previous_server_are_reported(self):
+        other = self.enterContext(Postgres())
+        secret = self.lease("mine")
+        self.lease("short", ttl="5s")
+        self.patch("credentialsources", self.ns, {"spec": {"postgres": {"port": other.port}}})
+        self.delete("credentialleases", "mine")
+        self.assertIn(f"127.0.0.1:{self.db.port}",
+                      self.wait_reason("credentialleases", "mine", "RevocationFailed"))
+        self.wait_event("AddressChanged", self.ns)
+        self.wait_event("UserNotFound", "short")
+        # The same database at another address, as after a failover.
+        port = Proxy(self.db.port).port
+        self.patch("credentialsources", self.ns, {"spec": {"postgres": {"port": port}}})
+        wait_for("the revocation", lambda: not self.items("credentialleases"))
+        self.assertFalse(self.db.accepts(secret))
+
+
+class HeldCa(CaBase):
+    def test_all_claims_rotate_before_the_first_certificate_expires(self):
+        before, _ = self.start("old", ttl="30s")
+        self.patch("credentialsources", self.ns, {"spec": {"ttl": "1h"}})
+        self.cluster.ctl("rotate", "credentialclaim/peer", "-n", self.ns)
+        self.replace("new")
+        self.wait_held()
+        self.wait_metrics("tutti_credential_sources_failing 1")
+        self.wait_bundle("new", "db", "peer")
+        self.execute("openssl x509 -checkend 0", before["tls.crt"])
+        self.wait_event("CAReplaced", self.ns)
 
 
 class KilledLeader(Base):

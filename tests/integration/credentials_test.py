@@ -99,6 +99,10 @@ class Base(unittest.TestCase):
 
         return wait_for(f"{plural}/{name} is {reason}", reached, step_s=0.05)["message"]
 
+    def wait_event(self, reason, name):
+        path = f"/api/v1/events?fieldSelector=reason={reason},involvedObject.name={name}"
+        wait_for(f"the Event {reason}", lambda: self.cluster.call("GET", path)["items"])
+
     def source(self, data, **spec):
         self.create("secrets", "issuer", stringData=data)
         self.create("credentialsources", self.ns, spec={
@@ -348,6 +352,21 @@ class Credentials(Base):
         self.assertIn("scheduled rotation",
                       self.wait_reason("credentialclaims", "db", "WaitingForConsumers", "Rotated"))
         self.delete("credentialclaims", "db")
+
+    def test_requested_rotation_keeps_the_credential_for_a_stack(self):
+        self.database()
+        old, other = self.claim(), self.claim("other")
+        self.create("stacks", "app", spec={"resources": [{"name": "derived", "object": {
+            "apiVersion": "v1", "kind": "Secret",
+            "data": {"uri": "${string(Secret/db:data.uri)}"}}}]})
+        self.assertEqual(self.secret("derived")["uri"], old["uri"])
+        self.rotate(1)
+        self.cluster.ctl("rotate", "credentialclaim/other", "-n", self.ns)
+        self.assertIn("a Stack",
+                      self.wait_reason("credentialclaims", "db", "WaitingForConsumers", "Rotated"))
+        self.assertEqual([self.db.accepts(old), self.db.accepts(other)], [True, False])
+        self.delete("credentialsources", self.ns)
+        self.wait_revoked()
 
     def test_ca_rotation_keeps_certificates_trusted(self):
         work = self.enterContext(tempfile.TemporaryDirectory())

@@ -1,7 +1,8 @@
 """A real PostgreSQL server for tests, and a proxy that can hold back a chosen statement.
 
 The database `shop` belongs to the permanent role `shop`. The role `issuer` may create users and is
-not a superuser, as on a managed database service.
+not a superuser, as on a managed database service. TUTTI_POSTGRES_BIN selects the directory with the
+programs of another PostgreSQL version.
 """
 import contextlib
 import glob
@@ -15,7 +16,8 @@ import threading
 
 from cluster import HANG_S, free_ports, wait_for
 
-BIN = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
+BIN = os.environ.get("TUTTI_POSTGRES_BIN") or max(glob.glob("/usr/lib/postgresql/*/bin"),
+                                                  default="")  # fmt: skip
 ISSUER = {"username": "issuer", "password": "never to 'be' seen"}
 HBA = "local all postgres trust\nhost all all 0.0.0.0/0 scram-sha-256\n"
 

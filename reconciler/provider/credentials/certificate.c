@@ -64,7 +64,7 @@ static int read_ca(struct issuer_job *job, struct signing *signing, struct tt_er
     }
     uint64_t end_ms = job->start_ms + (uint64_t)left_s * 1000;
     job->expire_ms = job->expire_ms < end_ms ? job->expire_ms : end_ms;
-    return TT_OK;
+    return issuer_describe_ca(job, signing->ca_pem, err);
 }
 
 static bool add_extension(const struct signing *signing, int nid, const char *value)
@@ -151,6 +151,8 @@ int issuer_run_pki(struct issuer_job *job, struct tt_err *err)
     int r = read_ca(job, &signing, err);
     if (r == TT_OK && tt_str_eq_c(job->action, "issue credential")) {
         r = sign(job, &signing, err);
+    } else if (r == TT_OK) {
+        r = issuer_set_result(job, NULL, 0, err);
     }
     X509_free(signing.ca);
     X509_free(signing.cert);

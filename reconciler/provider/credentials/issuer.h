@@ -18,6 +18,7 @@ struct issuer_job {
     struct tt_str action;     /* the request's `do` */
     yyjson_val *source, *input;
     uint64_t start_ms, expire_ms; /* the credential's lifetime in Unix time; whole seconds */
+    struct tt_str ca;             /* the result's `ca` as JSON; empty: none */
     struct tt_str result;
     int code;
 };
@@ -36,6 +37,10 @@ struct issuer_entry {
 /* Sets the job's result to its lifetime and the encrypted Secret data `entries`, if any. */
 int issuer_set_result(struct issuer_job *job, const struct issuer_entry *entries, size_t count,
                       struct tt_err *err) TT_MUST_USE;
+
+/* Sets job->ca to the description of the CA bundle `pem`. Returns TT_ECONFLICT if input.acceptedCa
+ * is the fingerprint of another bundle. */
+int issuer_describe_ca(struct issuer_job *job, const char *pem, struct tt_err *err) TT_MUST_USE;
 
 int issuer_run_postgres(struct issuer_job *job, struct tt_err *err) TT_MUST_USE;
 int issuer_run_pki(struct issuer_job *job, struct tt_err *err) TT_MUST_USE;

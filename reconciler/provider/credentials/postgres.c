@@ -86,10 +86,13 @@ static void terminate_starting(struct pq *pq, const struct user *user)
 {
     struct tt_str text,
         pids = tt_str_c(pq_run(
-            pq,
-            "SELECT string_agg(pid::text, ' ') FROM (SELECT pid FROM pg_locks WHERE locktype = "
-            "'virtualxid' EXCEPT SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL) s"));
+            pq, "SELECT string_agg(pid::text, ' ') FROM (SELECT pid FROM pg_locks WHERE locktype = "
+                "'virtualxid' EXCEPT SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL "
+                "OR datid IS NOT NULL) s"));
     uint64_t pid;
+    if (pids.len > 0) { /* no backend has PID 0, so a denial concerns the role or the function */
+        pq_run(pq, "SET LOCAL ROLE %s; SELECT pg_terminate_backend(0)", user->id);
+    }
     while (pq->code == TT_OK && tt_str_cut(&pids, ' ', &text) && tt_str_to_u64(text, &pid)) {
         pq->ignores_denial = true; /* the backend may belong to another user */
         pq_run(pq, "SET LOCAL ROLE %s; SELECT pg_terminate_backend(%d)", user->id, (int)pid);
@@ -116,16 +119,27 @@ static void disown(struct pq *pq, const struct user *user)
     pq_run(pq, "REASSIGN OWNED BY %s TO %s; DROP OWNED BY %s", user->id, user->owner_id, user->id);
 }
 
+/* Makes the administrator a member of the user, which another administrator may have created. Since
+ * PostgreSQL 16, a membership can lack the options INHERIT and SET. */
+static void join_role(struct pq *pq, const struct user *user)
+{
+    bool has_options =
+        *pq_run(pq, "SELECT current_setting('server_version_num')::int >= 160000") == 't';
+    if (*pq_run(pq, "SELECT pg_has_role(%s, 'USAGE') AND pg_has_role(%s, '%s')", user->literal,
+                user->literal, has_options ? "SET" : "MEMBER") == 'f') {
+        pq_run(pq, "GRANT %s TO CURRENT_USER%s", user->id,
+               has_options ? " WITH INHERIT TRUE, SET TRUE" : "");
+    }
+}
+
 static void lock_out(struct pq *pq, const struct user *user)
 {
-    /* Another administrator may have created the user. */
-    if (*pq_run(pq, "SELECT pg_has_role(%s, 'MEMBER')", user->literal) == 'f') {
-        pq_run(pq, "GRANT %s TO CURRENT_USER", user->id);
-    }
+    join_role(pq, user);
     /* A session can lock its own role and so block NOLOGIN. */
     pq_run(pq, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s",
            user->literal);
     pq_run(pq, "ALTER ROLE %s NOLOGIN", user->id);
+    terminate_sessions(pq, user); /* even if the next step is denied */
     terminate_starting(pq, user);
     terminate_sessions(pq, user);
 }
@@ -180,7 +194,7 @@ static bool read_expiry(struct pq *pq, const struct user *user)
     return is_found;
 }
 
-/* Runs an action on a user. Returns false if a renewal or verification found it missing. */
+/* Runs an action on a user. Returns false if it is missing and was not to be created. */
 static bool act(struct pq *pq, struct user *user)
 {
     struct issuer_job *job = pq->job;
@@ -193,10 +207,18 @@ static bool act(struct pq *pq, struct user *user)
     }
     bool exists = *pq_run(pq, "SELECT 1 FROM pg_roles WHERE rolname = %s", user->literal) != '\0';
     if (tt_str_eq_c(job->action, "revoke credential")) {
+        struct tt_str previous = tt_json_get_str(job->input, "previousAddress");
         if (exists) {
             drop(pq, user);
+        } else if (pq->code == TT_OK && previous.len > 0) {
+            pq->code = TT_FAIL(pq->err, TT_ENOTFOUND,
+                               "the user was created at %.*s and does not exist at the source's "
+                               "address; restore the address, or revoke the user manually",
+                               TT_STR_ARG(previous));
         }
-    } else if (exists) {
+        return exists;
+    }
+    if (exists) {
         pq_run(pq, "ALTER ROLE %s VALID UNTIL '%s'", user->id, until);
     } else if (tt_str_eq_c(job->action, "activate credential")) {
         create(pq, user, until);

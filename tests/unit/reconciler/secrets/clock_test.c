@@ -1,9 +1,12 @@
-/* Tests credentials that were issued while the clock was ahead. The test acts as the issuer. */
+/* Tests the timers of claims and leases, also with a wrong clock. The test acts as the issuer. */
 #include "reconciler/secrets/credentials.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define SECRETS TT_SECRETS_GROUP "/v1"
 #define SPEC    "\"spec\":{\"sourceName\":\"ca\",\"dnsNames\":[\"web.shop.svc\"]}"
+#define POD_SPEC                                                                                   \
+    "\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"a\",\"image\":\"a\","       \
+    "\"envFrom\":[{\"secretRef\":{\"name\":\"web\"}}]}]}"
 enum { HOUR_MS = 3600000 };
 
 static struct world *world_with(struct tt_controller *controller)
@@ -109,12 +112,37 @@ static void lease_does_not_outlive_its_ttl_by_a_year(void **state)
     world_free(world);
 }
 
+static void claim_does_not_poll_pods_that_outlive_its_consumer(void **state)
+{
+    struct world *world = world_with(tt_credential_claim_controller_new());
+    (void)state;
+    world_create(world, SECRETS, "CredentialClaim", "shop",
+                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"sourceName\":\"ca\",\"dnsNames\":"
+                 "[\"web.shop.svc\"],\"consumerRef\":{\"kind\":\"Job\",\"name\":\"web\"}}}");
+    world_create(world, "batch/v1", "Job", "shop",
+                 "{\"metadata\":{\"name\":\"web\"},\"spec\":{\"template\":{" POD_SPEC "}}}");
+    world_create(world, "v1", "Pod", "shop", "{\"metadata\":{\"name\":\"web\"}," POD_SPEC "}");
+    world_run(world);
+    issue(world);
+    world_delete(world, world_ref("batch", "jobs", "shop", "web"));
+    world_run(world);
+    pass_time(world, HOUR_MS);
+    assert_int_equal(lease_count(world), 1);
+    assert_true(world_assert_idle(world, 0, TT_STR("shop/web")) > HOUR_MS);
+    world_delete(world, world_ref("", "pods", "shop", "web"));
+    world_run(world);
+    pass_time(world, 1000);
+    assert_int_equal(lease_count(world), 0);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(claim_is_rotated_after_the_clock_is_corrected),
         cmocka_unit_test(claim_is_not_rotated_while_the_clock_is_briefly_behind),
         cmocka_unit_test(lease_does_not_outlive_its_ttl_by_a_year),
+        cmocka_unit_test(claim_does_not_poll_pods_that_outlive_its_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
