@@ -71,24 +71,20 @@ static int prove_possession(const struct identity_files *files, struct tt_buf *r
     return r;
 }
 
-/* Verifies that a trusted CA issued `cert` for the current key, so that a bad response cannot
- * replace the certificate that the node needs for its next attempt. */
-static int check_reissued(const struct identity_files *files, struct tt_str cert,
-                          struct tt_err *err)
+/* Verifies that a CA in `ca` issued `cert` for the current key, so that a bad response cannot
+ * replace the certificate that the node needs for its next attempt. Then trusts `ca` too, because
+ * the node may have missed a rotation. TLS has authenticated the server with the CA file. */
+static int accept_reissued(const struct identity_files *files, struct tt_str cert, struct tt_str ca,
+                           struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf bundle = {0};
     TT_AUTO_BUF struct tt_buf csr = {0};
     struct tt_peer_identity identity;
     int r = prove_possession(files, &csr, err);
-    if (r == TT_OK) {
-        r = tt_file_read(files->ca_path, TT_PKI_PEM_SIZE_MAX, &bundle, err);
+    if (r == TT_OK && tt_possession_verify(ca, cert, tt_buf_view(&csr), &identity, NULL)) {
+        r = TT_FAIL(err, TT_EPROTO, "the new certificate does not match %s and the server's CA",
+                    files->key_path);
     }
-    if (r == TT_OK &&
-        tt_possession_verify(tt_buf_view(&bundle), cert, tt_buf_view(&csr), &identity, NULL)) {
-        r = TT_FAIL(err, TT_EPROTO, "the new certificate does not match %s and %s", files->key_path,
-                    files->ca_path);
-    }
-    return r;
+    return r != TT_OK ? r : add_ca(files, ca, err);
 }
 
 /* Stores the certificate in `response`. An empty `key_pem` keeps the current key. */
@@ -117,7 +113,7 @@ static int save(const struct identity_files *files, struct tt_str response, stru
     }
     if (r == TT_OK) {
         r = key_pem.len > 0 ? tt_file_write_atomic(files->key_path, key_pem, KEY_MODE, err)
-                            : check_reissued(files, cert, err);
+                            : accept_reissued(files, cert, ca, err);
     }
     return r == TT_OK ? tt_file_write_atomic(files->cert_path, cert, CERT_MODE, err) : r;
 }
@@ -519,6 +515,7 @@ static int open_anonymous_client(struct identity *identity, struct tt_err *err)
     memcpy(servers.endpoint, o->endpoint, sizeof servers.endpoint);
     int r = tt_tls_context_new(&tls, &config.tls, err);
     if (r == TT_OK) {
+        revoked_apply_stored(config.tls, o->root); /* a revoked server must not supply a CA */
         r = tt_api_client_new(&config, &identity->reissue.client, err);
     }
     tt_tls_context_unref(config.tls);

@@ -114,7 +114,9 @@ static int apply_list(struct revoked *revoked, struct tt_str text, bool *ret_cha
     memcpy(revoked->store_id, store_id.ptr, store_id.len);
     revoked->store_id[store_id.len] = '\0';
     revoked->revision = (uint64_t)revision;
-    tt_tls_context_revoke(revoked->port_tls, revoked->store_id, list.items, list.count);
+    if (revoked->port_tls != NULL) {
+        tt_tls_context_revoke(revoked->port_tls, revoked->store_id, list.items, list.count);
+    }
     tt_tls_context_revoke(revoked->client_tls, "", list.items, list.count);
     return TT_OK;
 }
@@ -194,6 +196,12 @@ void revoked_init(struct revoked *revoked, struct tt_api_client *client,
                "until a server responds",
                TT_F_C("path", path), TT_F_ERR(&err));
     }
+}
+
+void revoked_apply_stored(struct tt_tls_context *client_tls, const char *root)
+{
+    struct revoked revoked;
+    revoked_init(&revoked, NULL, NULL, client_tls, root);
 }
 
 void revoked_tick(struct revoked *revoked, uint64_t mono_ms)

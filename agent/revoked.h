@@ -15,7 +15,7 @@
 
 struct revoked {
     struct tt_api_client *client;      /* borrowed */
-    struct tt_tls_context *port_tls;   /* borrowed */
+    struct tt_tls_context *port_tls;   /* borrowed; may be NULL */
     struct tt_tls_context *client_tls; /* borrowed */
     const char *root;                  /* borrowed; directory of revoked.json */
     uint64_t revision;                 /* store revision of the list; 0 = no list */
@@ -33,6 +33,8 @@ void revoked_joined(const char *root, const char *store_id);
 void revoked_init(struct revoked *revoked, struct tt_api_client *client,
                   struct tt_tls_context *port_tls, struct tt_tls_context *client_tls,
                   const char *root);
+/* Applies the certificate revocation list stored under `root`, if any, to a client context. */
+void revoked_apply_stored(struct tt_tls_context *client_tls, const char *root);
 /* Starts fetching the certificate revocation list if a poll is due and none is in flight. A new
  * list is applied and saved when it arrives. Call about once a second with the monotonic time. */
 void revoked_tick(struct revoked *revoked, uint64_t mono_ms);
