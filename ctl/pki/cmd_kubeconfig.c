@@ -119,15 +119,16 @@ static int write_config(struct tt_buf *buf, const struct kubeconfig *config, str
     return r;
 }
 
-int ctl_kubeconfig_write(const char *path, const char *server, const char *ca_pem,
+int ctl_kubeconfig_write(const char *path, const char *servers, const char *ca_pem,
                          const char *cert_pem, const char *key_pem, struct tt_err *err)
 {
-    const struct kubeconfig config = {.servers = {{server}, 1},
-                                      .ca = ca_pem,
-                                      .cert = cert_pem,
-                                      .key = key_pem,
-                                      .namespace = "default",
-                                      .is_pem = true};
+    struct kubeconfig config = {
+        .ca = ca_pem, .cert = cert_pem, .key = key_pem, .namespace = "default", .is_pem = true};
+    TT_AUTO_FREE char *urls = tt_xstrdup(servers);
+    char *rest = urls;
+    do {
+        config.servers.items[config.servers.count++] = strsep(&rest, ",");
+    } while (rest != NULL && *rest != '\0' && config.servers.count < TT_ENDPOINTS_MAX);
     struct tt_buf text;
     tt_buf_init(&text, CONFIG_SIZE_MAX);
     int r = write_config(&text, &config, err);

@@ -4,17 +4,20 @@
  * servers, nodes and sites have new certificates, and then optionally removes the previous CAs.
  *
  * Failure: each step is idempotent and leaves a working cluster, and the new CA is saved before the
- * first one. Running the command again continues the rotation. */
+ * first one. Running the command again continues the rotation. A directory that does not fit the
+ * servers' state is rejected before any change (docs/adr/0738). */
 #include <stdio.h>
 #include <uv.h>
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/intmath.h"
 #include "base/json.h"
 #include "ctl/common/session.h"
 #include "ctl/pki/kubeconfig_out.h"
+#include "ctl/site/site_join.h"
 #include "lib/json/json.h"
-#include "lib/tls/pki.h"
+#include "lib/tls/reissue/rotation.h"
 
 #define CA_PATH TT_STR("/tutti/v1/ca")
 enum { SERVERS_MAX = 16, POLL_MS = 250, BODY_SIZE_MAX = 256 << 10, NAMES_SHOWN_MAX = 10 };
@@ -22,11 +25,14 @@ enum { SERVERS_MAX = 16, POLL_MS = 250, BODY_SIZE_MAX = 256 << 10, NAMES_SHOWN_M
 struct rotation {
     const char *dir;
     uint64_t wait_s;
-    bool retire, force;
+    bool retire, force, rollback, supersede;
     struct ctl_response members;
     struct ctl_session *servers[SERVERS_MAX];
-    struct tt_str names[SERVERS_MAX]; /* borrowed from `members` */
+    struct tt_str names[SERVERS_MAX];        /* borrowed from `members` */
+    struct ctl_response states[SERVERS_MAX]; /* of CA_PATH, before any change */
     size_t server_count;
+    uint64_t wall_ms;        /* Unix time of the slowest server */
+    struct tt_buf trusted;   /* the CAs that any server trusted before */
     struct tt_buf cert, key; /* of the new CA */
     struct tt_buf bundle;    /* the new CA, then those that the servers trust */
     uint64_t deadline_ms;    /* monotonic */
@@ -55,55 +61,112 @@ static int post(struct ctl_session *session, struct tt_str path, const char *con
     return r;
 }
 
-/* Loads the CA in the directory, or creates it there. */
-static int prepare_ca(struct rotation *rotation, const char *cluster, struct tt_err *err)
+/* Reports whether the servers all sign with the CA that has the fingerprint `ca`, or whether it is the target of the last rotation that started on one of them. */
+static bool is_current(const struct rotation *rotation, const char *ca)
 {
+    bool signs_everywhere = true, is_target = false;
+    for (size_t i = 0; i < rotation->server_count; i++) {
+        yyjson_val *state = root_of(&rotation->states[i]);
+        signs_everywhere &= tt_str_eq_c(tt_json_get_str(state, "signer"), ca);
+        is_target |= tt_str_eq_c(tt_json_get_str(state, "target"), ca);
+    }
+    return signs_everywhere || is_target;
+}
+
+/* Rejects a CA that suggests a wrong --dir, unless an option confirms it. */
+static int check_directory(const struct rotation *rotation, bool exists, struct tt_err *err)
+{
+    struct tt_str cert = tt_buf_view(&rotation->cert), trusted = tt_buf_view(&rotation->trusted);
+    char fingerprint[TT_PKI_FINGERPRINT_SIZE];
+    int r = tt_pki_fingerprint(cert, fingerprint, err);
+    if (r != TT_OK || is_current(rotation, fingerprint)) {
+        return r;
+    }
+    if (exists && !tt_pki_is_newer(cert, trusted)) {
+        return rotation->rollback ? TT_OK
+                                  : TT_FAIL(err, TT_ECONFLICT,
+                                            "%s contains a previous CA: pass the directory of the "
+                                            "new CA, or add --rollback to return to this one",
+                                            rotation->dir);
+    }
+    if (rotation->rollback) {
+        return TT_FAIL(err, TT_ECONFLICT, "--rollback: %s contains no previous CA", rotation->dir);
+    }
+    if (!rotation->supersede && tt_pki_bundle_count_valid(trusted, rotation->wall_ms) > 1) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "a rotation is unfinished, and %s does not contain its CA: pass that "
+                       "rotation's directory, or add --supersede to start another",
+                       rotation->dir);
+    }
+    return TT_OK;
+}
+
+/* Loads the CA in the directory, or creates it there. */
+static int prepare_ca(struct rotation *rotation, struct tt_err *err)
+{
+    TT_AUTO_FREE char *cluster =
+        tt_str_xdup(tt_json_get_str(root_of(&rotation->states[0]), "cluster"));
     TT_AUTO_FREE char *cert = tt_xasprintf("%s/ca.crt", rotation->dir);
     TT_AUTO_FREE char *key = tt_xasprintf("%s/ca.key", rotation->dir);
     TT_AUTO(tt_pki_ca) ca = NULL;
     bool exists = tt_path_exists(cert) || tt_path_exists(key);
     int r = exists ? tt_pki_ca_load(cert, key, &ca, err)
-                   : tt_pki_ca_new(cluster, tt_clock_wall_ms(tt_clock_real()), 0, &ca, err);
+                   : tt_pki_ca_new(cluster, rotation->wall_ms, 0, &ca, err);
     if (r == TT_OK && strcmp(tt_pki_ca_cluster(ca), cluster) != 0) {
         r = TT_FAIL(err, TT_EINVALID, "%s is not for the cluster %s", cert, cluster);
+    }
+    if (r == TT_OK && (r = tt_pki_ca_cert_pem(ca, &rotation->cert, err)) == TT_OK) {
+        r = check_directory(rotation, exists, err);
     }
     if (r == TT_OK && !exists && (r = tt_dir_create(rotation->dir, 0700, err)) == TT_OK) {
         r = tt_pki_ca_save(ca, cert, key, err);
     }
     if (r == TT_OK) {
         ctl_print("%s %s\n", exists ? "continuing with the CA in" : "created the CA", cert);
-        r = tt_pki_ca_cert_pem(ca, &rotation->cert, err);
-    }
-    if (r == TT_OK) {
-        r = tt_pki_ca_cert_pem(ca, &rotation->bundle, err);
+        r = tt_pki_bundle(tt_buf_view(&rotation->cert), tt_buf_view(&rotation->trusted),
+                          &rotation->bundle, err);
     }
     return r != TT_OK ? r : tt_pki_ca_key_pem(ca, &rotation->key, err);
 }
 
-/* Connects to a server, and adds the CAs that it trusts to the bundle. */
+/* Connects to a server, and reads its CAs and its time. */
 static int add_server(const struct ctl_args *args, yyjson_val *member, struct tt_err *err)
 {
     struct rotation *rotation = args->state;
     size_t index = rotation->server_count++;
-    CTL_AUTO_RESPONSE struct ctl_response status = {0};
     rotation->names[index] = tt_json_get_str(member, "name");
     int r = ctl_session_open_at(&args->common, tt_json_get_str(member, "apiAddress"),
                                 &rotation->servers[index], err);
     if (r == TT_OK) {
-        r = ctl_get(rotation->servers[index], CA_PATH, &status, err);
+        r = ctl_get(rotation->servers[index], CA_PATH, &rotation->states[index], err);
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r, "the rotation needs every server, including %.*s",
                        TT_STR_ARG(rotation->names[index]));
     }
-    TT_AUTO_FREE char *cluster = tt_str_xdup(tt_json_get_str(root_of(&status), "cluster"));
-    r = index == 0 ? prepare_ca(rotation, cluster, err) : TT_OK;
-    TT_AUTO_BUF struct tt_buf known = rotation->bundle;
-    rotation->bundle = (struct tt_buf){0};
-    return r != TT_OK
-               ? r
-               : tt_pki_bundle(tt_buf_view(&known), tt_json_get_str(root_of(&status), "bundle"),
-                               &rotation->bundle, err);
+    yyjson_val *state = root_of(&rotation->states[index]);
+    struct tt_str bundle = tt_json_get_str(state, "bundle");
+    uint64_t wall_ms =
+        (uint64_t)tt_json_get_i64(state, "timeMs", (int64_t)tt_clock_wall_ms(tt_clock_real()));
+    rotation->wall_ms = index == 0 ? wall_ms : tt_u64_min(rotation->wall_ms, wall_ms);
+    TT_AUTO_BUF struct tt_buf known = rotation->trusted;
+    return tt_pki_bundle(index == 0 ? bundle : tt_buf_view(&known), bundle, &rotation->trusted,
+                         err);
+}
+
+/* Connects to every server, and then prepares the new CA. */
+static int prepare(const struct ctl_args *args, struct tt_err *err)
+{
+    struct rotation *rotation = args->state;
+    int r = ctl_get(args->session, TT_STR("/tutti/v1/cluster"), &rotation->members, err);
+    yyjson_val *members = tt_json_get(root_of(&rotation->members), "members");
+    if (r == TT_OK && (yyjson_arr_size(members) == 0 || yyjson_arr_size(members) > SERVERS_MAX)) {
+        return TT_FAIL(err, TT_EPROTO, "the server's list of members is invalid");
+    }
+    for (size_t i = 0; r == TT_OK && i < yyjson_arr_size(members); i++) {
+        r = add_server(args, yyjson_arr_get(members, i), err);
+    }
+    return r != TT_OK ? r : prepare_ca(rotation, err);
 }
 
 /* Pauses before the next poll. Returns false at the deadline. */
@@ -146,6 +209,36 @@ static int install(struct rotation *rotation, const struct tt_buf *bundle, const
     return TT_OK;
 }
 
+static bool has_client(yyjson_val *clients, const char *id)
+{
+    yyjson_arr_iter all = yyjson_arr_iter_with(clients);
+    yyjson_val *client;
+    while ((client = yyjson_arr_iter_next(&all)) != NULL && !yyjson_equals_str(client, id)) {
+    }
+    return client != NULL;
+}
+
+/* Appends the user of this cluster's site agent to `names` if a ClusterRoleBinding names it. Every
+ * site agent needs such a binding to list the nodes, and the binding outlasts an agent's outage. */
+static int find_site_agent(struct ctl_session *session, struct tt_buf *names, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response list = {0};
+    int r = ctl_get(session, TT_STR("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"),
+                    &list, err);
+    yyjson_arr_iter items = yyjson_arr_iter_with(tt_json_get(root_of(&list), "items"));
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        yyjson_arr_iter subjects = yyjson_arr_iter_with(tt_json_get(item, "subjects"));
+        for (yyjson_val *subject; (subject = yyjson_arr_iter_next(&subjects)) != NULL;) {
+            if (tt_str_eq_c(tt_json_get_str(subject, "kind"), "User") &&
+                tt_str_eq_c(tt_json_get_str(subject, "name"), SITE_USER)) {
+                tt_buf_c(names, " user/" SITE_USER);
+                return r;
+            }
+        }
+    }
+    return r;
+}
+
 /* Counts the objects at `path` that are not among `clients`, and appends the first to `names`. */
 static int find_lagging(struct ctl_session *session, const char *path, const char *role,
                         yyjson_val *clients, struct tt_buf *names, struct tt_err *err)
@@ -161,11 +254,7 @@ static int find_lagging(struct ctl_session *session, const char *path, const cha
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
         struct tt_str name = tt_json_get_str(item, "metadata.name");
         TT_AUTO_FREE char *id = tt_xasprintf("%s.%.*s", role, TT_STR_ARG(name));
-        yyjson_arr_iter all = yyjson_arr_iter_with(clients);
-        yyjson_val *client;
-        while ((client = yyjson_arr_iter_next(&all)) != NULL && !yyjson_equals_str(client, id)) {
-        }
-        if (client == NULL && count++ < NAMES_SHOWN_MAX) {
+        if (!has_client(clients, id) && count++ < NAMES_SHOWN_MAX) {
             tt_buf_printf(names, " %s/%.*s", role, TT_STR_ARG(name));
         }
     }
@@ -189,6 +278,9 @@ static int await_clients(struct rotation *rotation, struct tt_err *err)
             r = find_lagging(session, "/apis/site.tutti.dev/v1/sites", "site", clients, &names,
                              err);
         }
+        if (r == TT_OK && !has_client(clients, "user." SITE_USER)) {
+            r = find_site_agent(session, &names, err);
+        }
         if (r != TT_OK || names.len == 0) {
             ctl_print("%s", r == TT_OK ? "all nodes and sites have new certificates\n" : "");
             return r;
@@ -205,18 +297,19 @@ static int await_clients(struct rotation *rotation, struct tt_err *err)
 }
 
 /* Writes a kubeconfig with a renewed certificate for the caller, if theirs can be renewed. */
-static int renew_caller(struct rotation *rotation, struct tt_err *err)
+static int renew_caller(struct rotation *rotation, const struct tt_kubeconfig *caller,
+                        struct tt_err *err)
 {
-    if (ctl_session_kubeconfig(rotation->servers[0])->cert_pem == NULL) {
+    if (caller->cert_pem == NULL) {
         return TT_OK;
     }
     CTL_AUTO_RESPONSE struct ctl_response response = {0};
     TT_AUTO_BUF struct tt_buf csr = {0};
     struct tt_buf key = {0};
-    yyjson_val *first = yyjson_arr_get_first(tt_json_get(root_of(&rotation->members), "members"));
     TT_AUTO_FREE char *path = tt_xasprintf("%s/kubeconfig", rotation->dir);
-    TT_AUTO_FREE char *server =
-        tt_xasprintf("https://%.*s", TT_STR_ARG(tt_json_get_str(first, "apiAddress")));
+    /* The new file has no tls-server-name, without which the caller's addresses may not verify. */
+    TT_AUTO_FREE char *servers = site_server_urls(
+        caller->server_name == NULL ? caller : ctl_session_kubeconfig(rotation->servers[0]), ",");
     int r = tt_pki_csr_new(&csr, &key, err);
     if (r == TT_OK) {
         r = post(rotation->servers[0], TT_STR("/tutti/v1/certificates/renew"),
@@ -224,7 +317,7 @@ static int renew_caller(struct rotation *rotation, struct tt_err *err)
     }
     if (r == TT_OK) {
         TT_AUTO_FREE char *cert = tt_str_xdup(tt_json_get_str(root_of(&response), "certificate"));
-        r = ctl_kubeconfig_write(path, server, rotation->cert.ptr, cert, key.ptr, err);
+        r = ctl_kubeconfig_write(path, servers, rotation->cert.ptr, cert, key.ptr, err);
     }
     tt_pki_buf_wipe(&key);
     if (r == TT_OK) {
@@ -257,20 +350,14 @@ static int switch_servers(struct rotation *rotation, struct tt_err *err)
 static int rotate(const struct ctl_args *args, struct tt_err *err)
 {
     struct rotation *rotation = args->state;
-    int r = ctl_get(args->session, TT_STR("/tutti/v1/cluster"), &rotation->members, err);
-    yyjson_val *members = tt_json_get(root_of(&rotation->members), "members");
-    if (r == TT_OK && (yyjson_arr_size(members) == 0 || yyjson_arr_size(members) > SERVERS_MAX)) {
-        return TT_FAIL(err, TT_EPROTO, "the server's list of members is invalid");
-    }
-    for (size_t i = 0; r == TT_OK && i < yyjson_arr_size(members); i++) {
-        r = add_server(args, yyjson_arr_get(members, i), err);
-    }
+    int r = prepare(args, err);
     if (r == TT_OK && rotation->bundle.len == rotation->cert.len) {
         ctl_print("the cluster uses only this CA; to rotate it, choose a new --dir\n");
         return TT_OK;
     }
     if (r != TT_OK || (r = switch_servers(rotation, err)) != TT_OK ||
-        (r = renew_caller(rotation, err)) != TT_OK || (r = await_clients(rotation, err)) != TT_OK) {
+        (r = renew_caller(rotation, ctl_session_kubeconfig(args->session), err)) != TT_OK ||
+        (r = await_clients(rotation, err)) != TT_OK) {
         return r;
     }
     bool is_compatible;
@@ -293,9 +380,11 @@ static int run_rotate(const struct ctl_args *args, struct tt_err *err)
     int r = rotate(args, err);
     for (size_t i = 0; i < rotation->server_count; i++) {
         ctl_session_free(rotation->servers[i]);
+        ctl_response_fini(&rotation->states[i]);
     }
     ctl_response_fini(&rotation->members);
     tt_buf_fini(&rotation->cert);
+    tt_buf_fini(&rotation->trusted);
     tt_buf_fini(&rotation->bundle);
     tt_pki_buf_wipe(&rotation->key);
     return r;
@@ -306,6 +395,10 @@ static const struct ctl_option rotate_options[] = {
                "Directory of the new CA, which is created if it has none (required)"),
     CTL_OPTION(struct rotation, retire, "retire", 0, NULL,
                "Stop trusting the previous CA, which invalidates its user certificates"),
+    CTL_OPTION(struct rotation, rollback, "rollback", 0, NULL,
+               "Return to the previous CA that --dir contains"),
+    CTL_OPTION(struct rotation, supersede, "supersede", 0, NULL,
+               "Start a rotation although the last one has not retired its previous CA"),
     CTL_OPTION(struct rotation, wait_s, "wait", 0, "SECONDS",
                "Time to wait for nodes and sites (default: 120)"),
     CTL_OPTION(struct rotation, force, "force", 0, NULL,

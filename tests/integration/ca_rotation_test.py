@@ -3,6 +3,7 @@
 
 Usage: ca_rotation_test.py [unittest arguments]
 """
+import json
 import os
 import pathlib
 import shutil
@@ -11,7 +12,10 @@ import subprocess
 import threading
 import unittest
 
+from clocks_test import FAKETIME, clock
 from cluster import HANG_S, Client, Cluster, run_tests, wait_for
+from identity_test import Agent
+from rotation_test import shorten
 
 KUBECTL = shutil.which("kubectl")
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -78,6 +82,8 @@ class Rotation(unittest.TestCase):
         self.under_load(cluster, lambda: cluster.ctl(*rotate))
         for cert in [f"{node}/n1.crt", *(f"{s.dir}/pki/{s.name}.crt" for s in cluster.first)]:
             self.assertTrue(is_issued(f"{new}/ca.crt", cert), cert)
+        for server in cluster.first:
+            self.assertIn(f":{server.api_port}\n", read(f"{new}/kubeconfig"))
         if KUBECTL:
             subprocess.run([KUBECTL, "--kubeconfig", f"{cluster.dir}/admin.kubeconfig", "get",
                             "--raw", "/version"], check=True, capture_output=True)
@@ -126,6 +132,93 @@ class Rotation(unittest.TestCase):
         context = ssl.create_default_context(cafile=f"{new}/ca.crt")
         with Client(cluster.first[0].api_port, context) as client:
             self.assertEqual(client.call("GET", "/livez").code, 200)
+
+
+class Mistakes(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(separate_files(Cluster(1)))
+
+    def rotate(self, name, *options, code=0):
+        """Rotates to the CA in the directory `name`, and switches to its kubeconfig."""
+        path = f"{self.cluster.dir}/{name}"
+        self.cluster.ctl("pki", "rotate-ca", "--dir", path, *options, code=code)
+        if code == 0:
+            shutil.copy(f"{path}/kubeconfig", f"{self.cluster.dir}/admin.kubeconfig")
+
+    def bundle(self):
+        return read(f"{self.cluster.first[0].dir}/pki/ca.crt")
+
+    def test_wrong_directory_changes_nothing(self):
+        self.rotate("pki2")
+        before = self.bundle()
+        self.rotate("pki", "--retire", "--force", code=6)
+        self.rotate("typo", "--retire", "--force", code=6)
+        self.rotate("typo", "--rollback", code=6)
+        self.assertFalse(os.path.exists(f"{self.cluster.dir}/typo"))
+        self.assertEqual(self.bundle(), before)
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_rollback_and_superseding_rotation(self):
+        self.rotate("pki2")
+        self.rotate("pki", "--rollback")
+        self.rotate("pki", "--retire")
+        self.assertEqual(self.bundle(), read(f"{self.cluster.pki}/ca.crt"))
+        self.rotate("pki3")
+        self.rotate("pki4", "--supersede", "--retire")
+        self.rotate("pki3", code=6)
+        self.assertEqual(self.bundle(), read(f"{self.cluster.dir}/pki4/ca.crt"))
+
+    @unittest.skipUnless(FAKETIME, "the package faketime is not installed")
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_ca_must_be_valid_by_the_clock_of_the_servers(self):
+        for offset in ("+2h", "-2d"):
+            path = f"{self.cluster.dir}/{offset}"
+            with clock(offset):
+                self.cluster.ctl("pki", "init", "--dir", path, "--cluster", "tutti-test",
+                                 "--days", "1")  # fmt: skip
+            self.cluster.call("POST", "/tutti/v1/ca",
+                              {"bundle": read(f"{path}/ca.crt") + self.bundle()}, codes=(422,))
+        with clock("+2h"):
+            self.rotate("pki2")
+        self.cluster.ctl("get", "nodes")
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_retirement_waits_for_the_local_site_agent(self):
+        cluster, new = self.cluster, f"{self.cluster.dir}/pki2"
+        self.rotate("pki2")
+        cluster.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+                     {"metadata": {"name": "site"}, "subjects": [{"kind": "User", "name": "site"}],
+                      "roleRef": {"kind": "ClusterRole", "name": "view"}}, codes=(201,))
+        with self.assertRaisesRegex(RuntimeError, "no new certificate: user/site"):
+            self.rotate("pki2", "--retire", "--wait", "1")
+        cluster.issue("user", "site", "--out", cluster.pki, pki=new)
+        with cluster.client(user="site") as agent:
+            agent.call("POST", "/tutti/v1/certificates/status",
+                       {"certificate": read(f"{cluster.pki}/site.crt"), "bundle": self.bundle()})
+        self.rotate("pki2", "--retire")
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_expired_node_takes_the_new_ca_unless_the_server_is_revoked(self):
+        cluster, ca = self.cluster, f"{self.cluster.pki}/ca.crt"
+        self.rotate("pki2")
+        cluster.issue("agent", "n1")
+        shorten(cluster, "agent", "n1", "clientAuth,serverAuth", begins=-20, life=-1)
+        cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
+        path = "/tutti/v1/certificates/revoked"
+        cluster.call("POST", path, {"identity": "server/gone"}, codes=(200, 201))
+        stored = pathlib.Path(f"{cluster.dir}/n1/revoked.json")
+        stored.parent.mkdir()
+        stored.write_text(json.dumps(cluster.call("GET", path)).replace("/gone", "/s1"), "ascii")
+        agent, before = Agent(cluster, "n1", 0), read(ca)
+        agent.start()
+        self.addCleanup(agent.stop)
+        wait_for("an attempt", lambda: "reissue" in agent.log())
+        self.assertEqual(read(ca), before)
+        agent.stop()
+        stored.unlink()
+        agent.start()
+        wait_for("the certificate", lambda: "the certificate was reissued" in agent.log())
+        self.assertTrue(is_issued(ca, f"{cluster.pki}/n1.crt"))
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
  *
  * Failure: a bundle that would lock the server out is rejected. Every prefix of the writes leaves
  * usable files, because the bundle that precedes a new key contains the CAs of both keys. */
+#include "api/auth/site_agent.h"
 #include "api/routes/auth/signer.h"
 #include "api/routes/features.h"
 #include "api/serve/names.h"
@@ -26,6 +27,7 @@ struct ca_op {
     struct tt_buf bundle;              /* the file */
     struct tt_buf cert, loaded_bundle; /* what the listener uses */
     yyjson_mut_val *body;
+    uint64_t wall_ms;
 };
 
 static void cleanup(struct api_request *rq)
@@ -42,7 +44,8 @@ static int begin(struct api_request *rq, struct tt_err *err)
     if (op == NULL) {
         return api_no_memory(err);
     }
-    *op = (struct ca_op){.signer = api_signer(rq)};
+    *op = (struct ca_op){.signer = api_signer(rq),
+                         .wall_ms = tt_clock_wall_ms(rq->worker->api->config.clock)};
     rq->cleanup = cleanup;
     if (op->signer == NULL) {
         return TT_FAIL(err, TT_ECONFLICT, "this server has no CA key: start it with --ca-key");
@@ -97,6 +100,11 @@ static int handle_get(struct api_request *rq, struct tt_err *err)
     tt_json_c(&w, "cluster", tt_pki_ca_cluster(op->signer));
     tt_json_str(&w, "bundle", tt_buf_view(&op->loaded_bundle));
     tt_json_c(&w, "signer", op->fingerprint);
+    char target[TT_PKI_FINGERPRINT_SIZE];
+    if (tt_pki_fingerprint(tt_buf_view(&op->bundle), target, NULL) == TT_OK) {
+        tt_json_c(&w, "target", target);
+    }
+    tt_json_u64(&w, "timeMs", op->wall_ms);
     tt_json_bool(&w, "loaded",
                  are_equal(tt_buf_view(&op->bundle), tt_buf_view(&op->loaded_bundle)));
     tt_json_bool(&w, "reissued", tt_pki_ca_issued(op->signer, tt_buf_view(&op->cert)));
@@ -113,6 +121,22 @@ static int handle_get(struct api_request *rq, struct tt_err *err)
     }
     api_respond_json(rq, 200, tt_buf_view(buf));
     return TT_OK;
+}
+
+/* Checks the validity periods of the bundle's first CA and of `next`, which may be NULL. */
+static int check_validity(const struct ca_op *op, struct tt_str bundle,
+                          const struct tt_pki_ca *next, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf cert = {0};
+    int r = next != NULL ? tt_pki_ca_cert_pem(next, &cert, err) : TT_OK;
+    if (r != TT_OK || (tt_pki_is_valid_at(bundle, op->wall_ms) &&
+                       (next == NULL || tt_pki_is_valid_at(tt_buf_view(&cert), op->wall_ms)))) {
+        return r;
+    }
+    char now[TT_TIME_TEXT_SIZE];
+    (void)tt_time_format(op->wall_ms, now);
+    return TT_FAIL(err, TT_EINVALID,
+                   "the new CA has expired or is not yet valid at this server's time, %s", now);
 }
 
 /* Checks that the server can still sign and be verified with this bundle and key. */
@@ -140,7 +164,7 @@ static int check_change(const struct ca_op *op, struct tt_str bundle, struct tt_
                        "the bundle must contain the CAs of this server's signing key and "
                        "certificate");
     }
-    return TT_OK;
+    return check_validity(op, bundle, next, err);
 }
 
 static int handle_change(struct api_request *rq, struct tt_err *err)
@@ -196,7 +220,8 @@ static int record_client(struct api_request *rq, struct tt_err *err)
     const struct ca_op *op = rq->op;
     const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
-    if (peer == NULL || (peer->role != TT_IDENTITY_AGENT && peer->role != TT_IDENTITY_SITE)) {
+    if (peer == NULL || (peer->role != TT_IDENTITY_AGENT && peer->role != TT_IDENTITY_SITE &&
+                         !tt_auth_is_site_agent(tt_str_c(peer->name)))) {
         return TT_EEXISTS;
     }
     TT_AUTO_FREE char *key =

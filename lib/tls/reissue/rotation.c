@@ -49,6 +49,36 @@ bool tt_pki_bundle_contains(struct tt_str bundle, struct tt_str other)
            tt_pki_bundle(bundle, other, &both, NULL) == TT_OK && own.len == both.len;
 }
 
+size_t tt_pki_bundle_count_valid(struct tt_str bundle, uint64_t wall_ms)
+{
+    size_t count = 0;
+    for (; bundle.len > 0; bundle = pki_next_cert(bundle)) {
+        count += tt_pki_is_valid_at(bundle, wall_ms);
+    }
+    return count;
+}
+
+bool tt_pki_is_valid_at(struct tt_str pem, uint64_t wall_ms)
+{
+    TT_PKI_AUTO_CERT cert = NULL;
+    time_t now = (time_t)(wall_ms / 1000);
+    return tt_pki_cert_from_pem(pem, &cert, NULL) == TT_OK &&
+           X509_cmp_time(X509_get0_notBefore(cert), &now) < 0 &&
+           X509_cmp_time(X509_get0_notAfter(cert), &now) > 0;
+}
+
+bool tt_pki_is_newer(struct tt_str pem, struct tt_str bundle)
+{
+    TT_PKI_AUTO_CERT cert = NULL;
+    bool is_newer = tt_pki_cert_from_pem(pem, &cert, NULL) == TT_OK;
+    for (; is_newer && bundle.len > 0; bundle = pki_next_cert(bundle)) {
+        TT_PKI_AUTO_CERT other = NULL;
+        is_newer = tt_pki_cert_from_pem(bundle, &other, NULL) == TT_OK &&
+                   ASN1_TIME_compare(X509_get0_notBefore(cert), X509_get0_notBefore(other)) > 0;
+    }
+    return is_newer;
+}
+
 int tt_pki_cross_sign(const struct tt_pki_ca *ca, struct tt_str bundle, struct tt_buf *ret_pem,
                       struct tt_err *err)
 {

@@ -22,6 +22,13 @@ bool tt_pki_ca_is_first(const struct tt_pki_ca *ca, struct tt_str bundle);
 bool tt_pki_ca_issued(const struct tt_pki_ca *ca, struct tt_str cert_pem);
 /* Reports whether `bundle` contains every CA of `other`. */
 bool tt_pki_bundle_contains(struct tt_str bundle, struct tt_str other);
+/* Returns the number of certificates in `bundle` that are valid at the Unix time `wall_ms`. */
+size_t tt_pki_bundle_count_valid(struct tt_str bundle, uint64_t wall_ms);
+/* Reports whether the first certificate of `pem` is valid at the Unix time `wall_ms`. */
+bool tt_pki_is_valid_at(struct tt_str pem, uint64_t wall_ms);
+/* Reports whether the validity of the first certificate of `pem` starts later than that of every
+ * certificate in `bundle`. */
+bool tt_pki_is_newer(struct tt_str pem, struct tt_str bundle);
 /* Certifies the first CA of `bundle` with `ca`, until `ca` expires. Returns TT_OK and leaves the
  * initialised *ret_pem empty if the path length constraint of `ca` forbids that. */
 int tt_pki_cross_sign(const struct tt_pki_ca *ca, struct tt_str bundle, struct tt_buf *ret_pem,
