@@ -1,20 +1,26 @@
 /* An update carries the resourceVersion that the agent last saw, so it never overwrites the
  * certificate of a later `tuttictl site join`. A certificate stays valid after its renewal, so the
- * Secret remains usable until an update succeeds. */
+ * Secret remains usable until an update succeeds.
+ *
+ * A restore of the site reverts the Secret. The agent therefore reads it periodically, and replaces
+ * a certificate that is older than its own (docs/adr/0739). */
 #include "agent/site/hub_secret.h"
 
 #include "agent/request.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "lib/json/json.h"
+#include "lib/tls/context.h"
 #include "lib/tls/pki.h"
 
+enum { KEY, CERT, CA, FILES };
 enum {
-    FILES = 3,
     BODY_MAX = 512 << 10,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 32 << 20,
-    RETRY_TICKS = 30
+    RETRY_TICKS = 30,
+    CHECK_TICKS = 30
 };
 
 static const struct tt_api_resource secrets = {"", "v1", "secrets"};
@@ -26,7 +32,10 @@ struct hub_secret {
     char *version;                   /* owned; the last resourceVersion seen */
     uint64_t stored_hash, sent_hash; /* of the files in the Secret, and in the running update */
     unsigned pause_ticks;            /* until the next attempt */
-    bool is_updating, has_conflict;
+    unsigned check_ticks;            /* since the Secret was last read */
+    bool is_updating;                /* a request is in flight */
+    bool is_stale;                   /* `version` was rejected, so the Secret must be read */
+    bool has_conflict;
 };
 
 /* Writes the merge patch that stores the files, and returns their hash in *ret_hash. */
@@ -53,6 +62,54 @@ static int write_patch(const struct hub_secret *secret, struct tt_buf *body, uin
     return r;
 }
 
+/* Returns the decoded value of a key of the Secret, or an empty string. */
+static struct tt_str decode(struct tt_arena *arena, yyjson_val *root, const char *key)
+{
+    struct tt_str text = tt_json_str_of(yyjson_obj_get(yyjson_obj_get(root, "data"), key));
+    char *pem = tt_arena_alloc(arena, text.len + 1);
+    ptrdiff_t size = pem != NULL ? tt_base64_decode(text, pem, text.len) : -1;
+    return size > 0 ? tt_str(pem, (size_t)size) : TT_STR("");
+}
+
+/* Reports whether the files are usable, and have a later certificate for the identity in `cert`. */
+static bool has_newer_files(const struct hub_secret *secret, struct tt_str cert)
+{
+    TT_AUTO_BUF struct tt_buf pem = {0};
+    struct tt_pki_info own, stored;
+    struct tt_tls_context *tls = NULL;
+    const struct tt_tls_config files = {.cert_path = secret->paths[CERT],
+                                        .key_path = secret->paths[KEY],
+                                        .ca_path = secret->paths[CA],
+                                        .alpn = "h2"};
+    uint64_t now_ms = tt_clock_wall_ms(tt_clock_real());
+    bool is_newer = tt_file_read(files.cert_path, TT_PKI_PEM_SIZE_MAX, &pem, NULL) == TT_OK &&
+                    tt_pki_cert_info(tt_buf_view(&pem), &own, NULL) == TT_OK &&
+                    tt_pki_cert_info(cert, &stored, NULL) == TT_OK &&
+                    strcmp(own.identity.uri, stored.identity.uri) == 0 &&
+                    own.identity.issued_ms > stored.identity.issued_ms &&
+                    own.not_before_ms <= now_ms && now_ms < own.not_after_ms &&
+                    tt_tls_context_new(&files, &tls, NULL) == TT_OK;
+    tt_tls_context_unref(tls);
+    return is_newer;
+}
+
+static void set_version(struct hub_secret *secret, yyjson_val *root)
+{
+    tt_free(secret->version);
+    secret->version = tt_str_xdup(tt_json_get_str(root, "metadata.resourceVersion"));
+}
+
+/* Schedules an update and returns true if the Secret `root` is older than the files. */
+static bool update_if_older(struct hub_secret *secret, struct tt_arena *arena, yyjson_val *root)
+{
+    if (!has_newer_files(secret, decode(arena, root, keys[CERT]))) {
+        return false;
+    }
+    set_version(secret, root);
+    secret->stored_hash = 0;
+    return true;
+}
+
 static int write_files(struct hub_secret *secret, struct tt_str response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -60,20 +117,21 @@ static int write_files(struct hub_secret *secret, struct tt_str response, struct
     tt_arena_hold_secret(arena);
     int r = tt_json_read(arena, response, &doc, err);
     yyjson_val *root = yyjson_doc_get_root(doc);
+    if (r != TT_OK || update_if_older(secret, arena, root)) {
+        return r;
+    }
     for (size_t i = 0; i < FILES && r == TT_OK; i++) {
-        struct tt_str text = tt_json_str_of(yyjson_obj_get(yyjson_obj_get(root, "data"), keys[i]));
-        char *pem = tt_arena_alloc(arena, text.len + 1);
-        ptrdiff_t size = pem != NULL ? tt_base64_decode(text, pem, text.len) : -1;
-        r = size > 0 ? tt_file_write_atomic(secret->paths[i], tt_str(pem, (size_t)size), 0600, err)
-                     : TT_FAIL(err, TT_EBADREQUEST,
-                               "the key %s is missing: run tuttictl site join again", keys[i]);
+        struct tt_str pem = decode(arena, root, keys[i]);
+        r = pem.len > 0 ? tt_file_write_atomic(secret->paths[i], pem, 0600, err)
+                        : TT_FAIL(err, TT_EBADREQUEST,
+                                  "the key %s is missing: run tuttictl site join again", keys[i]);
     }
     if (r != TT_OK) {
         return r;
     }
     struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
-    secret->version = tt_str_xdup(tt_json_get_str(root, "metadata.resourceVersion"));
+    set_version(secret, root);
     r = write_patch(secret, &body, &secret->stored_hash, err);
     tt_pki_buf_wipe(&body);
     return r;
@@ -134,16 +192,44 @@ static void updated(void *ctx, int status, struct tt_str response, const struct 
     yyjson_doc *doc = NULL;
     tt_arena_hold_secret(arena);
     secret->is_updating = false;
-    secret->has_conflict = status == 409;
+    secret->is_stale = status == 409;
+    if (secret->is_stale) {
+        return;
+    }
     if (err != NULL) {
         update_failed(secret, err);
     } else if (tt_json_read(arena, response, &doc, NULL) == TT_OK) {
-        tt_free(secret->version);
-        secret->version =
-            tt_str_xdup(tt_json_get_str(yyjson_doc_get_root(doc), "metadata.resourceVersion"));
+        set_version(secret, yyjson_doc_get_root(doc));
         secret->stored_hash = secret->sent_hash;
         TT_LOG(TT_LOG_INFO, "site", "the hub certificate was stored in its Secret");
     }
+}
+
+static void checked(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct hub_secret *secret = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    (void)status; /* the heartbeat reports an outage */
+    tt_arena_hold_secret(arena);
+    secret->is_updating = false;
+    if (err == NULL && tt_json_read(arena, response, &doc, NULL) == TT_OK) {
+        bool is_older = update_if_older(secret, arena, yyjson_doc_get_root(doc));
+        secret->has_conflict = secret->is_stale && !is_older;
+    }
+    secret->is_stale = false;
+}
+
+static void start_check(struct hub_secret *secret, struct tt_api_client *local)
+{
+    const struct request request = {.method = "GET",
+                                    .resource = &secrets,
+                                    .namespace = secret->namespace,
+                                    .name = secret->name,
+                                    .done = checked,
+                                    .ctx = secret};
+    secret->check_ticks = 0;
+    secret->is_updating = request_send(local, &request, NULL) == TT_OK;
 }
 
 int hub_secret_tick(struct hub_secret *secret, struct tt_api_client *local, struct tt_err *err)
@@ -156,6 +242,10 @@ int hub_secret_tick(struct hub_secret *secret, struct tt_api_client *local, stru
     }
     if (secret->is_updating || secret->pause_ticks > 0) {
         secret->pause_ticks -= secret->pause_ticks > 0;
+        return TT_OK;
+    }
+    if (secret->is_stale || ++secret->check_ticks >= CHECK_TICKS) {
+        start_check(secret, local);
         return TT_OK;
     }
     struct tt_buf body;

@@ -264,6 +264,39 @@ class TuttiSite(SiteCase):
         self.check_in_cluster()
 
     @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_reverted_secret_is_updated_and_a_later_join_is_kept(self):
+        path = f"/api/v1{AGENT}/secrets/tutti-site-hub"
+
+        def join():
+            self.must_join("--image", "tutti.local/tutti:1")
+            return self.site.call("GET", path)["data"]
+
+        def start():
+            self.start_agent("site", "--name", self.name, "--hub", url(self.hub), "--hub-pki",
+                             f"{self.out}/copy", "--hub-secret", "tutti-site/tutti-site-hub",
+                             "--kubeconfig", self.kubeconfig)  # fmt: skip
+
+        def tick():
+            self.agent.send_signal(signal.SIGHUP)
+            return self.site.call("GET", path)["data"]
+
+        old, new = join(), join()
+        start()
+        self.site.call("PATCH", path, {"data": old}, MERGE)
+        wait_for("the update", lambda: tick() == new, step_s=0.01)
+        self.stop_agent(self.agent, self.log_path)
+        self.site.call("PATCH", path, {"data": old}, MERGE)
+        start()
+        wait_for("the update after a restart", lambda: tick() == new)
+        latest = join()
+        for _ in range(100):
+            self.assertEqual(tick(), latest)
+        self.stop_agent(self.agent, self.log_path)
+        start()
+        self.assertEqual(read(f"{self.out}/copy/{self.name}.crt").encode(),
+                         base64.b64decode(latest["tls.crt"]))  # fmt: skip
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     @unittest.skipUnless(can_unshare(), "needs a mount namespace")
     def test_service(self):
         """Replaces systemctl with a script that records its arguments."""
