@@ -54,6 +54,7 @@ struct task {
     bool is_updating; /* the current run applies a new desired state */
     bool is_dirty;    /* something changed since the run started */
     bool is_urgent;   /* the desired state changed */
+    bool is_paused;   /* the last run ended with DELIVER_PAUSED */
     bool is_deleted;  /* Delivery deleted; freed when the run ends */
 };
 /* The watch on the delivered objects of one kind in one namespace, which is all that the site may
@@ -132,10 +133,12 @@ static void run_done(void *ctx, enum deliver_result result)
     static const uint64_t delays_ms[] = {[DELIVER_DONE] = RESYNC_MS,
                                          [DELIVER_PROGRESSING] = PROGRESSING_MS,
                                          [DELIVER_REJECTED] = REJECTED_MS,
-                                         [DELIVER_RETRY] = RETRY_MS};
+                                         [DELIVER_RETRY] = RETRY_MS,
+                                         [DELIVER_PAUSED] = RETRY_MS};
     struct task *task = ctx;
     struct deliver *deliver = task->deliver;
     task->is_running = false;
+    task->is_paused = result == DELIVER_PAUSED;
     task->is_updating = false;
     task->due_ms = task->is_urgent  ? task->began_ms
                    : task->is_dirty ? task->began_ms + DEBOUNCE_MS
@@ -415,7 +418,21 @@ static void workload_changed(void *ctx, enum tt_informer_change change,
     }
 }
 
-void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text)
+static void describe_pause(const struct deliver *deliver, struct tt_buf *text)
+{
+    struct tt_str name;
+    void *value;
+    for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &value);) {
+        const struct task *task = value;
+        if (task->is_paused) {
+            tt_buf_c(text, "the site is paused after a restore, so Deliveries are not applied and "
+                           "their status is outdated");
+            return;
+        }
+    }
+}
+
+void deliver_describe_problems(const struct deliver *deliver, struct tt_buf *text)
 {
     struct tt_str key, name;
     void *value, *unused;
@@ -424,10 +441,12 @@ void deliver_describe_orphans(const struct deliver *deliver, struct tt_buf *text
         !tt_informer_is_synced(deliver->deliveries)) {
         return;
     }
+    describe_pause(deliver, text);
     for (size_t i = 0; tt_map_next(deliver->watches, &i, &key, &value);) {
         const struct kind_watch *watch = value;
         for (size_t j = 0; tt_map_next(watch->orphans, &j, &name, &unused);) {
             if (tt_map_get(deliver->tasks, name) == NULL && count++ < ORPHANS_NAMED_MAX) {
+                tt_buf_c(text, count == 1 && text->len > 0 ? "; " : "");
                 tt_buf_c(text, count == 1 ? "placed objects at the site have no Delivery: " : ", ");
                 tt_buf_str(text, name);
             }

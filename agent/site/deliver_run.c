@@ -222,7 +222,9 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
         TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry",
                TT_F_ERR(err));
     }
-    end(run, DELIVER_RETRY);
+    /* A pause is not reported as a rejection, which would start a failover. */
+    bool is_paused = status == 503 && strstr(tt_err_cause(err), "paused after a restore") != NULL;
+    end(run, is_paused ? DELIVER_PAUSED : DELIVER_RETRY);
     return false;
 }
 

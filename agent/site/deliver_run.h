@@ -20,6 +20,7 @@ enum deliver_result {
     DELIVER_PROGRESSING, /* as DELIVER_DONE, but the object is not ready */
     DELIVER_REJECTED,    /* rejected, and the hub has the reason */
     DELIVER_RETRY,       /* transient error or conflict */
+    DELIVER_PAUSED,      /* the site is paused after a restore */
 };
 struct deliver_order {
     const struct deliver_config *config; /* borrowed */

@@ -127,14 +127,14 @@ static void write_state(const struct report *report, struct tt_json_writer *json
     const char *message = report->failure[0] != '\0'               ? report->failure
                           : report->allocatable.failure[0] != '\0' ? report->allocatable.failure
                                                                    : report->requested.failure;
-    TT_AUTO_BUF struct tt_buf orphans;
-    tt_buf_init(&orphans, BODY_MAX);
-    deliver_describe_orphans(report->config.deliver, &orphans);
+    TT_AUTO_BUF struct tt_buf problems;
+    tt_buf_init(&problems, BODY_MAX);
+    deliver_describe_problems(report->config.deliver, &problems);
     tt_json_c(json, "version", TT_VERSION_TEXT);
     if (message[0] != '\0') {
         tt_json_c(json, "message", message);
-    } else if (orphans.len > 0) {
-        tt_json_str(json, "message", tt_buf_view(&orphans));
+    } else if (problems.len > 0) {
+        tt_json_str(json, "message", tt_buf_view(&problems));
     } else {
         tt_json_raw(json, "message", TT_STR("null"));
     }

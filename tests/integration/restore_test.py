@@ -541,6 +541,8 @@ class Restore(unittest.TestCase):
         message = wait_for("the report", lambda: "no Delivery" in (
             text := site_status().get("message", "")) and text)  # fmt: skip
         self.assertRegex(message, r"Delivery: default.deployments.old$")
+        if os.environ.get("TT_FULL"):  # takes another heartbeat
+            wait_for("the pause", lambda: "is paused" in site_status().get("message", ""))
         self.assertEqual(names(), ["old", "web"])
         shop.ctl("cluster", "resume", "--yes")
         wait_for("the delivery", lambda: names() == ["new", "old", "web"])
