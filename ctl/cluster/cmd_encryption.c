@@ -33,13 +33,15 @@ struct rotation {
 static int load_key(const char *path, struct tt_secret **ret_key, struct tt_err *err)
 {
     TT_AUTO(tt_seal_ring) ring = tt_seal_ring_new();
-    int r = tt_path_exists(path) ? TT_OK : tt_seal_root_create(path, err);
+    bool exists = tt_path_exists(path);
+    int r = exists ? TT_OK : tt_seal_root_create(path, err);
     if (r == TT_OK) {
         r = tt_seal_ring_add_file(ring, path, err);
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--new-key");
     }
+    ctl_print("%s %s\n", exists ? "continuing with the key in" : "created the key", path);
     *ret_key = tt_seal_ring_export(ring);
     return tt_str_trim(tt_secret_reveal(*ret_key)).len == 2 * TT_SEAL_KEY_SIZE
                ? TT_OK
@@ -185,9 +187,10 @@ static int run_rotate(const struct ctl_args *args, struct tt_err *err)
     rotation->members = yyjson_obj_get(yyjson_doc_get_root(status.doc), "members");
     rotation->key = key;
     r = rotate(rotation, err);
-    return r != TT_OK ? TT_WRAP(err, r, "the rotation is incomplete; repeat it with --new-key %s",
-                                rotation->key_path)
-                      : TT_OK;
+    return r != TT_OK && r != TT_EINVALID
+               ? TT_WRAP(err, r, "the rotation is incomplete; repeat it with --new-key %s",
+                         rotation->key_path)
+               : r;
 }
 
 static const struct ctl_option rotate_options[] = {

@@ -291,12 +291,24 @@ static int key_file_write(const struct tt_seal_ring *ring, const char *path, siz
     return is_same ? 0 : tt_file_write_atomic(path, tt_secret_reveal(text), 0600, err);
 }
 
+static char *archive_path(const char *path, uint64_t key_id)
+{
+    return tt_xasprintf("%s.%016" PRIx64, path, key_id);
+}
+
+/* Reports whether a rotation has retired the key. After a restart, only its archive shows that. */
+static bool was_retired(const struct tt_seal_ring *ring, const char *path, uint64_t key_id)
+{
+    const struct root_key *root = root_find(ring, key_id);
+    TT_AUTO_FREE char *archive = archive_path(path, key_id);
+    return root != NULL ? root->is_retired : tt_path_exists(archive);
+}
+
 /* Each old key gets a file of its own first, because older backups need it. */
 static int retire_others(struct tt_seal_ring *ring, const char *path, struct tt_err *err)
 {
     for (size_t i = 0; i < ring->count; i++) {
-        char archive[PATH_MAX];
-        (void)snprintf(archive, sizeof archive, "%s.%016" PRIx64, path, ring->keys[i].id);
+        TT_AUTO_FREE char *archive = archive_path(path, ring->keys[i].id);
         bool is_old = i != ring->active && !ring->keys[i].is_retired;
         int r = is_old ? key_file_write(ring, archive, i, true, err) : 0;
         if (r != 0) {
@@ -320,6 +332,10 @@ static int rotate_locked(struct tt_seal_ring *ring, const struct tt_seal_rotatio
         return r;
     }
     if (rotation->step == TT_SEAL_ADD) {
+        if (was_retired(ring, rotation->path, key_id_of(key))) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "an earlier rotation retired this key: choose a new file");
+        }
         r = root_add(ring, key, &index, err);
         return r != 0 ? r : key_file_write(ring, rotation->path, ring->active, false, err);
     }

@@ -211,6 +211,28 @@ static void rotation_replaces_the_passphrase_with_a_key_file(void **state)
     server_keys_free(before);
 }
 
+static void rotation_rejects_a_retired_key(void **state)
+{
+    struct world *world = *state;
+    struct tt_seal_rotation rotation = {
+        .key = TT_STR("00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"),
+        .path = fixture_path(&world->fixture, "seal.key", world->path)};
+    world->options.encryption_key = rotation.path;
+    struct server_keys *keys = open_keys(world);
+    TT_AUTO(tt_secret) old = tt_seal_ring_export(server_keys_ring(keys));
+    const struct tt_seal_rotation back = {
+        .step = TT_SEAL_ADD, .key = tt_str_trim(tt_secret_reveal(old)), .path = rotation.path};
+    for (rotation.step = TT_SEAL_ADD; rotation.step <= TT_SEAL_RETIRE; rotation.step++) {
+        assert_int_equal(tt_seal_ring_rotate(server_keys_ring(keys), &back, NULL), 0);
+        assert_int_equal(tt_seal_ring_rotate(server_keys_ring(keys), &rotation, NULL), 0);
+    }
+    assert_int_equal(tt_seal_ring_rotate(server_keys_ring(keys), &back, NULL), TT_EINVALID);
+    server_keys_free(keys);
+    keys = open_keys(world);
+    assert_int_equal(tt_seal_ring_rotate(server_keys_ring(keys), &back, NULL), TT_EINVALID);
+    server_keys_free(keys);
+}
+
 static void salt_requires_a_passphrase(void **state)
 {
     (void)state;
@@ -244,6 +266,7 @@ int main(void)
         cmocka_unit_test(former_option_names_are_accepted),
         cmocka_unit_test(salt_requires_a_passphrase),
         KEYS_TEST(rotation_replaces_the_passphrase_with_a_key_file),
+        KEYS_TEST(rotation_rejects_a_retired_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
