@@ -28,7 +28,9 @@ struct deliver_config {
  * set even on failure and must be closed. */
 int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
                 struct tt_err *err) TT_MUST_USE;
-/* Writes a message to the empty `text` if a pause of the site blocks Deliveries, or if placed objects have no Delivery. Finds such objects only in the kinds and namespaces of the delivered workloads. Accepts NULL. */
+/* Writes a message to the empty `text` if a pause of the site blocks Deliveries, or if placed
+ * objects have no Delivery. Finds such objects only in the kinds and namespaces of the delivered
+ * workloads. Accepts NULL. */
 void deliver_describe_problems(const struct deliver *deliver, struct tt_buf *text);
 /* Stops applying the hub's Deliveries and returns without waiting. Once its watches have closed and
  * its in-flight requests have finished, frees `deliver` and calls `closed`. Close the API clients

@@ -12,12 +12,14 @@
 #include "agent/site/site_agent_options.h"
 
 struct hub_secret;
-/* Reads the Secret --hub-secret from the cluster `local` and writes its files to --hub-pki, unless that directory has a newer certificate. */
+/* Reads the Secret --hub-secret from the cluster `local` and writes its files to --hub-pki, unless
+ * that directory has a newer certificate. */
 int hub_secret_load(const struct site_options *options, const struct tt_kubeconfig *local,
                     struct hub_secret **ret_secret, struct tt_err *err) TT_MUST_USE;
-/* Starts an update of the Secret if the files in --hub-pki have changed or are newer. Call about once a second;
- * a failure is only logged, and retried after 30 calls. Returns TT_ECONFLICT once an update has
- * found that another writer changed the Secret; the agent must then restart to load it. */
+/* Starts an update of the Secret if the files in --hub-pki have changed or are newer. Call about
+ * once a second; a failure is only logged, and retried after 30 calls. Returns TT_ECONFLICT once an
+ * update has found that another writer changed the Secret; the agent must then restart to load
+ * it. */
 int hub_secret_tick(struct hub_secret *secret, struct tt_api_client *local,
                     struct tt_err *err) TT_MUST_USE;
 void hub_secret_free(struct hub_secret *secret); /* accepts NULL */

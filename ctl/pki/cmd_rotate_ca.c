@@ -61,7 +61,8 @@ static int post(struct ctl_session *session, struct tt_str path, const char *con
     return r;
 }
 
-/* Reports whether the servers all sign with the CA that has the fingerprint `ca`, or whether it is the target of the last rotation that started on one of them. */
+/* Reports whether the servers all sign with the CA that has the fingerprint `ca`, or whether it is
+ * the target of the last rotation that started on one of them. */
 static bool is_current(const struct rotation *rotation, const char *ca)
 {
     bool signs_everywhere = true, is_target = false;

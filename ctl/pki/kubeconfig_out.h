@@ -9,8 +9,8 @@
 #include "base/err.h"
 
 /* Atomically creates or replaces the file `path`, with mode 0600, as a kubeconfig for the
- * comma-separated URLs `servers`, with the PEM texts embedded. Its only context has the namespace "default"; the cluster
- * and user names come from the certificate. */
+ * comma-separated URLs `servers`, with the PEM texts embedded. Its only context has the namespace
+ * "default"; the cluster and user names come from the certificate. */
 int ctl_kubeconfig_write(const char *path, const char *servers, const char *ca_pem,
                          const char *cert_pem, const char *key_pem, struct tt_err *err) TT_MUST_USE;
 
