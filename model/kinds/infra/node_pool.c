@@ -22,7 +22,7 @@ int64_t tt_pool_size(yyjson_val *pool)
     int64_t least = tt_json_get_i64(pool, "spec.replicas", 0);
     int64_t most = tt_json_get_i64(pool, "spec.nodeAutoscaling.maxReplicas", 0);
     int64_t size = tt_json_get_i64(pool, "status.nodeAutoscaling.replicas",
-                                   tt_json_get_i64(pool, "status.serving", 0));
+                                   tt_json_get_i64(pool, "status.replicas", 0));
     size = size < most ? size : most;
     return size > least ? size : least;
 }

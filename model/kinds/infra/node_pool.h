@@ -28,7 +28,7 @@ uint64_t tt_pool_drain_timeout_ms(yyjson_val *pool);
 bool tt_pool_retains_volumes(yyjson_val *pool);
 
 /* Returns the desired size of a pool before its ScalingBounds apply: the autoscaler's
- * status.nodeAutoscaling.replicas (status.serving if that is unset), at most
+ * status.nodeAutoscaling.replicas (status.replicas if that is unset), at most
  * spec.nodeAutoscaling.maxReplicas and at least spec.replicas. Returns spec.replicas if the pool
  * has no node autoscaling. */
 int64_t tt_pool_size(yyjson_val *pool);

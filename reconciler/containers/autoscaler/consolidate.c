@@ -399,11 +399,13 @@ static int start_drain(struct node_pool *pool, const char *field, struct candida
                : TT_TOO_LARGE(err, "the pool status");
 }
 
-/* Reports whether the pool is settled and above its minimum. A Quarantine may hide pods. */
+/* Reports whether the pool is settled and above its minimum. A Quarantine may hide pods.
+ * Shrinking a pool that a ScalingBound limits would also delete its stopped members. */
 static bool may_shrink(const struct node_pool *pool)
 {
     int64_t least = tt_json_get_i64(pool->view.root, "spec.replicas", 0);
     return pool->active == pool->size && pool->size > least &&
+           pool->size >= tt_pool_size(pool->view.root) &&
            tt_scaling_decide(pool->view.root, pool->size - 1).count < pool->size &&
            !has_quarantines(pool->scaler->pass);
 }

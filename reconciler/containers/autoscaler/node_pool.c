@@ -95,6 +95,17 @@ int node_pool_load(const struct autoscaler *scaler, const struct tt_view *view,
     return TT_OK;
 }
 
+/* Returns the desired size including the members that a ScalingBound's minimum has added, so that
+ * only a consolidation removes them when the bound ends. */
+static int64_t size_to_record(const struct node_pool *pool)
+{
+    int64_t desired = tt_pool_size(pool->view.root);
+    int64_t most = tt_json_get_i64(pool->settings, "maxReplicas", 0);
+    int64_t size = pool->active < pool->size ? pool->active : pool->size;
+    size = size < most ? size : most;
+    return size > desired ? size : desired;
+}
+
 int node_pool_edit(struct node_pool *pool, struct tt_err *err)
 {
     struct tt_object *object = &pool->object;
@@ -103,7 +114,7 @@ int node_pool_edit(struct node_pool *pool, struct tt_err *err)
         return r;
     }
     bool ok = tt_json_set(object->doc, object->root, "status.nodeAutoscaling.replicas",
-                          yyjson_mut_sint(object->doc, tt_pool_size(pool->view.root)));
+                          yyjson_mut_sint(object->doc, size_to_record(pool)));
     pool->next = tt_json_mut_get(object->root, "status.nodeAutoscaling");
     return ok ? TT_OK : TT_TOO_LARGE(err, "the pool status");
 }

@@ -40,7 +40,7 @@ struct node_pool {
 int node_pool_load(const struct autoscaler *scaler, const struct tt_view *view,
                    struct node_pool *ret_pool, struct tt_err *err) TT_MUST_USE;
 /* Sets pool->object to an editable copy of the pool and pool->next to its status.nodeAutoscaling,
- * in which it sets `replicas` to the pool's current size (tt_pool_size). */
+ * in which it sets `replicas` to tt_pool_size plus the members that a ScalingBound has added. */
 int node_pool_edit(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Sets a field of the next status.nodeAutoscaling, or removes it if `value` is an empty array.
  * Returns false if `value` is NULL or the arena is full. */

@@ -126,13 +126,47 @@ void pool_retain(const struct pool *pool, struct member *member)
                   TT_STR_ARG(member->name), TT_STR_ARG(pool_retained_message(member)));
 }
 
-void pool_dismiss(const struct pool *pool, struct member *member)
+/* Ranks a member for the places in a stopped pool, highest first. During an update the pool has
+ * more members than places, and a replacement that has not served may never work (ADR 0741). */
+static unsigned stop_priority(const struct member *member)
 {
     const struct pool_member *state = &member->state;
-    bool is_obsolete = state->is_outdated || state->step == POOL_FAILED ||
-                       (state->is_stuck && !state->is_protected);
-    if (pool->replicas < pool->size && count_kept(pool) <= pool->size &&
-        (!is_obsolete || pool->replicas == 0)) {
+    if (state->step == POOL_FAILED || member->interruption.len > 0) {
+        return 0;
+    }
+    return state->has_served ? 2 : state->is_protected;
+}
+
+/* Reports whether the pool's size covers the member and all others of at least its priority. */
+static bool has_place(const struct pool *pool, const struct member *member)
+{
+    size_t count = 0;
+    for (struct member *other = pool->members; other < pool->members + pool->count; other++) {
+        count += other->state.step != POOL_LEAVING && !other->is_retained &&
+                 (pool_is_suspended(other) || stop_priority(other) >= stop_priority(member));
+    }
+    return count <= pool->size;
+}
+
+/* Reports whether a partly stopped pool has no further use for the member. An outdated one that
+ * works is needed until an up-to-date member serves. */
+static bool is_obsolete(const struct pool *pool, const struct member *member)
+{
+    const struct pool_member *state = &member->state;
+    if (stop_priority(member) == 0) {
+        return state->is_outdated || state->step == POOL_FAILED || state->is_stuck;
+    }
+    bool is_template_working = false;
+    for (struct member *other = pool->members; other < pool->members + pool->count; other++) {
+        is_template_working |= other->state.step == POOL_SERVING && !other->state.is_outdated;
+    }
+    return state->is_outdated && is_template_working;
+}
+
+void pool_dismiss(const struct pool *pool, struct member *member)
+{
+    if (pool->replicas < pool->size && has_place(pool, member) &&
+        (pool->replicas == 0 || !is_obsolete(pool, member))) {
         pool_move(pool, member, POOL_STOPPING);
         member->stopped_size = pool->size;
     } else if (may_delete(pool, member)) {

@@ -408,12 +408,61 @@ static void a_new_pod_cancels_the_removal_of_an_empty_node(void **state)
     assert_false(pool_contains(*state, "\"removing\""));
 }
 
+static void bound_pool(struct tt_object *pool, int64_t replicas, int64_t bounded)
+{
+    assert_true(
+        yyjson_mut_set_int(tt_json_mut_get(pool->root, "spec.nodeAutoscaling.maxReplicas"), 5));
+    assert_true(yyjson_mut_set_sint(tt_json_mut_get(pool->root, "status.nodeAutoscaling.replicas"),
+                                    replicas));
+    assert_true(tt_json_set(
+        pool->doc, pool->root, "status.scaling",
+        TT_JSON_BUILD(pool->doc, "{bounds: [{source: %, min: %, max: %}]}", TT_IN("Override"),
+                      TT_IN(bounded > replicas ? bounded : 0), TT_IN(bounded))));
+}
+
+static void set_minimum(struct tt_object *pool)
+{
+    bound_pool(pool, 0, 4);
+}
+
+static void remove_bounds(struct tt_object *pool)
+{
+    assert_true(tt_json_remove_path(pool->root, "status.scaling"));
+}
+
+static void the_members_of_an_expired_minimum_are_consolidated(void **state)
+{
+    world_edit(*state, POOL, set_minimum);
+    reconcile_pool(*state, 2);
+    assert_true(pool_contains(*state, "\"replicas\":1")); /* only one member exists */
+    world_edit(*state, POOL, remove_bounds);
+    reconcile_pool(*state, 4);
+    assert_true(pool_contains(*state, "\"removing\":\"n0\""));
+}
+
+static void stop_second_member(struct tt_object *pool)
+{
+    bound_pool(pool, 2, 1);
+    assert_true(yyjson_mut_arr_append(
+        tt_json_mut_get(pool->root, "status.members"),
+        TT_JSON_BUILD(pool->doc, "{name: %, step: %}", TT_IN("n1"), TT_IN("Stopped"))));
+}
+
+static void a_partly_stopped_pool_keeps_its_size(void **state)
+{
+    world_edit(*state, POOL, stop_second_member);
+    reconcile_pool(*state, 4);
+    assert_true(pool_contains(*state, "\"replicas\":2"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
+        TEST(the_members_of_an_expired_minimum_are_consolidated),
+        TEST(a_partly_stopped_pool_keeps_its_size),
         TEST(a_claimed_volume_keeps_its_node),
         TEST(a_new_volume_cancels_a_drain),
         TEST(an_eviction_is_charged_to_its_budget),

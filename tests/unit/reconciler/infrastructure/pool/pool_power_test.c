@@ -8,7 +8,8 @@
 #define STOPS         RUNNING(",\"stops\":true")
 enum { NIGHT_MS = 14 * 3600 * 1000 };
 
-static int64_t bound; /* the maximum that set_bound() writes */
+static int64_t bound;               /* the maximum that set_bound() writes */
+static const char *broken_playbook; /* respond() ignores its runs; may be NULL */
 
 static void set_bound(struct tt_object *pool)
 {
@@ -39,6 +40,10 @@ static size_t respond(struct world *world, const char *resource, const char *ver
         const char *number = strstr(result, "%zu");
         assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
         assert_int_equal(tt_effect_get(pass, &view, "run", &run, NULL), 0);
+        if (broken_playbook != NULL &&
+            tt_str_eq_c(tt_view_str(&view, "spec.playbook"), broken_playbook)) {
+            continue;
+        }
         if (run.state == TT_EFFECT_OPEN && tt_str_eq_c(tt_json_get_str(run.request, "do"), verb)) {
             (void)snprintf(text, sizeof text, "%.*s%zu%s", (int)(number ? number - result : 0),
                            result, i + 1, number ? number + 3 : "");
@@ -360,6 +365,65 @@ static void shrinking_during_the_replacement_retains_the_disks(void **state)
     assert_string_equal(steps(world), "Serving Stopped Stopped");
 }
 
+static void enabling_autoscaling_keeps_stopped_members(void **state)
+{
+    struct world *world = *state;
+    (void)start_and_stop(world);
+    edit(world, "serverpools", "web", "spec.healthCheck", "{\"agent\":true}");
+    edit(world, "serverpools", "web", "spec.nodeAutoscaling", "{\"maxReplicas\":5}");
+    edit(world, "serverpools", "web", "spec.replicas", "0");
+    assert_int_equal(run(world, NULL), 0);
+    assert_string_equal(steps(world), "Stopped Stopped");
+}
+
+/* Lets every operation succeed for some minutes, except the installations with the playbook
+ * "broken". */
+static void run_broken_update(struct world *world)
+{
+    broken_playbook = "broken";
+    (void)run(world, NULL);
+    broken_playbook = NULL;
+}
+
+static void stop_twice_during_a_broken_update(struct world *world, int64_t max)
+{
+    start(world, STOPS);
+    edit(world, "serverpools", "web", "spec.software.playbook", "\"broken\"");
+    run_broken_update(world);
+    for (int night = 0; night < 2; night++) {
+        limit(world, max);
+        run_broken_update(world);
+        assert_string_equal(steps(world),
+                            max == 0 ? "Stopped Stopped" : "Installing Serving Stopped");
+        limit(world, 2);
+        run_broken_update(world);
+        assert_string_equal(steps(world), "Installing Serving Serving");
+    }
+    (void)run(world, NULL);
+    assert_true(has(world, "serverpools", "status.conditions", "True"));
+}
+
+static void a_stop_during_an_update_keeps_the_working_members(void **state)
+{
+    stop_twice_during_a_broken_update(*state, 0);
+}
+
+static void a_partial_stop_during_an_update_keeps_the_working_members(void **state)
+{
+    stop_twice_during_a_broken_update(*state, 1);
+}
+
+static void an_update_under_a_maximum_deletes_the_replaced_members(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    limit(world, 2);
+    edit(world, "serverpools", "web", "spec.replicas", "4");
+    edit(world, "serverpools", "web", "spec.server.provider", "\"q\"");
+    assert_int_equal(run(world, NULL), 2);
+    assert_string_equal(steps(world), "Serving Serving");
+}
+
 /* ---- Safety bounds ---- */
 
 #define STOP_BY(source) "{\"bounds\":[{\"source\":\"" source "\",\"max\":0}]}"
@@ -396,6 +460,21 @@ static void a_safety_bound_during_an_update_keeps_every_member_stopped(void **st
     assert_true(has(world, "serverpools", "status.conditions", "2 of 2 serving"));
 }
 
+static void a_stop_after_a_safety_stop_keeps_the_working_members(void **state)
+{
+    struct world *world = *state;
+    start(world, STOPS);
+    edit(world, "serverpools", "web", "spec.software.playbook", "\"broken\"");
+    run_broken_update(world);
+    edit(world, "serverpools", "web", "status.scaling", STOP_BY("Safety"));
+    run_broken_update(world);
+    for (int i = 0; i < 3; i++) {
+        limit(world, i == 1 ? 0 : 2);
+        run_broken_update(world);
+    }
+    assert_true(has(world, "serverpools", "status.conditions", "2 of 2 serving"));
+}
+
 static void only_a_safety_bound_stops_a_single_member(void **state)
 {
     struct world *world = *state;
@@ -424,6 +503,11 @@ int main(void)
         POWER_TEST(a_safety_bound_on_the_pool_does_not_wait_for_a_drain),
         POWER_TEST(a_safety_bound_during_an_update_keeps_every_member_stopped),
         POWER_TEST(only_a_safety_bound_stops_a_single_member),
+        POWER_TEST(enabling_autoscaling_keeps_stopped_members),
+        POWER_TEST(a_stop_during_an_update_keeps_the_working_members),
+        POWER_TEST(a_partial_stop_during_an_update_keeps_the_working_members),
+        POWER_TEST(a_stop_after_a_safety_stop_keeps_the_working_members),
+        POWER_TEST(an_update_under_a_maximum_deletes_the_replaced_members),
         POWER_TEST(a_stopped_pool_can_be_deleted),
         POWER_TEST(shrinking_during_the_replacement_retains_the_disks),
         POWER_TEST(a_template_change_during_the_stop_retains_the_disks),
