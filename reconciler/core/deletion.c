@@ -1,6 +1,7 @@
 #include "reconciler/core/deletion.h"
 
 #include "lib/json/find.h"
+#include "model/cost/scaling.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/time/downtime.h"
@@ -65,4 +66,19 @@ int deletion_check_cascade(struct tt_pass *pass, const struct tt_view *view, str
                        TT_STR_ARG(view->ref.name));
     }
     return tt_pass_check_protection(pass, view, err);
+}
+
+bool deletion_is_derived_bound(const struct tt_view *dependent, const struct tt_view *owner)
+{
+    struct tt_str kind, name, uid;
+    bool is_stack = tt_str_eq_c(owner->ref.group, "infra.tutti.dev") &&
+                    tt_str_eq_c(owner->ref.resource, "stacks");
+    return (is_stack || tt_str_eq_c(owner->ref.group, TT_COST_GROUP)) &&
+           tt_str_eq_c(dependent->ref.group, TT_COST_GROUP) &&
+           tt_str_eq_c(dependent->ref.resource, TT_SCALING_BOUNDS) &&
+           tt_str_eq(dependent->ref.ns, owner->ref.ns) &&
+           tt_view_controller(dependent, &kind, &name, &uid) &&
+           tt_str_eq(uid, tt_view_uid(owner)) &&
+           !tt_str_eq_c(tt_view_str(dependent, "spec.source"),
+                        tt_scaling_sources[TT_SOURCE_SAFETY]);
 }

@@ -45,5 +45,8 @@ bool deletion_awaits_pods(struct tt_pass *pass, const struct tt_object_ref *ref)
  * protected, or is a Server that its pool may have to retain (ADR 0657). */
 int deletion_check_cascade(struct tt_pass *pass, const struct tt_view *view,
                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether `dependent` is a ScalingBound that only the controller of `owner` can end, so
+ * that an orphan deletion must not keep it. Returns false for a Safety bound (ADR 0742). */
+bool deletion_is_derived_bound(const struct tt_view *dependent, const struct tt_view *owner);
 
 #endif

@@ -459,6 +459,14 @@ static bool is_overdue(const struct gc_pass *rec, const struct tt_view *dependen
            rec->pass->now_ms >= deletion_ms + OVERDUE_MS;
 }
 
+/* Reports whether the waiting owner leaves the object unchanged. A derived ScalingBound keeps its
+ * reference, and is collected after the owner. */
+static bool is_exempt(const struct gc_pass *rec, const struct tt_view *dependent)
+{
+    return is_skipped(rec, dependent->item->key) ||
+           (rec->orphan && deletion_is_derived_bound(dependent, &rec->object));
+}
+
 /* Orphans or deletes one object if it is a dependent of the waiting owner. */
 static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt_err *err)
 {
@@ -466,7 +474,7 @@ static int visit_dependent(void *ctx, const struct tt_view *dependent, struct tt
     size_t i;
     size_t count;
     yyjson_val *reference;
-    if (is_skipped(rec, dependent->item->key)) {
+    if (is_exempt(rec, dependent)) {
         return TT_OK;
     }
     yyjson_arr_foreach(tt_json_get(dependent->root, "metadata.ownerReferences"), i, count,
