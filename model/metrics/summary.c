@@ -13,6 +13,7 @@ enum {
     ACCUMULATORS_MAX = 50000, /* divided among namespaces */
     PARTS_MAX = TT_METRICS_CONTAINERS_MAX + 1,
     PENDING_MAX = 2 * PARTS_MAX,
+    SAMPLE_AGE_MS_MAX = 120000,
     BUCKETS = 128, /* bucket i holds CPU up to 1.1^i millicores */
 };
 #define BUCKET_RATIO 1.1
@@ -217,6 +218,27 @@ void metrics_workloads_sweep(struct tt_metric_store *store, struct metrics_names
             tt_map_remove(space->workloads, key);
         }
     }
+}
+
+bool tt_metric_store_current_hour(struct tt_metric_store *store, const struct tt_workload_ref *ref,
+                                  struct tt_usage_hour *ret_hour)
+{
+    TT_AUTO_FREE char *key =
+        tt_xasprintf("%.*s/%.*s", TT_STR_ARG(ref->kind), TT_STR_ARG(ref->name));
+    pthread_mutex_lock(&store->mutex);
+    const struct metrics_namespace *space = tt_map_get(store->namespaces, ref->ns);
+    const struct metrics_workload *workload = space != NULL && space->workloads != NULL
+                                                  ? tt_map_get(space->workloads, tt_str_c(key))
+                                                  : NULL;
+    /* The first part is that of the whole pods. */
+    bool is_known =
+        workload != NULL && workload->part_count > 0 &&
+        tt_clock_ms(store->clock) - workload->parts[0].covered_until_ms <= SAMPLE_AGE_MS_MAX;
+    if (is_known) {
+        *ret_hour = summarize(&workload->parts[0], store->hour);
+    }
+    pthread_mutex_unlock(&store->mutex);
+    return is_known;
 }
 
 void tt_metric_store_each_summary(struct tt_metric_store *store,

@@ -22,6 +22,6 @@ struct tt_controller *tt_ledger_controller_new(void);
 struct tt_controller *tt_budget_controller_new(void);
 /* Creates the controller that reports the unused objects and AWS resources that each IdlePolicy
  * selects and, if the policy says so, stops them and deletes them after an Approval. */
-struct tt_controller *tt_idle_controller_new(void);
+struct tt_controller *tt_idle_controller_new(const struct tt_domain_env *env);
 
 #endif

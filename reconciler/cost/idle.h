@@ -27,13 +27,15 @@ struct idle_pass {
     struct tt_object object; /* its mutable copy */
     struct tt_identity identity;
     const struct tt_prices *prices;
-    struct tt_effect_row scan; /* the last search in AWS */
-    yyjson_val *resources;     /* its result; NULL unless it is current */
-    yyjson_mut_val *findings;  /* the new list */
-    size_t new_count;          /* candidates that need a new finding */
-    bool is_truncated;         /* a limit hid some resources */
-    struct tt_rounds *rounds;  /* the controller's, for deletions */
-    struct tt_map *nodes;      /* during idle_find: address → node name; NULL: not read yet */
+    struct tt_metric_store *metrics; /* may be NULL */
+    struct tt_effect_row scan;       /* the last search in AWS */
+    yyjson_val *resources;           /* its result; NULL unless it is current */
+    yyjson_mut_val *findings;        /* the new list */
+    size_t new_count;                /* candidates that need a new finding */
+    bool needs_scan;                 /* a due stop waits for a new search in AWS */
+    bool is_truncated;               /* a limit hid some resources */
+    struct tt_rounds *rounds;        /* the controller's, for deletions */
+    struct tt_map *nodes; /* during idle_find: address → node name; NULL: not read yet */
 };
 
 /* A resource that the policy selects. */
@@ -44,7 +46,9 @@ struct idle_candidate {
     const char *reason;
     enum idle_activity activity;
     bool is_orphan, is_compute, is_stop_observed, is_priced;
-    int64_t rate;                          /* money per hour, if is_priced */
+    bool is_idle_now;    /* recent measurements confirm IDLE_UNUSED, which a stop requires */
+    bool has_stale_scan; /* only a new search in AWS can confirm it */
+    int64_t rate;        /* money per hour, if is_priced */
     const char *stop_block, *delete_block; /* why that step is impossible; NULL: it is not */
 };
 

@@ -103,7 +103,7 @@ static int read_state(struct idle_pass *idle, const struct idle_candidate *candi
                             .stop_after_ms = duration_ms(idle, "spec.stopAfter"),
                             .delete_after_ms = duration_ms(idle, "spec.deleteAfter"),
                             .is_compute = candidate->is_compute,
-                            .may_stop = candidate->stop_block == NULL,
+                            .may_stop = candidate->stop_block == NULL && candidate->is_idle_now,
                             .may_delete = candidate->delete_block == NULL,
                             .decision = tt_str_eq_c(decision, "Approved")   ? IDLE_APPROVED
                                         : tt_str_eq_c(decision, "Rejected") ? IDLE_REJECTED
@@ -151,6 +151,15 @@ static void notify(struct idle_pass *idle, const struct idle_candidate *candidat
                   TT_STR_ARG(cost.len > 0 ? cost : TT_STR("unpriced")));
 }
 
+/* Reports whether a due stop waits only for recent measurements. */
+static bool awaits_confirmation(const struct idle_candidate *candidate,
+                                const struct idle_state *state)
+{
+    struct idle_state confirmed = *state;
+    confirmed.may_stop = candidate->stop_block == NULL;
+    return idle_decide(&confirmed) != idle_decide(state);
+}
+
 static yyjson_mut_val *build_finding(struct idle_pass *idle, const struct idle_candidate *candidate,
                                      const struct idle_state *state, enum idle_step step)
 {
@@ -165,6 +174,9 @@ static yyjson_mut_val *build_finding(struct idle_pass *idle, const struct idle_c
                                  : name_for(idle, candidate->uid, since);
     const char *block = step == IDLE_REPORTED && state->is_compute ? candidate->stop_block
                                                                    : candidate->delete_block;
+    if (awaits_confirmation(candidate, state)) {
+        block = "its current usage is unknown or above the thresholds";
+    }
     tt_money_format(tt_money_scale(candidate->rate, TT_HOURS_PER_MONTH, 1), 2, cost);
     return TT_JSON_BUILD(
         idle->object.doc,
@@ -199,6 +211,7 @@ int idle_record(struct idle_pass *idle, const struct idle_candidate *candidate, 
     if (step > state.step) {
         notify(idle, candidate, step, finding);
     }
+    idle->needs_scan |= candidate->has_stale_scan && awaits_confirmation(candidate, &state);
     uint64_t delay_ms = delay_of(&state, step);
     tt_pass_requeue_after(idle->pass, delay_ms - tt_u64_min(delay_ms, state.age_ms));
     return TT_OK;

@@ -22,7 +22,8 @@ struct idle_controller {
     struct tt_controller base;
     struct tt_rbac *rbac; /* owned; may be NULL */
     struct tt_price_cache prices;
-    struct tt_rounds *rounds; /* owned */
+    struct tt_rounds *rounds;        /* owned */
+    struct tt_metric_store *metrics; /* borrowed; may be NULL */
 };
 
 /* ---- AWS ---- */
@@ -115,7 +116,7 @@ static int act_in_aws(struct idle_pass *idle, const struct tt_effect_row *change
     if (idle->scan.state == TT_EFFECT_OPEN || change->state == TT_EFFECT_OPEN) {
         return TT_OK; /* its completion enqueues this key */
     }
-    if (!is_scan_current(idle, change)) {
+    if (idle->needs_scan || !is_scan_current(idle, change)) {
         return begin(idle, SCAN, "find waste", NULL, err);
     }
     tt_pass_requeue_after(idle->pass, left_ms(idle, &idle->scan, SCAN_MS));
@@ -210,6 +211,7 @@ static int reconcile_policy(struct tt_controller *base, struct tt_pass *pass,
     struct idle_pass idle = {.pass = pass,
                              .view = *view,
                              .prices = tt_price_cache_get(&self->prices, pass->version),
+                             .metrics = self->metrics,
                              .rounds = self->rounds};
     struct tt_err cause;
     tt_err_init(&cause);
@@ -252,10 +254,11 @@ static const struct tt_controller declaration = {
     .free = free_controller,
 };
 
-struct tt_controller *tt_idle_controller_new(void)
+struct tt_controller *tt_idle_controller_new(const struct tt_domain_env *env)
 {
     struct idle_controller *self = TT_NEW(struct idle_controller);
     tt_controller_init(&self->base, &declaration);
+    self->metrics = env->metrics;
     self->rounds = tt_rounds_new(0); /* idle_act delays the retry of a denied deletion */
     return &self->base;
 }

@@ -2,6 +2,14 @@
 
 /* A leader change loses part of an hour's samples. */
 enum { COVERED_S_MIN = 1800 };
+enum { CONFIRMED_S_MIN = 300 };
+
+static bool is_active(const struct tt_usage_hour *hour, const struct idle_limits *limits)
+{
+    uint64_t bytes_max = limits->bytes_per_s * hour->covered_s;
+    return hour->cpu_p95_nanocores >= limits->cpu_nanocores || hour->rx_bytes > bytes_max ||
+           hour->tx_bytes > bytes_max - hour->rx_bytes;
+}
 
 enum idle_activity idle_classify(const struct tt_usage_hour *hours, size_t count, uint64_t now_hour,
                                  const struct idle_limits *limits)
@@ -16,14 +24,18 @@ enum idle_activity idle_classify(const struct tt_usage_hour *hours, size_t count
         if (hour->hour + limits->hours <= last) {
             continue;
         }
-        uint64_t bytes_max = limits->bytes_per_s * hour->covered_s;
-        if (hour->cpu_p95_nanocores >= limits->cpu_nanocores || hour->rx_bytes > bytes_max ||
-            hour->tx_bytes > bytes_max - hour->rx_bytes) {
+        if (is_active(hour, limits)) {
             return IDLE_ACTIVE;
         }
         idle_hours += hour->has_network && hour->covered_s >= COVERED_S_MIN;
     }
     return idle_hours >= limits->hours ? IDLE_UNUSED : IDLE_UNKNOWN;
+}
+
+bool idle_is_confirmed(const struct tt_usage_hour *current, const struct idle_limits *limits)
+{
+    return current->has_network && current->covered_s >= CONFIRMED_S_MIN &&
+           !is_active(current, limits);
 }
 
 static bool is_due(const struct idle_state *state, uint64_t after_ms)

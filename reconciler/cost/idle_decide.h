@@ -28,6 +28,9 @@ struct idle_limits {
  * IDLE_UNKNOWN unless the newest is of one of the two hours before the current one, `now_hour`. */
 enum idle_activity idle_classify(const struct tt_usage_hour *hours, size_t count, uint64_t now_hour,
                                  const struct idle_limits *limits);
+/* Reports whether `current`, the summary of an unfinished hour, has network data and five minutes
+ * of samples, and is below both limits. */
+bool idle_is_confirmed(const struct tt_usage_hour *current, const struct idle_limits *limits);
 
 enum idle_step {
     IDLE_NONE, /* there is no finding */

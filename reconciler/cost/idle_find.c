@@ -20,7 +20,7 @@ const struct idle_kind idle_kinds[IDLE_KIND_COUNT] = {
     {"PersistentVolumeClaim", "", "persistentvolumeclaims"},
 };
 enum { SERVER = 2, CLAIM = 3, FOUND = 1 };
-enum { ADDRESSES_MAX = 1 << 20, NAME_SIZE_MAX = 253 };
+enum { ADDRESSES_MAX = 1 << 20, NAME_SIZE_MAX = 253, STOP_SCAN_AGE_MS_MAX = 5 * 60 * 1000 };
 
 struct selected {
     const struct tt_item *item;
@@ -50,7 +50,7 @@ static bool may(struct idle_pass *idle, const char *verb, const struct tt_object
 /* ---- activity ---- */
 
 static int classify(struct idle_pass *idle, struct tt_workload_ref workload,
-                    enum idle_activity *ret_activity, struct tt_err *err)
+                    struct idle_candidate *candidate, struct tt_err *err)
 {
     const struct idle_limits limits = {
         .hours = (uint64_t)tt_view_i64(&idle->view, "spec.idleHours", INT32_MAX),
@@ -64,7 +64,13 @@ static int classify(struct idle_pass *idle, struct tt_workload_ref workload,
     TT_AUTO_FREE struct tt_usage_hour *hours = tt_xmalloc(TT_USAGE_HOURS_MAX * sizeof *hours);
     size_t count = 0;
     int r = tt_pass_usage(idle->pass, &query, hours, &count, err);
-    *ret_activity = idle_classify(hours, count, now_hour, &limits);
+    struct tt_usage_hour current;
+    candidate->activity = idle_classify(hours, count, now_hour, &limits);
+    candidate->has_stale_scan = false;
+    candidate->is_idle_now = count > 0 && idle->metrics != NULL &&
+                             tt_metric_store_current_hour(idle->metrics, &workload, &current) &&
+                             current.hour == hours[count - 1].hour + 1 &&
+                             idle_is_confirmed(&current, &limits);
     return r;
 }
 
@@ -74,6 +80,13 @@ static enum idle_activity activity_in_aws(yyjson_val *resource)
     return tt_str_eq_c(activity, "Idle")     ? IDLE_UNUSED
            : tt_str_eq_c(activity, "Active") ? IDLE_ACTIVE
                                              : IDLE_UNKNOWN;
+}
+
+/* Records whether the search in AWS is recent enough to stop the candidate. */
+static void check_scan_age(const struct idle_pass *idle, struct idle_candidate *candidate)
+{
+    candidate->has_stale_scan = idle->pass->now_ms > idle->scan.ended_ms + STOP_SCAN_AGE_MS_MAX;
+    candidate->is_idle_now = !candidate->has_stale_scan;
 }
 
 /* Adds the node's addresses to the map `ctx`, unless an earlier node has them. */
@@ -95,7 +108,7 @@ static int index_node(void *ctx, const struct tt_view *node, struct tt_err *err)
 
 /* Classifies a Server by the node with its address, or else by CloudWatch. */
 static int classify_server(struct idle_pass *idle, const struct tt_view *server,
-                           enum idle_activity *ret_activity, struct tt_err *err)
+                           struct idle_candidate *candidate, struct tt_err *err)
 {
     const struct tt_object_ref nodes = collection("", "nodes", TT_STR(""));
     struct tt_str address = tt_view_str(server, "status.address");
@@ -105,7 +118,8 @@ static int classify_server(struct idle_pass *idle, const struct tt_view *server,
     {
         if (tt_str_eq(tt_json_get_str(resource, "serverUid"), tt_view_uid(server)) &&
             tt_str_eq_c(tt_json_get_str(resource, "kind"), "EC2Instance")) {
-            *ret_activity = activity_in_aws(resource);
+            candidate->activity = activity_in_aws(resource);
+            check_scan_age(idle, candidate);
         }
     }
     if (address.len == 0) {
@@ -121,7 +135,7 @@ static int classify_server(struct idle_pass *idle, const struct tt_view *server,
     const struct tt_workload_ref node = {.ns = TT_STR(""),
                                          .kind = TT_STR("Node"),
                                          .name = tt_str_c(tt_map_get(idle->nodes, address))};
-    return node.name.len > 0 ? classify(idle, node, ret_activity, err) : TT_OK;
+    return node.name.len > 0 ? classify(idle, node, candidate, err) : TT_OK;
 }
 
 /* Reports whether a stronger bound keeps the object running although the policy stopped it. */
@@ -150,11 +164,11 @@ static int examine_compute(struct idle_pass *idle, struct idle_candidate *candid
         return TT_OK;
     }
     if (tt_str_eq_c(candidate->kind, idle_kinds[SERVER].kind)) {
-        return classify_server(idle, view, &candidate->activity, err);
+        return classify_server(idle, view, candidate, err);
     }
     const struct tt_workload_ref workload = {
         .ns = view->ref.ns, .kind = candidate->kind, .name = view->ref.name};
-    return classify(idle, workload, &candidate->activity, err);
+    return classify(idle, workload, candidate, err);
 }
 
 /* ---- claims ---- */
@@ -383,6 +397,7 @@ static void examine_instance(const struct idle_pass *idle, yyjson_val *resource,
     /* The Server may belong to another cluster, so an orphan is stopped only if it is idle. */
     candidate->activity = candidate->is_orphan ? IDLE_UNUSED : measured;
     candidate->stop_block = measured == IDLE_UNUSED ? NULL : "it is not known to be idle";
+    check_scan_age(idle, candidate);
 }
 
 static int examine_resource(struct idle_pass *idle, yyjson_val *resource, struct tt_err *err)

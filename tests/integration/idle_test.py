@@ -29,8 +29,8 @@ class Idle(AwsTest):
                                VolumeType="gp3")  # fmt: skip
         return self.tag(created.findtext("volumeId"), **tags)
 
-    def record(self, namespace, metric, value, dimension, name):
-        for hours_ago in range(3):  # the current hour too, in case it ends during the test
+    def record(self, namespace, metric, value, dimension, name, hours=3):
+        for hours_ago in range(hours):  # the current hour too, in case it ends during the test
             point = {"MetricName": metric, "Value": value,
                      "Timestamp": time.strftime("%Y-%m-%dT%H:00:01Z",
                                                 time.gmtime(time.time() - hours_ago * 3600)),
@@ -79,6 +79,8 @@ class Idle(AwsTest):
         idle, busy, unknown = (self.instance(cpu, env="old") for cpu in (1, 40, None))
         orphan = self.instance(40, env="old", **{"infra.tutti.dev/uid": "of-another-cluster"})
         self.aws.ec2("AttachVolume", VolumeId=attached, InstanceId=busy, Device="/dev/sdf")
+        busy_again = self.instance(1, env="old")
+        self.record("AWS/EC2", "CPUUtilization", 40, "InstanceId", busy_again, hours=1)
         self.create(POLICIES, policy("old"))
         waste = [approved, rejected, address, idle]
         self.wait_steps("old", dict.fromkeys([*waste, orphan], "Reported"))

@@ -295,14 +295,14 @@ static const struct metric *metric_of(const struct search *search)
     return &(is_rds ? database_metrics : machine_metrics)[search->metric];
 }
 
-/* Returns "Active" if a data point reaches the limit, "Idle" if every hour has one below it, and
- * otherwise "Unknown". */
+/* Returns "Active" if a data point reaches the limit, "Idle" if every completed hour has one below
+ * it, and otherwise "Unknown". */
 static const char *activity_of(struct aws_work *work, const struct xml_node *point)
 {
     const struct metric *metric = metric_of(search_of(work));
     double limit =
         metric->limit != NULL ? (double)tt_json_get_i64(aws_input(work), metric->limit, 0) : 1;
-    int64_t idle_hours = 0;
+    int64_t idle_hours = 0, now_hour = tt_json_get_i64(aws_input(work), "hour", 0);
     for (; point != NULL; point = point->next) {
         char text[64], *end = NULL;
         snprintf(text, sizeof text, "%.*s", TT_STR_ARG(xml_text(point, metric->statistic)));
@@ -310,7 +310,10 @@ static const char *activity_of(struct aws_work *work, const struct xml_node *poi
         if (value >= limit) {
             return "Active";
         }
-        idle_hours += end != text && value >= 0;
+        uint64_t at_ms;
+        idle_hours += end != text && value >= 0 &&
+                      tt_time_parse(xml_text(point, "Timestamp"), &at_ms) &&
+                      (int64_t)(at_ms / HOUR_MS) < now_hour;
     }
     return idle_hours >= tt_json_get_i64(aws_input(work), "hours", INT64_MAX) ? "Idle" : "Unknown";
 }
@@ -366,7 +369,7 @@ static void measure(struct aws_work *work)
             "Dimensions.member.1.Value");
     aws_put(work, TT_STR("3600"), "Period");
     put_hour(work, hour - tt_json_get_i64(aws_input(work), "hours", 0), "StartTime");
-    put_hour(work, hour, "EndTime");
+    put_hour(work, hour + 1, "EndTime");
     aws_send(work, "", on_metric);
 }
 

@@ -3,7 +3,7 @@
 #include "lib/json/build.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/idle_decide.h"
-#include "tests/unit/reconciler/settle.h"
+#include "tests/unit/reconciler/outcome.h"
 
 enum { IDLE_HOURS = 4, BUSY = 500000000, QUIET = 1000000 };
 
@@ -56,6 +56,20 @@ static void store_summary(struct world *world, const char *name, uint64_t nanoco
     world_commit(world, pass);
 }
 
+static struct tt_metric_store *metrics; /* of the current test */
+
+/* Adds a sample of the Deployment "web" to the unfinished hour. */
+static void put_sample(uint32_t minutes, uint64_t nanocores)
+{
+    const struct tt_workload_ref workload = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
+    const struct tt_metrics_target pod = {TT_STR("dev"), TT_STR("web-1"), TT_STR("uid")};
+    const struct tt_metrics sample = {
+        .window_ms = minutes * 60000, .usage.cpu_nanocores = nanocores, .has_network = true};
+    tt_metric_store_tick(metrics);
+    assert_int_equal(tt_metric_store_register(metrics, &pod, TT_STR("n"), &workload, NULL), 0);
+    assert_true(tt_metric_store_put(metrics, &pod, TT_STR("n"), &sample));
+}
+
 /* Lets `count` hours pass, in which the Deployment "web" uses `nanocores`, or is unmeasured. */
 static void pass_hours(struct world *world, size_t count, uint64_t nanocores)
 {
@@ -63,6 +77,7 @@ static void pass_hours(struct world *world, size_t count, uint64_t nanocores)
         world->now_ms += TT_USAGE_HOUR_MS;
         if (nanocores > 0) {
             store_summary(world, "web", nanocores);
+            put_sample(5, nanocores);
         }
         world_settle(world);
     }
@@ -133,7 +148,8 @@ static void approve(struct world *world)
 static int set_up(void **state)
 {
     struct world *world = world_new();
-    world_add(world, tt_idle_controller_new());
+    metrics = tt_metric_store_new(&world->clock);
+    world_add(world, tt_idle_controller_new(&(struct tt_domain_env){.metrics = metrics}));
     world_create(world, "apps/v1", "Deployment", "dev",
                  "{\"metadata\":{\"name\":\"web\",\"labels\":{\"owner\":\"ann\"}},\"spec\":{"
                  "\"selector\":{\"matchLabels\":{\"a\":\"b\"}},\"template\":{\"metadata\":{"
@@ -150,6 +166,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     world_free(*state);
+    tt_metric_store_free(metrics);
     return 0;
 }
 
@@ -226,6 +243,58 @@ static void a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding(voi
     assert_step(world, "Reported", 0, 0);
     pass_hours(world, 1, BUSY);
     assert_step(world, "", 0, 0);
+}
+
+static void a_stop_requires_low_current_usage(void **state)
+{
+    static const struct {
+        uint32_t minutes, age_ms;
+        uint64_t nanocores;
+    } samples[] = {{30, 0, BUSY}, {1, 0, QUIET}, {30, 180000, QUIET}};
+    struct world *world = *state;
+    world->now_ms += TT_USAGE_HOUR_MS - world->now_ms % TT_USAGE_HOUR_MS;
+    pass_hours(world, IDLE_HOURS + 4, QUIET);
+    for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
+        world->now_ms += TT_USAGE_HOUR_MS;
+        store_summary(world, "web", QUIET);
+        put_sample(samples[i].minutes, samples[i].nanocores);
+        world->now_ms += samples[i].age_ms;
+        world_settle(world);
+        assert_step(world, "Reported", 0, 0);
+        assert_non_null(strstr(finding(world, "message"), "current usage"));
+    }
+    world->now_ms += TT_USAGE_HOUR_MS;
+    put_sample(5, QUIET);
+    world_settle(world);
+    assert_step(world, "Reported", 0, 0); /* the previous hour is not stored */
+    store_summary(world, "web", QUIET);
+    pass_hours(world, 1, QUIET);
+    assert_step(world, "Stopped", 1, 0);
+}
+
+static void select_aws(struct tt_object *policy)
+{
+    assert_true(tt_json_set_str(policy->doc, policy->root, "spec.stopAfter", TT_STR("30m")));
+    assert_true(tt_json_set(
+        policy->doc, policy->root, "spec.aws",
+        TT_JSON_BUILD(policy->doc, "{region: %, credentialsSecretRef: {name: %}, tags: {a: %}}",
+                      TT_IN("eu-central-1"), TT_IN("aws"), TT_IN("b"))));
+}
+
+static void an_instance_is_measured_again_before_its_stop(void **state)
+{
+    const struct tt_object_ref ref = world_ref("cost.tutti.dev", "idlepolicies", "dev", "p");
+    const char *result = "{\"resources\":[{\"kind\":\"EC2Instance\",\"id\":\"i-1\","
+                         "\"state\":\"running\",\"activity\":\"Idle\"}]}";
+    struct world *world = *state;
+    world_edit(world, ref, select_aws);
+    world_settle(world);
+    world_end_effect(world, ref, "scan", TT_OK, result);
+    world->now_ms += 31 * 60000;
+    world_settle(world);
+    assert_step(world, "Reported", 0, 0);
+    world_end_effect(world, ref, "scan", TT_OK, result);
+    assert_step(world, "Stopped", 0, 0);
 }
 
 static void set_woken(struct tt_object *object)
@@ -355,6 +424,8 @@ int main(void)
         WORLD_TEST(an_idle_workload_is_reported_stopped_and_deleted_only_if_approved),
         WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
         WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
+        WORLD_TEST(a_stop_requires_low_current_usage),
+        WORLD_TEST(an_instance_is_measured_again_before_its_stop),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
         WORLD_TEST(a_pass_does_not_scan_again_for_each_candidate),
