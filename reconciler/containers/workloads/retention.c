@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "reconciler/engine/admission/reviewed.h"
 
 enum { NEEDLE_SIZE_MAX = 1024 };
@@ -200,6 +201,43 @@ static int reconcile_claim(void *ctx, const struct tt_view *claim, struct tt_err
                : set_owner(retention, claim, ref.name, owner, err);
 }
 
+static void apply_minimum(struct retention *retention, yyjson_val *bound)
+{
+    int64_t min = tt_scaling_bound_read(bound).min;
+    int64_t end = retention->first + (min < INT32_MAX ? min : INT32_MAX);
+    retention->end = end > retention->end ? end : retention->end;
+}
+
+static int read_bound(void *ctx, const struct tt_view *bound, struct tt_err *err)
+{
+    struct retention *retention = ctx;
+    (void)err; /* cannot fail */
+    if (tt_str_eq_c(tt_view_str(bound, "spec.targetRef.kind"), "StatefulSet") &&
+        tt_str_eq(tt_view_str(bound, "spec.targetRef.name"), retention->set->ref.name)) {
+        apply_minimum(retention, yyjson_obj_get(bound->root, "spec"));
+    }
+    return TT_OK;
+}
+
+/* Extends the desired ordinals to the highest minimum of the set's ScalingBounds. An overruled
+ * minimum counts too, because a maximum must not delete claims. A recreated set can adopt pods
+ * before the arbiter has recorded its bounds. */
+static int apply_minimums(struct retention *retention, struct tt_err *err)
+{
+    const struct tt_view *set = retention->set;
+    const struct tt_object_ref bounds = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS),
+                                         set->ref.ns, TT_STR("")};
+    const struct tt_pass_search search = {&bounds, set->ref.name, read_bound, retention};
+    yyjson_val *record = tt_json_get(set->root, "status.scaling");
+    yyjson_arr_iter entries = yyjson_arr_iter_with(yyjson_obj_get(record, "bounds"));
+    for (yyjson_val *entry; (entry = yyjson_arr_iter_next(&entries)) != NULL;) {
+        apply_minimum(retention, entry);
+    }
+    return record == NULL && retention->deletes_with_pod
+               ? tt_pass_search(retention->pass, &search, err)
+               : TT_OK;
+}
+
 int retention_reconcile(struct retention *retention, struct tt_err *err)
 {
     const struct tt_object_ref claims = {.resource = TT_STR("persistentvolumeclaims"),
@@ -212,5 +250,8 @@ int retention_reconcile(struct retention *retention, struct tt_err *err)
                                                                     : TT_STR("\"ownerReferences\""),
                                           .each = reconcile_claim,
                                           .ctx = retention};
-    return retention->template_count > 0 ? tt_pass_search(retention->pass, &search, err) : TT_OK;
+    int r = apply_minimums(retention, err);
+    return r == TT_OK && retention->template_count > 0
+               ? tt_pass_search(retention->pass, &search, err)
+               : r;
 }

@@ -1,6 +1,6 @@
 /* Implements a StatefulSet's persistentVolumeClaimRetentionPolicy through owner references. The set
- * owns claims that are deleted with it, and a condemned pod (one beyond spec.replicas) owns claims
- * that are deleted on scale-down. Retained claims have neither owner.
+ * owns claims that are deleted with it, and a pod beyond both spec.replicas and the minimums of
+ * the ScalingBounds owns claims that are deleted on scale-down. Retained claims have neither owner.
  *
  * Ownership: arguments are borrowed.
  * Thread: the engine's loop.

@@ -1,7 +1,7 @@
 /* The StatefulSet controller manages pods with stable, ordered names: "web-0", "web-1" and so on.
  *
  *   lowest ordinal first     create missing pods and delete finished ones
- *   highest ordinal first    delete condemned pods (those beyond spec.replicas)
+ *   highest ordinal first    delete condemned pods (those beyond the effective replica count)
  *   highest to `partition`   delete pods of old revisions, within maxUnavailable
  *
  * OrderedReady changes one pod at a time and waits until it is available or deleted. Parallel waits
@@ -492,9 +492,9 @@ static int write_status(struct statefulset_pass *rec, struct tt_err *err)
     count(rec->condemned, rec->condemned_count, old, newest, &counts);
     bool is_rolling =
         tt_str_eq_c(tt_view_str(&rec->set, "spec.updateStrategy.type"), "RollingUpdate");
-    /* The update is complete. */
+    /* The update is complete. A stopped set has no pod that could show this. */
     if (is_rolling && counts.updated == counts.all && counts.ready == counts.all &&
-        counts.all == (int64_t)rec->pod_count) {
+        counts.all == (int64_t)rec->pod_count && !tt_scaling_is_stopped(rec->set.root)) {
         old = newest;
         counts.old = counts.updated;
     }
