@@ -32,6 +32,7 @@ static const char *const preserved_annotations[] = {
     "deployment.kubernetes.io/revision-history",
     "deployment.kubernetes.io/desired-replicas",
     "deployment.kubernetes.io/max-replicas",
+    "tutti.dev/stopped-replicas",
 };
 
 struct revision {

@@ -11,31 +11,15 @@
 #include "reconciler/containers/containers.h"
 
 #include "base/hash.h"
-#include "base/map.h"
 #include "lib/json/build.h"
 #include "model/cost/scaling.h"
 #include "model/object/selector.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/containers/workloads/deployment_annotations.h"
 #include "reconciler/containers/workloads/deployment_stop.h"
 #include "reconciler/containers/workloads/rollout.h"
 #include "reconciler/containers/workloads/template.h"
 #include "reconciler/engine/pass_capacity.h"
-
-#define REVISION_LABEL "deployment.kubernetes.io/revision"
-
-/* The Deployment's size when the set was last scaled. A different value indicates a scaling
- * event. */
-#define DESIRED_ANNOTATION "deployment.kubernetes.io/desired-replicas"
-#define MAX_ANNOTATION     "deployment.kubernetes.io/max-replicas"
-
-/* Deployment annotations that are not copied to its sets. */
-static const char *const own_annotations[] = {
-    "kubectl.kubernetes.io/last-applied-configuration",
-    REVISION_LABEL,
-    "deployment.kubernetes.io/revision-history",
-    DESIRED_ANNOTATION,
-    MAX_ANNOTATION,
-};
 
 enum { SETS_MAX = 256, HASH_SIZE = 11, RETRY_MS = 5000 };
 
@@ -47,6 +31,7 @@ struct deployment_pass {
     bool adopted;                             /* a set was adopted: continue after the commit */
     bool is_blocked;                          /* admission blocks the scaling of a set */
     bool is_rejected;                         /* admission rejects the new set */
+    bool is_interrupted;                      /* a ScalingBound stops an unfinished rollout */
     yyjson_mut_doc *template_doc;             /* the Deployment's template, mutable */
     struct tt_view sets[SETS_MAX];            /* owned sets, oldest first */
     size_t set_count;
@@ -160,51 +145,11 @@ static void template_hash(struct deployment_pass *rec, char out[HASH_SIZE])
     out[HASH_SIZE - 1] = 0;
 }
 
-/* Copies the Deployment's annotations to a set, from which a rollback restores them. Indexes the
- * set's keys, because a search for each of tens of thousands would take seconds. */
-static bool copy_annotations(struct deployment_pass *rec, yyjson_mut_doc *doc,
-                             yyjson_mut_val *target)
-{
-    struct tt_map *present = tt_map_new(TT_OBJECT_GROWN_MAX, NULL); /* name to value */
-    yyjson_mut_val *old_key, *old;
-    yyjson_val *key, *value;
-    size_t i, n;
-    bool ok = true;
-    yyjson_mut_obj_foreach(target, i, n, old_key, old)
-    {
-        ok = ok && tt_map_set(present, tt_json_mut_str_of(old_key), old, NULL) == TT_OK;
-    }
-    yyjson_val *source = tt_json_get(rec->deployment.root, "metadata.annotations");
-    yyjson_obj_foreach(source, i, n, key, value)
-    {
-        struct tt_str name = tt_json_str_of(key), text = tt_json_str_of(value);
-        bool own = false;
-        for (size_t k = 0; k < sizeof own_annotations / sizeof own_annotations[0]; k++) {
-            own |= tt_str_eq_c(name, own_annotations[k]);
-        }
-        if (ok && !own) {
-            old = tt_map_get(present, name);
-            ok = old != NULL ? yyjson_mut_set_strn(old, text.ptr, text.len)
-                             : yyjson_mut_obj_add(target, yyjson_val_mut_copy(doc, key),
-                                                  yyjson_val_mut_copy(doc, value));
-        }
-    }
-    tt_map_free(present);
-    return ok;
-}
-
-static int64_t int_annotation(const struct tt_view *set, const char *name)
-{
-    int64_t number = -1; /* if absent */
-    yyjson_val *annotations = tt_json_get(set->root, "metadata.annotations");
-    (void)tt_str_to_i64(tt_json_str_of(yyjson_obj_get(annotations, name)), &number);
-    return number < INT64_MAX ? number : INT64_MAX - 1; /* callers add 1 to a revision */
-}
-
 static bool has_current_size(const struct deployment_pass *rec, const struct tt_view *set)
 {
-    return int_annotation(set, DESIRED_ANNOTATION) == rec->limits.desired &&
-           int_annotation(set, MAX_ANNOTATION) == rec->limits.desired + rec->limits.surge_max;
+    return deployment_int_annotation(set, DESIRED_ANNOTATION) == rec->limits.desired &&
+           deployment_int_annotation(set, MAX_ANNOTATION) ==
+               rec->limits.desired + rec->limits.surge_max;
 }
 
 static bool put_size(struct deployment_pass *rec, yyjson_mut_doc *doc, yyjson_mut_val *annotations)
@@ -224,7 +169,8 @@ static yyjson_mut_val *new_annotations(struct deployment_pass *rec, yyjson_mut_d
 {
     char *number = tt_arena_printf(rec->pass->arena, "%lld", (long long)revision);
     yyjson_mut_val *annotations = yyjson_mut_obj(doc);
-    bool ok = number != NULL && annotations != NULL && copy_annotations(rec, doc, annotations) &&
+    bool ok = number != NULL && annotations != NULL &&
+              deployment_copy_annotations(&rec->deployment, doc, annotations) &&
               put_size(rec, doc, annotations) &&
               tt_json_put_str(doc, annotations, TT_STR(REVISION_LABEL), tt_str_c(number));
     return ok ? annotations : NULL;
@@ -326,7 +272,7 @@ static bool sync_new_set(struct deployment_pass *rec, const struct tt_view *set,
     }
     int64_t min_ready = tt_view_i64(&rec->deployment, "spec.minReadySeconds", 0);
     yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
-    return copy_annotations(rec, object->doc, annotations) &&
+    return deployment_copy_annotations(&rec->deployment, object->doc, annotations) &&
            (min_ready == tt_view_i64(set, "spec.minReadySeconds", 0) ||
             tt_json_put_i64(object->doc, spec, TT_STR("minReadySeconds"), min_ready));
 }
@@ -356,11 +302,27 @@ static int update_set(struct deployment_pass *rec, const struct tt_view *set,
     return r;
 }
 
+/* Updates the size annotations. A set of an interrupted rollout keeps the Deployment's previous
+ * size, from which the start detects a scaling event. */
+static bool annotate_size(struct deployment_pass *rec, struct tt_object *set, int64_t stopped)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(set->root, "metadata.annotations");
+    if (annotations == NULL) { /* an adopted set may have none */
+        annotations = yyjson_mut_obj(set->doc);
+    }
+    return annotations != NULL && deployment_put_stopped_replicas(set->doc, annotations, stopped) &&
+           (stopped > 0 || put_size(rec, set->doc, annotations)) &&
+           tt_json_set(set->doc, set->root, "metadata.annotations", annotations);
+}
+
 static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_t replicas,
                   bool is_new, struct tt_err *err)
 {
     int64_t replicas_now = tt_view_i64(set, "spec.replicas", 1);
-    if (replicas_now == replicas && !is_new && (replicas == 0 || has_current_size(rec, set))) {
+    int64_t stopped_now = deployment_stopped_replicas(set);
+    int64_t stopped = rec->is_interrupted ? replicas_now + stopped_now : 0;
+    if (replicas_now == replicas && stopped_now == stopped && !is_new &&
+        (replicas == 0 || has_current_size(rec, set))) {
         return TT_OK;
     }
     struct tt_object object;
@@ -369,14 +331,8 @@ static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_
         return r;
     }
     yyjson_mut_val *spec = tt_json_mut_get(object.root, "spec");
-    yyjson_mut_val *annotations = tt_json_mut_get(object.root, "metadata.annotations");
-    if (annotations == NULL) { /* an adopted set may have none */
-        annotations = yyjson_mut_obj(object.doc);
-    }
     if (!tt_json_put_i64(object.doc, spec, TT_STR("replicas"), replicas) ||
-        !put_size(rec, object.doc, annotations) ||
-        !tt_json_set(object.doc, object.root, "metadata.annotations", annotations) ||
-        (is_new && !sync_new_set(rec, set, &object))) {
+        !annotate_size(rec, &object, stopped) || (is_new && !sync_new_set(rec, set, &object))) {
         return TT_FAIL(err, TT_ETOOLARGE, "scale %.*s: memory limit exceeded",
                        TT_STR_ARG(set->ref.name));
     }
@@ -392,9 +348,11 @@ static int resize(struct deployment_pass *rec, const struct tt_view *set, int64_
     return r;
 }
 
-static struct rollout_set size_of(const struct tt_view *set)
+/* Returns the size from which the rollout continues. After a stop, that is the recorded size. */
+static struct rollout_set size_of(const struct deployment_pass *rec, const struct tt_view *set)
 {
-    return (struct rollout_set){.replicas = tt_view_i64(set, "spec.replicas", 1),
+    int64_t stopped = rec->limits.desired > 0 ? deployment_stopped_replicas(set) : 0;
+    return (struct rollout_set){.replicas = tt_view_i64(set, "spec.replicas", 1) + stopped,
                                 .available = tt_view_i64(set, "status.availableReplicas", 0)};
 }
 
@@ -402,7 +360,7 @@ static bool is_stopping(const struct deployment_pass *rec)
 {
     bool has_replicas = false;
     for (size_t i = 0; i < rec->set_count; i++) {
-        has_replicas |= size_of(&rec->sets[i]).replicas > 0;
+        has_replicas |= size_of(rec, &rec->sets[i]).replicas > 0;
     }
     return rec->limits.desired == 0 && has_replicas;
 }
@@ -423,12 +381,12 @@ static int roll(struct deployment_pass *rec, bool may_create, struct tt_err *err
     const struct tt_view *views[SETS_MAX + 1] = {NULL};
     size_t count = 1;
     if (rec->new_index < rec->set_count) {
-        sizes[0] = size_of(&rec->sets[rec->new_index]);
+        sizes[0] = size_of(rec, &rec->sets[rec->new_index]);
         views[0] = &rec->sets[rec->new_index];
     }
     for (size_t i = 0; i < rec->set_count; i++) {
         if (i != rec->new_index) {
-            sizes[count] = size_of(&rec->sets[i]);
+            sizes[count] = size_of(rec, &rec->sets[i]);
             views[count++] = &rec->sets[i];
         }
     }
@@ -438,7 +396,7 @@ static int roll(struct deployment_pass *rec, bool may_create, struct tt_err *err
         sizes[count - 1].next += sizes[0].next;
     }
     int r = TT_OK;
-    if (views[0] == NULL && may_create) {
+    if (views[0] == NULL && may_create && !rec->limits.resumes) {
         r = create_new_set(rec, sizes[0].next, err);
     }
     /* The size of each set depends on those before it. */
@@ -459,7 +417,7 @@ static int clean_history(struct deployment_pass *rec, struct tt_err *err)
     for (size_t i = 0; r == TT_OK && surplus > 0 && i < rec->set_count; i++) {
         const struct tt_view *set = &rec->sets[i];
         if (i == rec->new_index || tt_view_i64(set, "spec.replicas", 1) != 0 ||
-            tt_view_i64(set, "status.replicas", 0) != 0) {
+            tt_view_i64(set, "status.replicas", 0) != 0 || deployment_stopped_replicas(set) > 0) {
             continue;
         }
         bool is_blocked;
@@ -698,6 +656,28 @@ static const char *int_or_string(struct deployment_pass *rec, const char *dotted
     return copy != NULL ? copy : "25%";
 }
 
+/* Detects a rollout that a ScalingBound interrupts, or that resumes after such a stop. */
+static void read_interruption(struct deployment_pass *rec)
+{
+    int64_t running = 0, stopped = 0;
+    bool has_old = false, is_scaled = false;
+    for (size_t i = 0; i < rec->set_count; i++) {
+        const struct tt_view *set = &rec->sets[i];
+        int64_t now = tt_view_i64(set, "spec.replicas", 1),
+                saved = deployment_stopped_replicas(set);
+        running += now;
+        stopped += saved;
+        has_old |= i != rec->new_index && now + saved > 0;
+        is_scaled |=
+            saved > 0 && deployment_int_annotation(set, DESIRED_ANNOTATION) != rec->limits.desired;
+    }
+    rec->is_interrupted = has_old && tt_scaling_is_stopped(rec->deployment.root);
+    rec->limits.resumes = rec->limits.desired > 0 && running == 0 && stopped > 0;
+    if (rec->limits.desired > 0 && is_scaled) {
+        rec->limits.max_before = running + stopped;
+    }
+}
+
 static int read_limits(struct deployment_pass *rec, struct tt_err *err)
 {
     const struct tt_view *deployment = &rec->deployment;
@@ -716,12 +696,13 @@ static int read_limits(struct deployment_pass *rec, struct tt_err *err)
         return TT_FAIL(err, TT_EINVALID, "spec.strategy.rollingUpdate: not a number or percentage");
     }
     for (size_t i = 0; i < rec->set_count; i++) {
-        int64_t recorded = int_annotation(&rec->sets[i], DESIRED_ANNOTATION);
+        int64_t recorded = deployment_int_annotation(&rec->sets[i], DESIRED_ANNOTATION);
         if (tt_view_i64(&rec->sets[i], "spec.replicas", 1) > 0 && recorded >= 0 &&
             recorded != rec->limits.desired) {
-            rec->limits.max_before = int_annotation(&rec->sets[i], MAX_ANNOTATION);
+            rec->limits.max_before = deployment_int_annotation(&rec->sets[i], MAX_ANNOTATION);
         }
     }
+    read_interruption(rec);
     return TT_OK;
 }
 

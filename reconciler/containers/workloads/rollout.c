@@ -162,8 +162,10 @@ void rollout_next(const struct rollout_limits *limits, struct rollout_set *sets,
         sets[0].next = limits->old_pods > 0 ? sets[0].replicas : limits->desired;
         return;
     }
-    grow_new(limits, sets, count);
-    shrink_old(limits, sets, count);
+    if (!limits->resumes) {
+        grow_new(limits, sets, count);
+        shrink_old(limits, sets, count);
+    }
 }
 
 static bool resolve(const char *text, int64_t desired, bool round_up, int64_t *ret)

@@ -17,12 +17,13 @@ struct rollout_set {
     int64_t next;      /* output: the new spec.replicas */
 };
 struct rollout_limits {
-    int64_t desired;         /* spec.replicas of the Deployment */
+    int64_t desired;         /* effective replica count of the Deployment */
     int64_t surge_max;       /* maxSurge, in pods */
     int64_t unavailable_max; /* maxUnavailable, in pods */
     bool recreate;           /* strategy Recreate */
     int64_t old_pods;        /* remaining pods of old sets, for Recreate */
     bool paused;             /* only scale, proportionally */
+    bool resumes;            /* a stop has ended: a rolling update first restores the sizes */
     /* After a scaling event, the previous desired + surge_max; otherwise 0. The sets are then
      * scaled proportionally before the rollout continues. */
     int64_t max_before;
