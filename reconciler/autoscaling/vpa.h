@@ -41,7 +41,8 @@ struct vpa_pod {
     bool is_settled; /* its node has applied the sizes in its spec */
     bool has[2];     /* its spec has the requests of VPA_NEW, of VPA_PREVIOUS */
     bool is_canary;
-    bool is_deferred; /* its node lacks the resources for its resize */
+    bool restarts_on_rollback; /* a resize to VPA_PREVIOUS restarts a container */
+    bool is_deferred;          /* its node lacks the resources for its resize */
 };
 
 struct vpa_pass {
@@ -66,6 +67,7 @@ struct vpa_pass {
     uint64_t phase_ms;      /* wall time at which the phase began */
     const char *regression; /* what went wrong with a decreased pod, or NULL */
     bool is_canary_measured;
+    bool is_restart_postponed; /* the rollback of a ready pod waits for the other pods */
 };
 
 /* Sets the reason and message of the Ready condition, which is False if `is_failing`. */

@@ -269,6 +269,8 @@ static void read_container(struct vpa_pass *vpa, const struct tt_view *pod, yyjs
     for (enum vpa_list list = VPA_NEW; list <= VPA_PREVIOUS; list++) {
         const struct tt_size desired = vpa_size(vpa, spec, list);
         info->has[list] &= tt_size_equal(&size, &desired);
+        info->restarts_on_rollback |=
+            list == VPA_PREVIOUS && tt_size_needs_restart(spec, &size, &desired);
     }
     for (enum tt_resource i = 0; i < TT_RESOURCES; i++) {
         if (container->base.requests[i] == 0 && vpa->phase == VPA_NONE) {

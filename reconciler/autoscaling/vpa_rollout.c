@@ -6,6 +6,7 @@
 #include "reconciler/autoscaling/vpa.h"
 
 #include "lib/json/build.h"
+#include "model/cost/scaling.h"
 #include "reconciler/engine/cost/resize.h"
 
 enum {
@@ -112,8 +113,8 @@ static int resize(struct vpa_pass *vpa, const struct vpa_pod *pod, enum vpa_list
                   struct tt_err *err)
 {
     int64_t replicas_min = tt_view_i64(vpa->view, "spec.updatePolicy.minReplicas", 2);
-    bool may_restart = vpa->phase == VPA_ROLLED_BACK || !pod->is_ready ||
-                       (int64_t)vpa->ready_count >= replicas_min;
+    bool may_restart =
+        list == VPA_PREVIOUS || !pod->is_ready || (int64_t)vpa->ready_count >= replicas_min;
     struct tt_view view;
     struct tt_object object;
     int r = tt_pass_view(vpa->pass, pod->item, &view, err);
@@ -148,6 +149,28 @@ static int resize(struct vpa_pass *vpa, const struct vpa_pod *pod, enum vpa_list
     return r;
 }
 
+/* Reports whether a pod is not ready or is being resized. */
+static bool is_disrupted(const struct vpa_pass *vpa)
+{
+    for (size_t i = 0; i < vpa->pod_count; i++) {
+        const struct vpa_pod *pod = &vpa->pods[i];
+        if (!pod->is_ready || !(pod->is_settled || pod->is_deferred)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether a pod must keep its size for now, and records that. */
+static bool postpone_restart(struct vpa_pass *vpa, const struct vpa_pod *pod, enum vpa_list list)
+{
+    if (list != VPA_PREVIOUS || !pod->is_ready || !pod->restarts_on_rollback) {
+        return false;
+    }
+    vpa->is_restart_postponed = vpa->is_restart_postponed || is_disrupted(vpa);
+    return vpa->is_restart_postponed;
+}
+
 /* Resizes the first pod that accepts it, and stores its name, or "" if there is none. */
 static int resize_next(struct vpa_pass *vpa, enum vpa_list list, struct tt_str *ret_name,
                        struct tt_err *err)
@@ -159,7 +182,8 @@ static int resize_next(struct vpa_pass *vpa, enum vpa_list list, struct tt_str *
          i++) {
         struct tt_object_ref ref;
         struct tt_err cause;
-        if (vpa->pods[i].has[list] || !tt_key_parse(vpa->pods[i].item->key, &ref)) {
+        if (vpa->pods[i].has[list] || postpone_restart(vpa, &vpa->pods[i], list) ||
+            !tt_key_parse(vpa->pods[i].item->key, &ref)) {
             continue;
         }
         attempts++;
@@ -191,6 +215,14 @@ static int64_t current_request(const struct vpa_pass *vpa, const struct vpa_cont
                       : VPA_MAX(container->base.requests[resource], container->defaulted[resource]);
 }
 
+/* Reports whether a ScalingBound leaves the target without a pod that could be the canary. */
+static bool is_stopped(const struct vpa_pass *vpa)
+{
+    return tt_scaling_is_stopped(vpa->target.root) ||
+           (vpa->pod_count == 0 &&
+            tt_str_eq_c(tt_view_str(&vpa->target, "status.scaling.phase"), TT_SCALING_STARTING));
+}
+
 /* Returns the request for the next rollout. A decrease needs enough history and healthy pods. */
 static int64_t next_request(const struct vpa_pass *vpa, const struct vpa_container *container,
                             enum tt_resource resource)
@@ -203,6 +235,9 @@ static int64_t next_request(const struct vpa_pass *vpa, const struct vpa_contain
         (int64_t)container->estimate.history_s >= history_s && vpa->ready_count == vpa->pod_count &&
         (container->has_live || vpa->pod_count == 0) &&
         (resource != TT_CPU || container->live.throttled_permille <= THROTTLED_PERMILLE);
+    if (is_stopped(vpa)) { /* a lower maximum applies, because the pods may need it to start */
+        return VPA_MIN(current, vpa_clamp(container, resource, current));
+    }
     if (!container->has_estimate || !vpa_differs(target, current, TOLERANCE_PERCENT) ||
         (target < current && !may_decrease)) {
         return current > 0 ? vpa_clamp(container, resource, current) : 0;
@@ -314,12 +349,16 @@ int vpa_roll_out(struct vpa_pass *vpa, struct tt_err *err)
     if (vpa->regression != NULL) {
         return TT_OK; /* the next pass compares the pods with the restored requests */
     }
+    bool is_recent = vpa->pass->now_ms - vpa->phase_ms < CANARY_GRACE_MS;
     /* Pods converge first, so that a moving recommendation does not only resize canaries. */
     if (vpa->phase == VPA_APPLIED && is_waiting(vpa)) {
-        bool is_recent = vpa->pass->now_ms - vpa->phase_ms < CANARY_GRACE_MS;
         tt_pass_requeue_after(vpa->pass, is_recent ? VPA_BUSY_POLL_MS : VPA_POLL_MS);
     } else if (vpa->phase != VPA_NONE) {
         r = resize_next(vpa, vpa->phase == VPA_APPLIED ? VPA_NEW : VPA_PREVIOUS, &name, err);
+    }
+    if (vpa->is_restart_postponed && is_recent) { /* later, a pod may need larger requests */
+        tt_pass_requeue_after(vpa->pass, VPA_BUSY_POLL_MS);
+        return r;
     }
     return r != TT_OK || name.len > 0 ? r : start(vpa, err);
 }

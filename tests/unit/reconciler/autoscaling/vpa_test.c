@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "api/admission/review.h"
+#include "lib/json/build.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "reconciler/autoscaling/autoscaling.h"
 #include "reconciler/autoscaling/vpa_recommend.h"
@@ -254,6 +255,63 @@ static void failing_probe_reverts_the_canary(void **state)
     assert_rolled_back(f, "readiness probe");
 }
 
+static void restart_on_resize(struct tt_object *pod)
+{
+    yyjson_mut_val *container =
+        yyjson_mut_arr_get_first(tt_json_mut_get(pod->root, "spec.containers"));
+    assert_true(tt_json_set(pod->doc, container, "resizePolicy",
+                            TT_JSON_BUILD(pod->doc, "[{resourceName: %, restartPolicy: %}]",
+                                          TT_IN("memory"), TT_IN("RestartContainer"))));
+}
+
+static void rollback_restarts_ready_pods_one_at_a_time(void **state)
+{
+    struct fixture *f = *state;
+    start_canary(f);
+    run_for(f, 15);
+    add_pod(f);
+    for (size_t i = 0; i < 3; i++) {
+        world_edit(f->world, pod_ref(i), restart_on_resize);
+        report(f, i, i != 2);
+    }
+    static const size_t order[] = {2, 0, 1};
+    for (size_t step = 0; step < 3; step++) {
+        run_for(f, 20);
+        report(f, order[step], false);
+        run_for(f, 20);
+        for (size_t i = 0; i < 3; i++) {
+            assert_int_equal(size_of(f, order[i]).requests[TT_CPU], i <= step ? 300 : 115);
+        }
+        report(f, order[step], true);
+    }
+    assert_rolled_back(f, "readiness probe");
+}
+
+static void stopped_target_keeps_its_requests(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_object_ref target = world_ref("apps", "statefulsets", "t", "web");
+    add_vpa(f, "StatefulSet", "\"updateMode\":\"Auto\"");
+    set(f, target, "status.scaling", "{\"bounds\":[{\"source\":\"Schedule\",\"max\":0}]}");
+    for (size_t i = 0; i < 2; i++) {
+        set(f, pod_ref(i), "status.phase", "\"Failed\""); /* leaves the usage, but no canary */
+    }
+    f->usage.memory_bytes = MI(1900);
+    run_for(f, 40);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "");
+    set(f, target, "status.scaling", "{\"phase\":\"Starting\"}");
+    run_for(f, 20);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "");
+    set(f, VPA, "spec.resourcePolicy",
+        "{\"containerPolicies\":[{\"containerName\":\"*\",\"maxAllowed\":{\"cpu\":\"200m\"}}]}");
+    run_for(f, 16);
+    add_pod(f);
+    assert_int_equal(size_of(f, 2).requests[TT_CPU], 200);
+    assert_int_equal(size_of(f, 2).requests[TT_MEMORY], MI(1024));
+    run_for(f, 16);
+    assert_true(size_of(f, 2).requests[TT_MEMORY] > (int64_t)MI(1024));
+}
+
 static void resource_of_an_hpa_is_not_changed(void **state)
 {
     struct fixture *f = *state;
@@ -435,6 +493,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(rollout_reaches_all_pods_and_throttling_reverts_it, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(failing_probe_reverts_the_canary, setup, teardown),
+        cmocka_unit_test_setup_teardown(rollback_restarts_ready_pods_one_at_a_time, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(stopped_target_keeps_its_requests, setup, teardown),
         cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
         cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
         cmocka_unit_test_setup_teardown(other_provider_is_resized_only_if_it_can, setup, teardown),
