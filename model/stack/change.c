@@ -179,6 +179,7 @@ static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stac
     const struct tt_object *desired = &change->desired;
     int r =
         world->replaces ? TT_OK : tt_ignore_apply(change->resource, change->stored, desired, err);
+    r = r != TT_OK || is_plain(world) ? r : tt_ignore_restore_replicas(world, change, err);
     return r != TT_OK || is_plain(world) ||
                    (tt_ignore_keep_replicas(change) && tt_rollback_retain_claims(world, change))
                ? r
@@ -293,7 +294,10 @@ static int restore_ignored(const struct tt_stack_world *world, struct tt_stack_c
     }
     change->unknown_count = fresh.unknown_count;
     change->unknown = fresh.unknown;
-    return tt_ignore_restore(change->resource, fresh.desired.root, &change->desired, err);
+    r = tt_ignore_restore(change->resource, fresh.desired.root, &change->desired, err);
+    return r != TT_OK || !change->resource->is_autoscaled || tt_ignore_keep_replicas(change)
+               ? r
+               : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Reports whether a rollback keeps the immutable fields of a protected object. The values that they

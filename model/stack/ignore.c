@@ -365,3 +365,46 @@ bool tt_ignore_keep_replicas(const struct tt_stack_change *change)
     return tt_autoscaled_keep(desired->kind, desired->arena, change->stored, desired->doc,
                               desired->root);
 }
+
+void tt_ignore_save_replicas(const struct tt_stack_world *world,
+                             const struct tt_stack_change *change,
+                             const struct tt_inventory_entry *old, unsigned flags,
+                             struct tt_buf *row)
+{
+    bool is_autoscaled =
+        change->resource->is_autoscaled || tt_autoscaler_of(change->stored).len > 0;
+    const char *path =
+        is_autoscaled ? tt_replicas_path(change->resource->kind, world->arena) : NULL;
+    int64_t count = old->item != NULL ? old->replicas : 0;
+    count = path != NULL ? tt_json_get_i64(change->stored, path, count) : count;
+    if ((flags & TT_INVENTORY_REPLACED) && count > 0 && tt_buf_ok(row)) {
+        row->len--; /* reopens the object */
+        tt_buf_printf(row, ",\"replicas\":%lld}", (long long)count);
+    }
+}
+
+int tt_ignore_restore_replicas(const struct tt_stack_world *world,
+                               const struct tt_stack_change *change, struct tt_err *err)
+{
+    const struct tt_stack_resource *resource = change->resource;
+    const struct tt_object *desired = &change->desired;
+    struct tt_inventory_entry entry = {.item = NULL};
+    int r = change->stored == NULL ? tt_inventory_get(world->version, world->arena, &world->stack,
+                                                      resource->name, &entry, err)
+                                   : TT_OK;
+    if (r != TT_OK || entry.item == NULL || entry.replicas <= 0 ||
+        !tt_is_same_object(&entry.ref, &resource->ref)) {
+        return r;
+    }
+    const char *path = tt_replicas_path(desired->kind, desired->arena);
+    if (path == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    /* In other cases, the Stack would report the count as drift. */
+    bool is_kept = tt_json_mut_get(desired->root, path) == NULL ||
+                   (resource->is_autoscaled && tt_json_mut_get_i64(desired->root, path, 0) > 0);
+    return !is_kept || tt_json_set(desired->doc, desired->root, path,
+                                   yyjson_mut_sint(desired->doc, entry.replicas))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the stack");
+}

@@ -28,6 +28,8 @@ int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *
 
 struct tt_stack_change;
 struct tt_stack_id;
+struct tt_stack_world;
+struct tt_inventory_entry;
 /* Reports whether change->stored, which may be NULL, runs as an author (status.author) that does
  * not come from `stack`, because another client changed its spec last. */
 bool tt_has_foreign_author(const struct tt_stack_change *change, const struct tt_stack_id *stack);
@@ -44,5 +46,16 @@ void tt_ignore_mark_autoscaled(struct tt_graph *graph);
  * declares an autoscaler for the object and neither count is 0. Returns false if the document is
  * full. */
 bool tt_ignore_keep_replicas(const struct tt_stack_change *change) TT_MUST_USE;
+/* Adds the autoscaled replica count of an object that is being replaced to `row`, the inventory row
+ * that follows `old` and has `flags`. Keeps the count of `old` once the object is deleted. */
+void tt_ignore_save_replicas(const struct tt_stack_world *world,
+                             const struct tt_stack_change *change,
+                             const struct tt_inventory_entry *old, unsigned flags,
+                             struct tt_buf *row);
+/* Gives a replacement the saved count if the manifest has no count, or if the Stack declares the
+ * autoscaler and the manifest's count is not 0. Does nothing if the object exists. */
+int tt_ignore_restore_replicas(const struct tt_stack_world *world,
+                               const struct tt_stack_change *change,
+                               struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -42,6 +42,7 @@ struct tt_inventory_entry {
     bool is_protected;          /* only an explicit change may delete the object */
     struct tt_str applied;      /* digest of the applied manifest in hex (drift.h), or "" */
     uint64_t revision;          /* of the last write that did more than renew `applied` */
+    int64_t replicas;           /* autoscaled count of the object being replaced, or 0 */
     const struct tt_item *item; /* the row; borrowed from the version */
 };
 struct tt_inventory {

@@ -115,6 +115,32 @@ class Drift(DeputyTest):
         self.call("DELETE", f"{self.autoscalers}/new")
         wait_for("the reset", lambda: self.call("GET", self.db)["spec"]["replicas"] == 1)
 
+    def replace_scaled(self, resource, *others, suffix=""):
+        """Scales the StatefulSet to 4, replaces it, and returns the count of the replacement."""
+
+        def replacement():
+            spec = self.send("GET", self.db + suffix).json.get("spec", {})
+            return spec.get("podManagementPolicy") == "Parallel" and spec
+
+        self.call("PATCH", f"{self.db}/scale", {"spec": {"replicas": 4}})
+        resource["object"]["spec"]["podManagementPolicy"] = "Parallel"
+        self.edit(resources=[resource, *others])
+        return wait_for("the replacement", replacement)["replicas"]
+
+    def test_replacement_keeps_the_autoscaled_count(self):
+        resources = stateful_set("db", 1), {"name": "hpa", "object": autoscaler("hpa", 1)}
+        self.create(*resources)
+        wait_for("the target", lambda: "spec" in self.send("GET", self.db).json)
+        self.assertEqual(self.replace_scaled(*resources), 4)
+
+    def test_successor_keeps_the_count_of_an_external_autoscaler(self):
+        resource = {**stateful_set("db", 1), "replacementPolicy": "CreateFirst"}
+        del resource["object"]["spec"]["replicas"]
+        self.create(resource)
+        self.call("POST", self.autoscalers, autoscaler("hpa", 2))
+        self.wait_owner("hpa")
+        self.assertEqual(self.replace_scaled(resource, suffix="-2"), 4)
+
     def test_reset_that_deletes_claims_needs_a_request(self):
         self.create(stateful_set("db", 1, whenScaled="Delete"))
         for name, minimum in ("old", 3), ("new", 1):

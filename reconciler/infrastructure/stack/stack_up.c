@@ -7,6 +7,7 @@
 #include "model/kinds/storage/stateful.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
+#include "model/stack/ignore.h"
 #include "model/stack/policy/drift.h"
 #include "model/stack/policy/rollback.h"
 #include "reconciler/engine/attempt/attempt.h"
@@ -215,6 +216,7 @@ static int put_row(struct stack_pass *stack, const struct tt_stack_change *chang
     }
     flags |= flags & TT_INVENTORY_CREATED ? 0 : before;
     serialize_row(stack, resource, &entry, flags, &id, &json);
+    tt_ignore_save_replicas(&stack->world, change, &entry, flags, &json);
     stack_add_digest(stack, change, &entry, flags, &json);
     if (is_up_to_date(&entry, flags, &json)) {
         return TT_OK;
@@ -499,8 +501,8 @@ static int switch_to_successor(struct stack_pass *stack, const struct tt_stack_c
                      change->why != NULL ? " cannot be changed: " : "", TT_STR_ARG(next.ref.name)));
     tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Replacing", "%.*s: %.*s",
                   TT_STR_ARG(state->name), TT_STR_ARG(state->message));
-    return write_row(stack, &(struct tt_stack_change){.resource = &next}, TT_INVENTORY_REPLACED,
-                     err);
+    const struct tt_stack_change moved = {.resource = &next, .stored = change->stored};
+    return write_row(stack, &moved, TT_INVENTORY_REPLACED, err);
 }
 
 /* ---- one resource ---- */
