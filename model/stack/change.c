@@ -499,14 +499,6 @@ static int compare_merged(const struct tt_stack_world *world, struct tt_stack_ch
     return TT_OK;
 }
 
-/* Reports whether fields that another client has applied, such as a Job's selector, must cause no
- * replacement. An edited manifest may have dropped such a field, so then only data is spared. */
-static bool keeps_applied_fields(const struct tt_stack_change *change)
-{
-    return change->is_reapplied &&
-           (change->is_drift || tt_object_is_stateful(change->resource->kind, change->stored));
-}
-
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
 static int compare(const struct tt_stack_world *world, struct tt_stack_change *change,
                    bool may_trim, struct tt_err *err)
@@ -531,7 +523,7 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     tt_crd_prune(&change->old); /* on both sides, so that pruning alone causes no update */
     const struct tt_stack_change unmerged = *change;
     r = compare_merged(world, change, desired.root, true, err);
-    if (r != TT_OK || !keeps_applied_fields(&unmerged) ||
+    if (r != TT_OK || !tt_drift_keeps_applied_fields(&unmerged) ||
         (change->kind != TT_STACK_REPLACE && change->kind != TT_STACK_REJECTED)) {
         return r;
     }

@@ -75,6 +75,12 @@ static int find_entry(const struct tt_stack_world *world, const struct tt_stack_
     return r;
 }
 
+bool tt_drift_keeps_applied_fields(const struct tt_stack_change *change)
+{
+    return change->is_reapplied &&
+           (change->is_drift || tt_object_is_stateful(change->resource->kind, change->stored));
+}
+
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err)
 {

@@ -24,6 +24,9 @@ struct tt_str tt_manifest_recorded(const struct tt_stack_world *world,
 /* Appends the inventory row `item` to `text`, with `hex` in place of its digest of the same size.
  * Keeps the entry's revision, which orders deletions and tells a rollback what was updated. */
 void tt_manifest_replace_digest(const struct tt_item *item, struct tt_str hex, struct tt_buf *text);
+/* Reports whether fields that another client has applied, such as a Job's selector, must cause no
+ * replacement. An edited manifest may have dropped such a field, so then only data is spared. */
+bool tt_drift_keeps_applied_fields(const struct tt_stack_change *change);
 /* Sets change->is_drift and change->is_reapplied for an existing object. */
 int tt_drift_classify(const struct tt_stack_world *world, struct tt_stack_change *change,
                       struct tt_err *err) TT_MUST_USE;
