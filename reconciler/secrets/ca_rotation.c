@@ -3,6 +3,7 @@
 #include "reconciler/secrets/ca_rotation.h"
 
 #include "base/intmath.h"
+#include "model/object/condition.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/secrets/credentials.h"
@@ -16,6 +17,7 @@ struct claim_scan {
     yyjson_val *ca;
     size_t conflict_count;
     uint64_t deadline_ms; /* when the first certificate has a tenth of its lifetime left */
+    uint64_t start_ms;    /* when the source stopped issuing */
 };
 
 static bool trusts(yyjson_val *verifier, yyjson_val *signer)
@@ -69,7 +71,12 @@ static int note_claim(void *ctx, const struct tt_view *claim, struct tt_err *err
     }
     uint64_t issue_ms = credential_time_ms(&lease, "status.issueTime");
     uint64_t expire_ms = credential_time_ms(&lease, "status.expireTime");
-    if (expire_ms > scan->pass->now_ms) {
+    /* A tenant must not end the hold of a shared source with a short or an old lease. A claim
+     * requests no ttl, never edits its lease, and rotates after two thirds of the lifetime. */
+    bool is_regular = tt_json_get(lease.root, "spec.ttl") == NULL &&
+                      tt_view_i64(&lease, "metadata.generation", 1) == 1 &&
+                      scan->start_ms < (issue_ms + 3 * expire_ms) / 4;
+    if (is_regular && expire_ms > scan->pass->now_ms) {
         scan->conflict_count += conflicts(&lease, scan->ca);
         scan->deadline_ms = tt_u64_min(scan->deadline_ms, (issue_ms + 9 * expire_ms) / 10);
     }
@@ -91,12 +98,22 @@ static struct tt_condition hold(const struct claim_scan *scan)
     return (struct tt_condition){"Ready", "False", "CAChangeHeld", tt_str_c(message)};
 }
 
+/* Returns the time since which the source has not been ready, or the current time. */
+static uint64_t unready_since_ms(const struct tt_pass *pass, const struct tt_view *source)
+{
+    yyjson_val *ready = tt_condition_with_status(source->root, "Ready", "False");
+    uint64_t since_ms;
+    return tt_time_parse(tt_json_get_str(ready, "lastTransitionTime"), &since_ms) ? since_ms
+                                                                                  : pass->now_ms;
+}
+
 int ca_rotation_accept(struct tt_pass *pass, const struct tt_view *source, struct tt_object *object,
                        yyjson_val *ca, struct tt_condition *ready, struct tt_err *err)
 {
     const struct tt_object_ref claims = {.group = source->ref.group,
                                          .resource = TT_STR("credentialclaims")};
-    struct claim_scan scan = {pass, source->ref.name, ca, 0, UINT64_MAX};
+    struct claim_scan scan = {pass, source->ref.name, ca,
+                              0,    UINT64_MAX,       unready_since_ms(pass, source)};
     const struct tt_pass_search search = {&claims, source->ref.name, note_claim, &scan};
     if (ca == NULL || has_ca(source, ca)) {
         return TT_OK;

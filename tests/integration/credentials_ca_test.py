@@ -72,6 +72,20 @@ class Authorities(CaBase):
         self.confirm(self.wait_held().rpartition("=")[2])
         self.wait_bundle("new old", "db", "peer")
 
+    def test_short_lease_of_a_claim_does_not_shorten_the_hold(self):
+        self.start("old", ttl="24h")
+        claim = self.get("credentialclaims", "db")
+        spec = {key: claim["spec"][key] for key in ("sourceName", "dnsNames")}
+        owner = {"apiVersion": claim["apiVersion"], "kind": claim["kind"], "name": "db",
+                 "uid": claim["metadata"]["uid"], "controller": True}  # fmt: skip
+        self.create("credentialleases", "short", spec={**spec, "ttl": "1h"})
+        self.patch("credentialleases", "short", {"metadata": {"ownerReferences": [owner]}})
+        wait_for("the claim uses the lease",
+                 lambda: self.get("credentialclaims", "db")["status"]["leaseName"] == "short")
+        self.replace("new")
+        until = self.wait_held().partition("until ")[2]
+        self.assertGreater(until, self.get("credentialleases", "short")["status"]["expireTime"])
+
     def test_renewed_root_and_new_intermediate_are_accepted(self):
         _, peer = self.start("old")
         for step, names in enumerate(("renewed", "a old", "b old")):
