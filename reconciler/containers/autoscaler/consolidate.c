@@ -21,6 +21,7 @@
 
 #define DRAINING       "draining"
 #define DRAINING_EMPTY "drainingEmpty"
+#define NOT_SERVING    "another member is not serving"
 #define SAFE_TO_EVICT  "cluster-autoscaler.kubernetes.io/safe-to-evict"
 #define KEEP_NODE      "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 enum {
@@ -257,6 +258,18 @@ static bool is_spot(const struct node_pool *pool, const struct pool_node *member
            tt_server_is_spot(tt_pool_location(pool->view.root, (size_t)member->location));
 }
 
+/* Reports whether the member has served and fewer than `size` others are serving. The pool
+ * controller would not remove it at that size (pool_decide), so its node would stay cordoned. */
+static bool lacks_serving_members(const struct node_pool *pool, const struct pool_node *member,
+                                  int64_t size)
+{
+    int64_t serving = 0;
+    for (size_t i = 0; i < pool->count; i++) {
+        serving += &pool->nodes[i] != member && pool_node_is(&pool->nodes[i], "Serving");
+    }
+    return pool_node_has_served(member) && serving < size;
+}
+
 /* Returns the facts about a member that follow from the pool alone. */
 static struct consolidation facts_of(const struct node_pool *pool, const struct pool_node *member)
 {
@@ -277,6 +290,7 @@ static struct consolidation facts_of(const struct node_pool *pool, const struct 
     }
     facts.pool_rate = is_priced ? facts.pool_rate : 0;
     facts.is_last_on_demand = !is_spot(pool, member) && has_spot && !has_on_demand;
+    facts.lacks_serving_members = lacks_serving_members(pool, member, pool->size - 1);
     return facts;
 }
 
@@ -524,12 +538,27 @@ static bool may_fit(struct node_pool *pool, const struct candidate *candidate)
     return true;
 }
 
+static bool is_drained(const struct node_info *node)
+{
+    return node == NULL || (node->is_cordoned && drain_count(node) == 0);
+}
+
 static void cancel_drain(struct node_pool *pool, const char *field, const char *problem)
 {
     struct tt_str name = tt_json_get_str(yyjson_obj_get(pool->state, field), "name");
     tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_WARNING, "ConsolidationCancelled",
                   "keeping the node %.*s: %s", TT_STR_ARG(name), problem);
     node_pool_unset(pool, field);
+}
+
+/* Reverts shrink, which makes the member's node schedulable again. */
+static int cancel_removal(struct node_pool *pool, struct tt_str name, struct tt_err *err)
+{
+    tt_pass_event(pool->scaler->pass, &pool->view, TT_EVENT_WARNING, "ConsolidationCancelled",
+                  "keeping the node %.*s: " NOT_SERVING, TT_STR_ARG(name));
+    node_pool_unset(pool, "removing");
+    yyjson_mut_val *size = yyjson_mut_sint(pool->object.doc, tt_pool_size(pool->view.root) + 1);
+    return node_pool_set(pool, "replicas", size) ? TT_OK : TT_TOO_LARGE(err, "the pool status");
 }
 
 /* Completes or cancels the drain that `field` of the status names, or lets it continue. */
@@ -542,9 +571,11 @@ static int follow_drain(struct node_pool *pool, const char *field, struct tt_err
     const char *problem = "the pool has changed";
     candidate->member = member_named(pool, name);
     candidate->is_draining = true;
-    if (candidate->member != NULL && may_shrink(pool)) {
-        const struct node_info *node = candidate->member->node;
-        bool is_empty = node == NULL || (node->is_cordoned && drain_count(node) == 0);
+    bool may_continue = candidate->member != NULL && may_shrink(pool);
+    if (may_continue && lacks_serving_members(pool, candidate->member, pool->size - 1)) {
+        problem = NOT_SERVING;
+    } else if (may_continue) {
+        bool is_empty = is_drained(candidate->member->node);
         if (is_empty && !has_volume(pool, candidate)) {
             node_pool_unset(pool, field);
             return shrink(pool, name, err);
@@ -618,9 +649,12 @@ int consolidate_reconcile(struct node_pool *pool, struct tt_err *err)
     if (pool->active >= pool->size) {
         node_pool_unset(pool, "location");
     }
-    if (member_named(pool, tt_json_get_str(pool->state, "removing")) != NULL &&
-        pool->active > pool->size) {
+    const struct pool_node *removing = member_named(pool, tt_json_get_str(pool->state, "removing"));
+    if (removing != NULL && pool->active > pool->size) {
         pause_drain(pool, member_named(pool, tt_json_get_str(drain, "name")));
+        if (lacks_serving_members(pool, removing, pool->size)) {
+            return cancel_removal(pool, removing->name, err);
+        }
         return TT_OK; /* the pool controller has not acted yet */
     }
     node_pool_unset(pool, "removing");

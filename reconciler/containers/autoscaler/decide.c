@@ -30,14 +30,15 @@ static bool is_worthwhile(const struct consolidation *node)
 
 enum consolidation_verdict consolidation_decide(const struct consolidation *node)
 {
-    return node->is_last_on_demand     ? KEEP_ON_DEMAND
-           : node->has_pinned_pod      ? KEEP_PINNED
-           : node->has_volume          ? KEEP_VOLUME
-           : node->has_disrupted_pod   ? KEEP_RECENT
-           : node->is_budget_exhausted ? KEEP_BUDGET
-           : node->lacks_room          ? KEEP_NO_ROOM
-           : !is_worthwhile(node)      ? KEEP_SMALL_SAVING
-                                       : CONSOLIDATE;
+    return node->is_last_on_demand       ? KEEP_ON_DEMAND
+           : node->lacks_serving_members ? KEEP_AVAILABILITY
+           : node->has_pinned_pod        ? KEEP_PINNED
+           : node->has_volume            ? KEEP_VOLUME
+           : node->has_disrupted_pod     ? KEEP_RECENT
+           : node->is_budget_exhausted   ? KEEP_BUDGET
+           : node->lacks_room            ? KEEP_NO_ROOM
+           : !is_worthwhile(node)        ? KEEP_SMALL_SAVING
+                                         : CONSOLIDATE;
 }
 
 bool consolidation_is_better(const struct consolidation *a, const struct consolidation *b)
@@ -58,6 +59,7 @@ const char *consolidation_reason(enum consolidation_verdict verdict)
         [KEEP_NO_ROOM] = "runs a pod that fits on no other node",
         [KEEP_SMALL_SAVING] = "would save too little for the number of pods that it runs",
         [KEEP_VOLUME] = "stores the data of a persistent volume",
+        [KEEP_AVAILABILITY] = "is needed while another member is not serving",
     };
     return reasons[verdict];
 }

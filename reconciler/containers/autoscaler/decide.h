@@ -30,13 +30,14 @@ bool growth_is_better(const struct growth_option *a, const struct growth_option 
 struct consolidation {
     int64_t rate, pool_rate; /* of the node and of all the pool's nodes; 0: unpriced */
     int64_t pool_nodes;
-    int64_t pods, pool_pods;  /* without DaemonSet pods */
-    bool is_last_on_demand;   /* the pool would be left with spot capacity only */
-    bool has_pinned_pod;      /* a pod must not be evicted */
-    bool has_disrupted_pod;   /* a pod's workload was consolidated in the last day */
-    bool is_budget_exhausted; /* a PodDisruptionBudget forbids an eviction */
-    bool lacks_room;          /* a pod fits on no other node */
-    bool has_volume;          /* it stores the data of a persistent volume */
+    int64_t pods, pool_pods;    /* without DaemonSet pods */
+    bool is_last_on_demand;     /* the pool would be left with spot capacity only */
+    bool has_pinned_pod;        /* a pod must not be evicted */
+    bool has_disrupted_pod;     /* a pod's workload was consolidated in the last day */
+    bool is_budget_exhausted;   /* a PodDisruptionBudget forbids an eviction */
+    bool lacks_room;            /* a pod fits on no other node */
+    bool has_volume;            /* it stores the data of a persistent volume */
+    bool lacks_serving_members; /* too few other members serve */
 };
 enum consolidation_verdict {
     CONSOLIDATE,
@@ -47,6 +48,7 @@ enum consolidation_verdict {
     KEEP_NO_ROOM,
     KEEP_SMALL_SAVING,
     KEEP_VOLUME,
+    KEEP_AVAILABILITY,
 };
 /* Returns CONSOLIDATE if the node should be drained and removed, or else the first reason to keep
  * it. None of the flags may be set, and the share of the pool's cost that is saved must be at least

@@ -306,8 +306,8 @@ static bool push_upcoming(struct growth *growth, const struct node_pool *pool)
     bool ok = true;
     for (size_t i = 0; ok && i < pool->count; i++) {
         const struct pool_node *member = &pool->nodes[i];
-        bool has_joined = yyjson_is_true(yyjson_obj_get(member->member, "served")) ||
-                          (member->node != NULL && member->node->is_ready);
+        bool has_joined =
+            pool_node_has_served(member) || (member->node != NULL && member->node->is_ready);
         bool is_unlabelled = member->node != NULL && !pool_node_is_adopted(member);
         if ((!has_joined || is_unlabelled) && member->location >= 0 &&
             !pool_node_is_retired(member) && !pool_node_is_overdue(pool, member)) {

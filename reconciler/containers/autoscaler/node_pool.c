@@ -18,6 +18,11 @@ bool pool_node_is(const struct pool_node *member, const char *step)
     return tt_str_eq_c(tt_json_get_str(member->member, "step"), step);
 }
 
+bool pool_node_has_served(const struct pool_node *member)
+{
+    return yyjson_is_true(yyjson_obj_get(member->member, "served"));
+}
+
 bool pool_node_is_retired(const struct pool_node *member)
 {
     return pool_node_is(member, "Leaving") || pool_node_is(member, "Stopping") ||
@@ -27,8 +32,7 @@ bool pool_node_is_retired(const struct pool_node *member)
 bool pool_node_is_overdue(const struct node_pool *pool, const struct pool_node *member)
 {
     struct tt_str since = tt_json_get_str(member->member, "since");
-    return !pool_node_is_retired(member) &&
-           !yyjson_is_true(yyjson_obj_get(member->member, "served")) &&
+    return !pool_node_is_retired(member) && !pool_node_has_served(member) &&
            (yyjson_is_true(yyjson_obj_get(member->member, "stuck")) ||
             autoscaler_age_ms(pool->scaler->pass, since) > TT_MEMBER_JOIN_TIMEOUT_MS);
 }
@@ -96,12 +100,15 @@ int node_pool_load(const struct autoscaler *scaler, const struct tt_view *view,
 }
 
 /* Returns the desired size including the members that a ScalingBound's minimum has added, so that
- * only a consolidation removes them when the bound ends. */
+ * only a consolidation removes them when the bound ends. Omits those that have not served. */
 static int64_t size_to_record(const struct node_pool *pool)
 {
     int64_t desired = tt_pool_size(pool->view.root);
     int64_t most = tt_json_get_i64(pool->settings, "maxReplicas", 0);
-    int64_t size = pool->active < pool->size ? pool->active : pool->size;
+    int64_t size = 0;
+    for (size_t i = 0; i < pool->count && size < pool->size; i++) {
+        size += pool_node_has_served(&pool->nodes[i]) && !pool_node_is_retired(&pool->nodes[i]);
+    }
     size = size < most ? size : most;
     return size > desired ? size : desired;
 }

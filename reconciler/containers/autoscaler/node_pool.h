@@ -40,7 +40,7 @@ struct node_pool {
 int node_pool_load(const struct autoscaler *scaler, const struct tt_view *view,
                    struct node_pool *ret_pool, struct tt_err *err) TT_MUST_USE;
 /* Sets pool->object to an editable copy of the pool and pool->next to its status.nodeAutoscaling,
- * in which it sets `replicas` to tt_pool_size plus the members that a ScalingBound has added. */
+ * in which it sets `replicas` to tt_pool_size plus a ScalingBound's members that have served. */
 int node_pool_edit(struct node_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Sets a field of the next status.nodeAutoscaling, or removes it if `value` is an empty array.
  * Returns false if `value` is NULL or the arena is full. */
@@ -50,6 +50,8 @@ void node_pool_unset(struct node_pool *pool, const char *name);
  * AUTOSCALER_UNPRICED if there is no such template or no price for it. */
 int64_t node_pool_rate(const struct node_pool *pool, int64_t location);
 bool pool_node_is(const struct pool_node *member, const char *step);
+/* Reports whether the member has been Serving since it was created or last started. */
+bool pool_node_has_served(const struct pool_node *member);
 /* Reports whether the member is Leaving, Stopping or Stopped. */
 bool pool_node_is_retired(const struct pool_node *member);
 /* Reports whether no pod should wait for the member to join: it is not retired, has never served,

@@ -16,9 +16,9 @@
 
 static void add_member(struct tt_object *pool)
 {
-    yyjson_mut_val *status =
-        TT_JSON_BUILD(pool->doc, "{members: [{name: %, step: %}], nodeAutoscaling: {replicas: %}}",
-                      TT_IN("n0"), TT_IN("Serving"), TT_IN((int64_t)1));
+    yyjson_mut_val *status = TT_JSON_BUILD(
+        pool->doc, "{members: [{name: %, step: %, served: %}], nodeAutoscaling: {replicas: %}}",
+        TT_IN("n0"), TT_IN("Serving"), TT_IN((bool)true), TT_IN((int64_t)1));
     assert_true(tt_json_set(pool->doc, pool->root, "status", status));
 }
 
@@ -455,6 +455,77 @@ static void a_partly_stopped_pool_keeps_its_size(void **state)
     assert_true(pool_contains(*state, "\"replicas\":2"));
 }
 
+static void add_joining_member(struct tt_object *pool)
+{
+    assert_true(
+        yyjson_mut_set_int(tt_json_mut_get(pool->root, "spec.nodeAutoscaling.maxReplicas"), 5));
+    yyjson_mut_val *replicas = tt_json_mut_get(pool->root, "status.nodeAutoscaling.replicas");
+    bool has_shrunk = tt_json_mut_get(pool->root, "status.nodeAutoscaling.removing") != NULL;
+    assert_true(yyjson_mut_set_sint(replicas, has_shrunk ? 1 : 2));
+    assert_true(yyjson_mut_arr_append(
+        tt_json_mut_get(pool->root, "status.members"),
+        TT_JSON_BUILD(pool->doc, "{name: %, step: %}", TT_IN("n1"), TT_IN("Joining"))));
+}
+
+static void set_last_member_field(struct tt_object *pool, const char *name, yyjson_mut_val *value)
+{
+    yyjson_mut_val *member = yyjson_mut_arr_get_last(tt_json_mut_get(pool->root, "status.members"));
+    assert_true(tt_json_set(pool->doc, member, name, value));
+}
+
+static void finish_joining(struct tt_object *pool)
+{
+    set_last_member_field(pool, "step", yyjson_mut_str(pool->doc, "Serving"));
+    set_last_member_field(pool, "served", yyjson_mut_true(pool->doc));
+}
+
+static void exceed_join_timeout(struct tt_object *pool)
+{
+    set_last_member_field(pool, "since", yyjson_mut_str(pool->doc, "2020-01-01T00:00:00.000000Z"));
+}
+
+static void a_minimum_records_only_members_that_have_served(void **state)
+{
+    world_edit(*state, POOL, add_joining_member);
+    world_edit(*state, POOL, set_minimum);
+    reconcile_pool(*state, 2);
+    assert_true(pool_contains(*state, "\"replicas\":1"));
+}
+
+/* Adds a joining member after `pass_count` passes, and asserts that the pool keeps n0. */
+static void assert_kept_beside_joining_member(struct world *world, int pass_count)
+{
+    reconcile_pool(world, pass_count);
+    world_edit(world, POOL, add_joining_member);
+    reconcile_pool(world, 4);
+    assert_false(pool_contains(world, "\"removing\""));
+    assert_true(pool_contains(world, "\"replicas\":2"));
+    assert_true(pool_contains(world, "is needed while another member is not serving"));
+    assert_int_equal(world_has_event(world, "ConsolidationCancelled"), pass_count > 0);
+}
+
+static void a_member_that_never_joins_is_removed_first(void **state)
+{
+    assert_kept_beside_joining_member(*state, 0);
+    world_edit(*state, POOL, exceed_join_timeout);
+    reconcile_pool(*state, 4);
+    assert_true(pool_contains(*state, "\"removing\":\"n1\""));
+}
+
+static void a_joining_member_cancels_a_drain(void **state)
+{
+    assert_kept_beside_joining_member(*state, 1);
+    assert_false(world_has_event(*state, "ScaledDown"));
+}
+
+static void a_joining_member_postpones_a_removal(void **state)
+{
+    assert_kept_beside_joining_member(*state, 4);
+    world_edit(*state, POOL, finish_joining);
+    reconcile_pool(*state, 4);
+    assert_true(pool_contains(*state, "\"removing\":\"n0\""));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -463,6 +534,10 @@ int main(void)
         TEST(unclaimed_and_remote_volumes_do_not_keep_a_node),
         TEST(the_members_of_an_expired_minimum_are_consolidated),
         TEST(a_partly_stopped_pool_keeps_its_size),
+        TEST(a_minimum_records_only_members_that_have_served),
+        TEST(a_member_that_never_joins_is_removed_first),
+        TEST(a_joining_member_cancels_a_drain),
+        TEST(a_joining_member_postpones_a_removal),
         TEST(a_claimed_volume_keeps_its_node),
         TEST(a_new_volume_cancels_a_drain),
         TEST(an_eviction_is_charged_to_its_budget),
