@@ -257,10 +257,11 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
     const struct tt_graph_source source = {.arena = scratch,
                                            .kinds = kinds,
                                            .ns = edit.stack.ns,
+                                           .is_refs_only = true,
                                            .spec = r == TT_OK ? yyjson_doc_get_root(doc) : NULL};
     /* A spec becomes invalid if a kind is no longer served. Its graph still has the resources. */
     if (r != TT_OK || tt_graph_read(&source, &issues, &graph, NULL) == TT_ETOOLARGE) {
-        return TT_TOO_LARGE(err, "the stack");
+        return TT_OK; /* the Stack must remain deletable; its inventory's settings apply */
     }
     return tt_retention_record(&edit, stack, stack, err);
 }
