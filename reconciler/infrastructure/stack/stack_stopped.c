@@ -4,6 +4,8 @@
  * Failure: a dependency that cannot be read counts as stopped. */
 #include "model/cost/scaling.h"
 #include "model/object/ready.h"
+#include "reconciler/engine/engine.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
 enum { SCRATCH_CHUNK = 16 << 10, SCRATCH_MAX = 64 << 20 };
@@ -63,8 +65,55 @@ static bool wakes_on_request(const struct stack_pass *stack, const struct tt_sca
     return tt_pass_search(stack->pass, &search, NULL) == TT_OK && found.is_found;
 }
 
-/* Reports whether the object is starting, or is stopped by a bound from outside its Stack. */
-static bool is_stopped_target(const struct stack_pass *stack, const struct tt_object_ref *ref)
+/* Reports whether the Stack's status lists the Schedule as up to date. An object that is only kept
+ * has a message. */
+static bool lists_schedule(const struct tt_view *owner, const struct tt_object_ref *ref)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(tt_json_get(owner->root, "status.resources"));
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        if (tt_str_eq_c(tt_json_get_str(item, "kind"), "Schedule") &&
+            tt_str_eq(tt_json_get_str(item, "object"), ref->name)) {
+            return tt_str_eq(owner->ref.ns, ref->ns) && tt_json_get_str(item, "message").len == 0 &&
+                   tt_str_eq_c(tt_json_get_str(item, "step"), stack_step_names[STACK_READY]);
+        }
+    }
+    return false;
+}
+
+/* Reports whether this Stack or an outer one has applied the Schedule and still lists it. The
+ * update of any other Stack may be waiting for the Job. */
+static bool is_current_schedule(const struct stack_pass *stack, const struct tt_object_ref *ref)
+{
+    struct tt_view owner = stack->view;
+    for (unsigned depth = 0; !lists_schedule(&owner, ref); depth++) {
+        struct tt_object_ref parent = stack->view.ref;
+        if (depth == STACK_NESTING_MAX ||
+            !tt_object_key_split(tt_stack_mark(owner.root), &parent.ns, &parent.name)) {
+            return false;
+        }
+        const struct tt_item *item = tt_world_item(&stack->world, &parent);
+        if (item == NULL || tt_pass_peek(stack->pass, item, &owner, NULL) != TT_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Reports whether no Stack can be waiting for the Job to update or prune `ref`, a stop's source. */
+static bool is_independent(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                           unsigned depth)
+{
+    struct tt_view view;
+    (void)depth; /* does not descend */
+    return tt_pass_peek_object(stack->pass, ref, &view, NULL) != TT_OK ||
+           tt_stack_mark(view.root).len == 0 ||
+           (tt_str_eq_c(ref->resource, "schedules") && is_current_schedule(stack, ref));
+}
+
+/* Reports whether the object is starting, or has a stop with an independent source. Follows the
+ * bounds that Stacks pass on; `depth` counts those Stacks. */
+static bool is_stopped_target(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                              unsigned depth)
 {
     const struct tt_item *item = tt_world_item(&stack->world, ref);
     struct tt_view view;
@@ -73,14 +122,23 @@ static bool is_stopped_target(const struct stack_pass *stack, const struct tt_ob
     }
     const struct tt_scaling_decision decision = tt_scaling_decide(view.root, 1);
     if (decision.count > 0) {
-        return tt_str_eq_c(tt_view_str(&view, "status.scaling.phase"), TT_SCALING_STARTING);
+        return depth > 0 || /* the Stack's stop has ended, but its bound remains */
+               tt_str_eq_c(tt_view_str(&view, "status.scaling.phase"), TT_SCALING_STARTING);
     }
-    const struct tt_object_ref bound = {TT_STR(TT_COST_GROUP), TT_STR(TT_SCALING_BOUNDS), ref->ns,
-                                        decision.winner.name};
-    TT_AUTO_FREE char *owner = tt_xasprintf("%.*s", TT_STR_ARG(tt_stack_mark(view.root)));
-    item = tt_world_item(&stack->world, &bound);
-    return item == NULL || tt_pass_peek(stack->pass, item, &view, NULL) != TT_OK ||
-           !tt_str_eq_c(tt_stack_mark(view.root), owner);
+    const struct tt_scaling_bound *bound = &decision.winner;
+    struct tt_str kind_name = TT_STR("ScalingBound"), owner = bound->owner;
+    struct tt_str name = owner.len > 0 && tt_str_cut(&owner, '/', &kind_name) ? owner : bound->name;
+    bool is_stack = tt_str_eq_c(kind_name, "Stack");
+    const struct tt_kind *kind = tt_kinds_kind(
+        stack->pass->kinds, tt_str_c(is_stack ? TT_STACK_VERSION : TT_COST_VERSION), kind_name);
+    if (kind == NULL || depth > STACK_NESTING_MAX) {
+        return false;
+    }
+    TT_AUTO_FREE char *copy = tt_str_xdup(name); /* the next peek invalidates the view */
+    TT_AUTO_FREE char *search_name = tt_xasprintf("stop by %.*s", TT_STR_ARG(kind->kind));
+    const struct tt_object_ref source = {kind->group, kind->plural, ref->ns, tt_str_c(copy)};
+    const struct stack_search search = {search_name, is_stack ? is_stopped_target : is_independent};
+    return stack_search(stack, &search, &source, depth + 1);
 }
 
 static bool is_stopped(const struct stack_pass *stack, const struct tt_object_ref *ref,
@@ -108,7 +166,7 @@ static bool is_stopped(const struct stack_pass *stack, const struct tt_object_re
     if (stack_is_stack(ref)) {
         return depth < STACK_NESTING_MAX && stack_search(stack, &search, ref, depth);
     }
-    return kind != NULL && strcmp(kind->kind, "CronJob") != 0 && is_stopped_target(stack, ref) &&
+    return kind != NULL && strcmp(kind->kind, "CronJob") != 0 && is_stopped_target(stack, ref, 0) &&
            !wakes_on_request(stack, kind, ref);
 }
 
