@@ -132,8 +132,8 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * stopped. If so, sets the resource's `state`. */
 bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state);
-/* Extends the `needs` of each entry to prune, in memory, with the entries to prune that hold a
- * Secret or Provider without which its object cannot be finalized. */
+/* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
+ * without which its object cannot be finalized. */
 int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *inventory,
                                struct tt_err *err) TT_MUST_USE;
 /* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
