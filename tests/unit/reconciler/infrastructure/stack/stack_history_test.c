@@ -201,7 +201,7 @@ static void controller_waits_for_custom_kinds(void **state)
     struct tt_controller *controller = tt_stack_controller_new();
     (void)state;
     assert_true(controller->needs_all_kinds);
-    controller->free(controller);
+    tt_controller_free(controller);
 }
 
 int main(void)
