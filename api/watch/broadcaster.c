@@ -743,6 +743,13 @@ static bool reopen_scan(struct tt_watch *watch, struct tt_version *version)
     return watch_scope_scan(watch->bucket->keys, version, from, &watch->scan, NULL) == TT_OK;
 }
 
+static bool should_end(const struct tt_watch *watch, uint64_t now_ms)
+{
+    return (watch->deadline_ms > 0 && now_ms >= watch->deadline_ms) ||
+           (watch->sink.is_obsolete != NULL && watch->state != STATE_LISTING &&
+            watch->sink.is_obsolete(watch->sink.ctx, delivered_revision(watch)));
+}
+
 static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 {
     if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms) {
@@ -760,7 +767,7 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
         watch_end(watch);
         return;
     }
-    if (watch->deadline_ms > 0 && now_ms >= watch->deadline_ms) {
+    if (should_end(watch, now_ms)) {
         watch_end(watch);
         return;
     }

@@ -46,6 +46,8 @@ struct tt_watch_sink {
      * `version`. May be NULL. */
     bool (*is_unchanged)(void *ctx, const struct tt_version *version, struct tt_str scope,
                          uint64_t revision);
+    /* Reports whether to end a watch that has sent all changes up to `revision`. May be NULL. */
+    bool (*is_obsolete)(void *ctx, uint64_t revision);
     void *ctx; /* first argument of the callbacks */
 };
 enum tt_watch_form { TT_WATCH_JSON, TT_WATCH_METADATA, TT_WATCH_TABLE, TT_WATCH_FORM_COUNT };

@@ -34,6 +34,7 @@ struct schema_kind {
     struct tt_kind kind;
     struct schema_rules rules;
     const struct tt_kind *storage; /* the storage version, which may not be served */
+    uint64_t spec_hash;            /* of the CRD's spec */
 };
 /* Returns the compiled CEL rules of a custom resource kind. kind->schema must not be NULL. */
 static inline const struct schema_rules *schema_rules_of(const struct tt_kind *kind)

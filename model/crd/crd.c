@@ -4,6 +4,7 @@
  * depth limit of parsed documents. */
 #include "model/crd/crd.h"
 
+#include "lib/json/find.h"
 #include "lib/json/json.h"
 #include "model/crd/cel_rules.h"
 #include "model/crd/conversion.h"
@@ -21,6 +22,7 @@ struct definer {
     const struct tt_type *metadata; /* borrowed */
     yyjson_mut_val *spec;           /* the CRD's spec; in the unit */
     uint64_t fingerprint;           /* hash of the CRD */
+    uint64_t spec_hash;             /* hash of its spec */
     uint64_t revision;              /* of the CRD's row; 0 while it is deleting */
     bool is_full;                   /* a string did not fit; the unit is unusable */
     struct tt_err *err;             /* borrowed */
@@ -460,6 +462,7 @@ static int define_versions(struct definer *d)
         if (whole == NULL || d->unit->kind_count == VERSIONS_MAX) {
             return fail_too_large(d);
         }
+        whole->spec_hash = d->spec_hash;
         r = define_kind(d, version, &whole->kind);
         if (r == TT_OK &&
             !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
@@ -490,6 +493,7 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
         yyjson_mut_doc *own = tt_json_new(unit->arena);
         d.spec = own != NULL ? tt_json_copy(own, keyword(root, "spec")) : NULL;
         d.fingerprint = kinds_fingerprint(0, definition->json);
+        d.spec_hash = kinds_fingerprint(0, tt_json_find_value(definition->json, TT_STR("spec")));
         d.revision = tt_json_mut_get(root, "metadata.deletionTimestamp") ? 0 : definition->revision;
         int64_t generation = tt_json_mut_get_i64(root, "metadata.generation", 0);
         bool ok = d.spec != NULL && tt_versions_define(own, d.spec, generation);
@@ -508,6 +512,14 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
     kinds_unit_sort(unit);
     *ret_unit = unit;
     return TT_OK;
+}
+
+bool tt_kinds_serves_unchanged(const struct tt_kinds *kinds, const struct tt_kind *kind)
+{
+    const struct tt_kind *served =
+        tt_kinds_resource(kinds, kind->group, kind->version, kind->plural);
+    return served != NULL && TT_CONTAINER_OF(served, struct schema_kind, kind)->spec_hash ==
+                                 TT_CONTAINER_OF(kind, struct schema_kind, kind)->spec_hash;
 }
 
 bool tt_definition_has_version(yyjson_mut_val *root, struct tt_str name)

@@ -32,6 +32,8 @@ int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definiti
  * invalid or have a name conflict. The caller releases it. Any thread may call it. */
 struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
                                  const struct tt_definition *definitions, size_t count);
+/* Reports whether `kinds` serves `kind`, a custom kind of any snapshot, from the same CRD spec. */
+bool tt_kinds_serves_unchanged(const struct tt_kinds *kinds, const struct tt_kind *kind);
 /* Reports whether spec.versions of the CRD at `root` has the version `name`. */
 bool tt_definition_has_version(yyjson_mut_val *root, struct tt_str name);
 /* Reports whether status.storedVersions of the CRD at `root` lists the version `name`. */

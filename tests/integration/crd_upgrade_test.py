@@ -5,6 +5,7 @@ Usage: crd_upgrade_test.py [unittest arguments]
 """
 import unittest
 
+from api_server import Watch
 from cluster import Cluster, free_ports, run_tests, wait_for
 from webhooks_test import MERGE, Webhook
 
@@ -110,6 +111,26 @@ class Upgrade(unittest.TestCase):
         rename("doors", "dg")
         for plural in "doors", "gates":
             self.call("GET", f"/apis/{self.group}/v1/{plural}")
+
+    def test_a_spec_change_ends_watches(self):
+        def watch(api, query=""):
+            stream = Watch(self.client.open(), f"{self.url(api)}?watch=1{query}")
+            self.addCleanup(stream.close)
+            self.assertEqual(stream.next()["type"], "ADDED")
+            return stream
+
+        self.define(V2, V1)
+        self.create("a")
+        unserved, changed = watch("v1"), watch("v2")
+        self.define(V2, version("v1", served=False))
+        self.assertEqual([unserved.next(), changed.next()], [None, None])
+        stream = watch("v2", "&allowWatchBookmarks=true")
+        self.call("PATCH", self.crd, {"metadata": {"labels": {"a": "b"}}})
+        self.set_stored("v2")
+        self.assertEqual(stream.next()["type"], "BOOKMARK")
+        self.call("DELETE", self.crd)
+        self.assertEqual(stream.skip_bookmarks()["type"], "DELETED")
+        self.assertIn(None, (stream.next() for _ in range(30)))
 
     def test_unchanged_writes_migrate(self):
         cases = [(method, api) for method in ("PUT", "PATCH") for api in ("v1", "v2")]

@@ -14,6 +14,7 @@
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "base/rng.h"
+#include "model/crd/crd.h"
 
 enum {
     WATCH_TIMEOUT_MIN_MS = 30 * 60 * 1000, /* default timeout: random, 30 to 60 minutes */
@@ -44,6 +45,22 @@ static bool sink_is_unchanged(void *ctx, const struct tt_version *version, struc
 {
     const struct api_request *rq = ctx;
     return tt_change_tracker_is_unchanged(rq->worker->api->changes, version, scope, revision);
+}
+
+/* Reports whether the spec of the watch's CustomResourceDefinition has changed. The watch first
+ * sends the earlier events, because the client may be unable to resume it. */
+static bool sink_is_obsolete(void *ctx, uint64_t revision)
+{
+    const struct api_request *rq = ctx;
+    struct api_kinds *current = api_kinds_get(rq->worker);
+    bool is_unchanged =
+        current->kinds == rq->kinds || tt_kinds_serves_unchanged(current->kinds, rq->kind);
+    api_kinds_put(current);
+    if (is_unchanged) {
+        return false;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    return revision >= tt_version_marked(version, TT_MARK_DEFINITIONS);
 }
 
 static void sink_ended(void *ctx)
@@ -188,6 +205,7 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
                  .ended = sink_ended,
                  .convert = sink_convert,
                  .is_unchanged = sink_is_unchanged,
+                 .is_obsolete = rq->kind->schema != NULL ? sink_is_obsolete : NULL,
                  .ctx = rq},
     };
     if (!tt_table_include_parse(query->include_object, &config.include)) {
