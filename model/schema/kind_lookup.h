@@ -1,4 +1,4 @@
-/* Finds a kind by a name that a user has written without its API group.
+/* Finds a kind by a name that lacks an API group or a served version.
  *
  * Ownership: the result is borrowed from the snapshot.
  * Thread: any.
@@ -11,5 +11,9 @@
 /* Returns the kind whose name or plural equals `name`, ignoring case, with a binary search. Returns
  * NULL if no kind or more than one matches. The API versions of one kind count as one match. */
 const struct tt_kind *tt_kinds_lookup(const struct tt_kinds *kinds, struct tt_str name);
+/* Returns the kind that an owner reference names, or NULL. For a version of a custom kind that is
+ * not served, returns another version. */
+const struct tt_kind *tt_kinds_owner(const struct tt_kinds *kinds, struct tt_str api_version,
+                                     struct tt_str kind);
 
 #endif

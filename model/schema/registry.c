@@ -613,6 +613,24 @@ const struct tt_kind *tt_kinds_kind(const struct tt_kinds *kinds, struct tt_str 
     return NULL;
 }
 
+const struct tt_kind *tt_kinds_owner(const struct tt_kinds *kinds, struct tt_str api_version,
+                                     struct tt_str kind)
+{
+    const struct tt_kind *exact = tt_kinds_kind(kinds, api_version, kind);
+    ptrdiff_t slash = tt_str_find(api_version, '/');
+    if (exact != NULL || slash < 0) {
+        return exact;
+    }
+    for (size_t i = first_name(kinds, kind); has_name_at(kinds, i, kind); i++) {
+        const struct tt_kind *at = kinds->names[i].kind;
+        if (at->schema != NULL && tt_str_eq(at->kind, kind) &&
+            tt_str_eq(at->group, tt_str_head(api_version, (size_t)slash))) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
 const struct tt_kind *tt_kinds_lookup(const struct tt_kinds *kinds, struct tt_str name)
 {
     const struct tt_kind *found = NULL;

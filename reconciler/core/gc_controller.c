@@ -25,6 +25,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
+#include "model/schema/kind_lookup.h"
 #include "reconciler/core/deletion.h"
 #include "reconciler/core/uids.h"
 #include "reconciler/engine/admission/round.h"
@@ -150,7 +151,7 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
 /* Returns the kind of the referenced owner, or NULL if it is unknown. */
 static const struct tt_kind *kind_of(const struct gc_pass *rec, yyjson_val *reference)
 {
-    return tt_kinds_kind(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
+    return tt_kinds_owner(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
                          tt_json_get_str(reference, "kind"));
 }
 
@@ -183,6 +184,13 @@ static bool may_be_hidden(const struct gc_controller *self, struct tt_str uid)
     return self->base.has_hidden_objects && tt_map_get(self->deleted, uid) == NULL;
 }
 
+/* Reports whether an owner with this uid, which no visible object has, counts as deleted. */
+static bool counts_as_deleted(struct gc_pass *rec, const struct tt_view *dependent,
+                              struct tt_str uid)
+{
+    return !may_be_hidden(rec->self, uid) && !outlives_owner(rec->pass, dependent);
+}
+
 static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
                           yyjson_val *reference, enum owner *ret_owner, struct tt_err *err)
 {
@@ -210,10 +218,13 @@ static int classify_owner(struct gc_pass *rec, const struct tt_view *dependent,
     /* An owner that cannot be decrypted is assumed to have the right uid. */
     if (owner.item != NULL && (owner.root == NULL || tt_str_eq(tt_view_uid(&owner), uid))) {
         *ret_owner = classify_existing(&owner, reference);
+    } else if (!tt_str_eq(kind->api_version, tt_json_get_str(reference, "apiVersion"))) {
+        report_unresolved(rec, dependent, reference, NULL); /* an unserved version; ADR 0747 */
+        return TT_OK;
     } else if (uids_has(rec->self->uids, uid)) {
         report_unresolved(rec, dependent, reference, kind);
         return TT_OK;
-    } else if (!may_be_hidden(rec->self, uid) && !outlives_owner(rec->pass, dependent)) {
+    } else if (counts_as_deleted(rec, dependent, uid)) {
         *ret_owner = OWNER_DELETED;
     }
     return tt_pass_rely(rec->pass, &owner, err);

@@ -132,6 +132,24 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(stream.skip_bookmarks()["type"], "DELETED")
         self.assertIn(None, (stream.next() for _ in range(30)))
 
+    def test_owner_reference_in_an_unserved_version(self):
+        maps = f"/api/v1/namespaces/{self.ns}/configmaps"
+        stacks = f"/apis/infra.tutti.dev/v1/namespaces/{self.ns}/stacks"
+        self.define(V2, version("v1", served=False))
+        door = {"name": "a", "object": {"apiVersion": f"{self.group}/v2", "kind": "Door"}}
+        self.call("POST", stacks, {"metadata": {"name": "s"}, "spec": {"resources": [door]}}, 201)
+        uid = wait_for("the owner", lambda: self.call("GET", self.url("v2"))["items"])[0][
+            "metadata"]["uid"]  # fmt: skip
+        for name, api, owner in ("stale", "v1", "x"), ("unserved", "v1", uid), ("gone", "v0", uid):
+            reference = {"apiVersion": f"{self.group}/{api}", "kind": "Door", "name": "a",
+                         "uid": owner, "blockOwnerDeletion": True}  # fmt: skip
+            metadata = {"name": name, "ownerReferences": [reference]}
+            self.call("POST", maps, {"metadata": metadata}, 201)
+        self.call("PATCH", stacks + "/s", {"spec": {"resources": []}})
+        wait_for("the pruning", lambda: not self.hosts())
+        for name, code in ("stale", 200), ("unserved", 404), ("gone", 404):
+            self.call("GET", f"{maps}/{name}", code=code)
+
     def test_unchanged_writes_migrate(self):
         cases = [(method, api) for method in ("PUT", "PATCH") for api in ("v1", "v2")]
         for method, api in cases:

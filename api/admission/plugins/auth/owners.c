@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "lib/json/find.h"
 #include "model/object/deletion.h"
+#include "model/schema/kind_lookup.h"
 
 TT_DEFINE_AUTO(tt_map)
 
@@ -17,7 +18,7 @@ static const struct tt_kind *cluster_kind(const struct tt_admission *admission,
                                           yyjson_mut_val *reference)
 {
     const struct tt_kind *kind =
-        tt_kinds_kind(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
+        tt_kinds_owner(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
                       tt_json_mut_get_text(reference, "kind"));
     return kind != NULL && !kind->namespaced ? kind : NULL;
 }
