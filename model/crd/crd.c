@@ -468,6 +468,7 @@ static int define_versions(struct definer *d)
             !schema_rules_compile(d->unit->arena, whole->kind.schema, &whole->rules)) {
             r = fail_too_large(d);
         }
+        d->unit->names = &whole->kind;
         storage = is_on(version, "storage") ? &whole->kind : storage;
         if (is_on(version, "served")) {
             d->unit->kinds[d->unit->kind_count++] = &whole->kind;

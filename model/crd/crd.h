@@ -28,6 +28,9 @@ int kinds_unit_define(const struct tt_definition *definition, const struct tt_ty
  * or the error of kinds_unit_define. Any thread may call it. */
 int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definition *definition,
                           struct tt_err *err) TT_MUST_USE;
+/* Returns the name of a definition that shares a name with the definition `name` although both are
+ * established, or NULL. The result is borrowed from the snapshot. */
+const char *tt_kinds_name_conflict(const struct tt_kinds *kinds, struct tt_str name);
 /* Returns a private snapshot with the kinds of `kinds` and of `definitions`, except those that are
  * invalid or have a name conflict. The caller releases it. Any thread may call it. */
 struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,

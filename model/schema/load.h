@@ -23,6 +23,7 @@ struct kinds_unit {
     size_t type_count;
     struct tt_kind **kinds; /* owned array, in file order */
     size_t kind_count;
+    const struct tt_kind *names; /* of a CRD: any version, even an unserved one; may be NULL */
 };
 struct kinds_source {
     const char *file;   /* for error messages */

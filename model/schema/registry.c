@@ -8,7 +8,7 @@
  * types. Each definition has its own unit, which later snapshots share while its row is unchanged.
  *
  * Failure: a definition that is invalid, too large or has a name conflict is recorded with the
- * reason and serves no kinds. */
+ * reason and serves no kinds. Established definitions take precedence (ADR 0748). */
 #include "model/schema/registry.h"
 
 #include <pthread.h>
@@ -18,10 +18,15 @@
 #include <strings.h>
 
 #include "base/large.h"
+#include "lib/json/find.h"
 #include "model/crd/crd.h"
+#include "model/object/condition.h"
 #include "model/schema/builtin.h"
 #include "model/schema/kind_lookup.h"
 #include "model/schema/load.h"
+
+/* Concurrent updates can exceed TT_DEFINITIONS_SIZE_MAX together. */
+enum { ESTABLISHED_SIZE_MAX = 2 * TT_DEFINITIONS_SIZE_MAX };
 
 /* A kind and the unit that owns it. */
 struct entry {
@@ -40,6 +45,8 @@ struct defined {
     size_t size;             /* of its row; 0 if the cluster's limits exclude it */
     struct kinds_unit *unit; /* a reference; NULL if loading failed */
     char problem[256];       /* why it is not served, or "" */
+    bool is_established;     /* according to its stored status */
+    bool is_accepted;        /* its names are in use in this snapshot */
 };
 struct tt_kinds {
     struct tt_registry *registry; /* its lock guards refs */
@@ -283,13 +290,40 @@ static bool is_ambiguous(const struct tt_kind *a, const struct tt_kind *b)
     return same;
 }
 
-/* Returns a kind of the same group with a conflicting name, or NULL. */
-static const struct tt_kind *find_conflict(const struct tt_kinds *kinds, const struct tt_kind *kind)
+/* Reports whether `kind`, a form of `own`, shares a name with the accepted definition `other`. */
+static bool shares_name(const struct defined *own, const struct tt_kind *kind,
+                        const struct defined *other)
 {
-    for (size_t i = 0; i < kinds->count; i++) {
+    if (other == own || !other->is_accepted) {
+        return false;
+    }
+    const struct tt_kind *names = other->unit->names;
+    return tt_str_eq(names->group, kind->group) &&
+           (other < own ? is_ambiguous(kind, names) : is_ambiguous(names, kind));
+}
+
+static bool serve_same_kind(const struct kinds_unit *a, const struct kinds_unit *b)
+{
+    return a->kind_count > 0 && b->kind_count > 0 && tt_str_eq(a->names->kind, b->names->kind);
+}
+
+/* Returns the kind whose names keep `own` from being served, or NULL. The first `base_count`
+ * entries do not belong to the snapshot's definitions. */
+static const struct tt_kind *find_conflict(const struct tt_kinds *kinds, size_t base_count,
+                                           const struct defined *own)
+{
+    const struct tt_kind *kind = own->unit->names;
+    for (size_t i = 0; i < base_count; i++) {
         const struct tt_kind *other = kinds->entries[i].kind;
         if (tt_str_eq(other->group, kind->group) && is_ambiguous(kind, other)) {
             return other;
+        }
+    }
+    for (size_t i = 0; i < kinds->defined_count; i++) {
+        const struct defined *other = &kinds->defined[i];
+        if (shares_name(own, kind, other) &&
+            (!own->is_established || serve_same_kind(own->unit, other->unit))) {
+            return other->unit->names;
         }
     }
     return NULL;
@@ -310,16 +344,39 @@ static const struct tt_type *metadata_type(const struct tt_kinds *kinds)
     return tt_kinds_type(kinds, TT_STR("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"));
 }
 
-/* Reads `current` without the lock, because only the single writer changes it. */
+static bool is_established(struct tt_str json)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, UNIT_SIZE_MAX);
+    struct tt_str status = tt_json_find_value(json, TT_STR("status"));
+    yyjson_doc *doc = NULL;
+    if (status.len == 0 || tt_json_read(arena, status, &doc, NULL) != TT_OK) {
+        return false;
+    }
+    yyjson_val *condition = tt_condition_find_in_status(yyjson_doc_get_root(doc), "Established");
+    return yyjson_equals_str(yyjson_obj_get(condition, "status"), "True");
+}
+
+/* Loads a definition. `count` and `size` are the totals of it and all older ones. Reads `current`
+ * without the lock, because only the single writer changes it. */
 static void define_one(struct tt_registry *registry, const struct tt_definition *definition,
-                       struct defined *defined)
+                       size_t count, size_t size, struct defined *defined)
 {
     struct tt_kinds *current = registry->current;
     const struct defined *previous = find_defined(current, definition->name);
+    bool is_unchanged = previous != NULL && previous->revision == definition->revision;
     *defined = (struct defined){.name = tt_str_xdup(definition->name),
                                 .revision = definition->revision,
-                                .size = definition->json.len};
-    if (previous != NULL && previous->revision == definition->revision && previous->unit != NULL) {
+                                .is_established = is_unchanged ? previous->is_established
+                                                               : is_established(definition->json)};
+    if (count > TT_DEFINITIONS_MAX || size > ESTABLISHED_SIZE_MAX ||
+        (size > TT_DEFINITIONS_SIZE_MAX && !defined->is_established)) {
+        (void)snprintf(defined->problem, sizeof defined->problem,
+                       "a cluster can have at most %d definitions with a total of %d MiB",
+                       TT_DEFINITIONS_MAX, TT_DEFINITIONS_SIZE_MAX >> 20);
+        return;
+    }
+    defined->size = definition->json.len;
+    if (is_unchanged && previous->unit != NULL) {
         (void)pthread_mutex_lock(&registry->lock);
         defined->unit = previous->unit;
         defined->unit->refs++;
@@ -334,13 +391,14 @@ static void define_one(struct tt_registry *registry, const struct tt_definition 
 }
 
 /* Adds the definition's kinds to the snapshot, or records the name conflict. Requires the lock. */
-static void accept(struct tt_kinds *next, struct defined *defined)
+static void accept(struct tt_kinds *next, size_t base_count, struct defined *defined)
 {
     struct kinds_unit *unit = defined->unit;
-    const struct tt_kind *conflict = NULL;
-    for (size_t i = 0; i < unit->kind_count && conflict == NULL; i++) {
-        conflict = find_conflict(next, unit->kinds[i]);
+    if (unit == NULL || unit->names == NULL) {
+        return;
     }
+    const struct tt_kind *conflict = find_conflict(next, base_count, defined);
+    defined->is_accepted = conflict == NULL;
     if (conflict != NULL) {
         (void)snprintf(defined->problem, sizeof defined->problem,
                        "one of its names is already in use by %.*s.%.*s",
@@ -349,6 +407,19 @@ static void accept(struct tt_kinds *next, struct defined *defined)
     }
     for (size_t i = 0; i < unit->kind_count; i++) {
         snapshot_push(next, unit->kinds[i], unit);
+    }
+}
+
+/* Accepts the established definitions, and then the others. */
+static void accept_all(struct tt_kinds *next)
+{
+    size_t base_count = next->count;
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < next->defined_count; i++) {
+            if (next->defined[i].is_established == (round == 0)) {
+                accept(next, base_count, &next->defined[i]);
+            }
+        }
     }
 }
 
@@ -380,15 +451,7 @@ static struct defined *define_all(struct tt_registry *registry,
     size_t size = 0;
     for (size_t i = 0; i < count; i++) {
         size += definitions[i].json.len;
-        if (i < TT_DEFINITIONS_MAX && size <= TT_DEFINITIONS_SIZE_MAX) {
-            define_one(registry, &definitions[i], &all[i]);
-            continue;
-        }
-        all[i] = (struct defined){.name = tt_str_xdup(definitions[i].name),
-                                  .revision = definitions[i].revision};
-        (void)snprintf(all[i].problem, sizeof all[i].problem,
-                       "a cluster can have at most %d definitions with a total of %d MiB",
-                       TT_DEFINITIONS_MAX, TT_DEFINITIONS_SIZE_MAX >> 20);
+        define_one(registry, &definitions[i], i + 1, size, &all[i]);
     }
     return all;
 }
@@ -411,11 +474,7 @@ void tt_registry_define(struct tt_registry *registry, const struct tt_definition
         for (size_t i = 0; i < builtin->kind_count; i++) {
             snapshot_push(next, builtin->kinds[i], builtin);
         }
-        for (size_t i = 0; i < count; i++) {
-            if (all[i].unit != NULL) {
-                accept(next, &all[i]);
-            }
-        }
+        accept_all(next);
         publish(registry, next);
         (void)pthread_mutex_unlock(&registry->lock);
     }
@@ -441,32 +500,24 @@ struct tt_kinds *tt_kinds_extend(const struct tt_kinds *kinds,
         snapshot_push(next, kinds->entries[i].kind, kinds->entries[i].unit);
     }
     (void)pthread_mutex_unlock(&kinds->registry->lock);
-    for (size_t i = 0; i < count; i++) {
-        if (all[i].unit != NULL) {
-            accept(next, &all[i]); /* needs no lock, because the unit is not shared */
-        }
-    }
+    accept_all(next); /* needs no lock, because the units are not shared */
     snapshot_sort(next);
     return next;
 }
 
-/* Checks the names of `kind`, the new form of `own`. The older of two conflicting definitions is
- * the one that is served. */
+/* Checks the names of `unit`, the new form of `own`. Allows a conflict that both definitions
+ * already have, so that it does not block unrelated updates. */
 static int check_names(const struct tt_kinds *kinds, const struct defined *own,
-                       const struct tt_kind *kind, struct tt_err *err)
+                       const struct kinds_unit *unit, struct tt_err *err)
 {
     for (size_t i = 0; i < kinds->defined_count; i++) {
         const struct defined *other = &kinds->defined[i];
-        if (other == own || other->problem[0] != '\0' || other->unit == NULL ||
-            other->unit->kind_count == 0) {
+        if (!shares_name(own, unit->names, other) ||
+            (own->is_accepted && shares_name(own, own->unit->names, other) &&
+             !serve_same_kind(unit, other->unit))) {
             continue;
         }
-        const struct tt_kind *served = other->unit->kinds[0];
-        if (!tt_str_eq(served->group, kind->group) ||
-            !(other < own ? is_ambiguous(kind, served) : is_ambiguous(served, kind))) {
-            continue;
-        }
-        bool stays_unserved = other < own && own->problem[0] != '\0';
+        bool stays_unserved = !own->is_accepted && (other < own || (other->is_established && !own->is_established));
         return stays_unserved ? TT_OK
                               : TT_FAIL(err, TT_EINVALID,
                                         "spec.names: a name is already in use by %s; choose "
@@ -487,7 +538,7 @@ int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definiti
     for (size_t i = 0; i < kinds->defined_count; i++) {
         size += &kinds->defined[i] != own ? kinds->defined[i].size : 0;
     }
-    if (size > TT_DEFINITIONS_SIZE_MAX) {
+    if (size > TT_DEFINITIONS_SIZE_MAX && definition->json.len > own->size) {
         return TT_FAIL(err, TT_EINVALID,
                        "the cluster's definitions would exceed %d MiB; delete unused definitions",
                        TT_DEFINITIONS_SIZE_MAX >> 20);
@@ -498,9 +549,20 @@ int tt_kinds_check_update(const struct tt_kinds *kinds, const struct tt_definiti
     if (r != TT_OK) {
         return own->unit != NULL ? r : TT_OK;
     }
-    r = unit->kind_count > 0 ? check_names(kinds, own, unit->kinds[0], err) : TT_OK;
+    r = unit->names != NULL ? check_names(kinds, own, unit, err) : TT_OK;
     kinds_unit_free(unit);
     return r;
+}
+
+const char *tt_kinds_name_conflict(const struct tt_kinds *kinds, struct tt_str name)
+{
+    const struct defined *own = find_defined(kinds, name);
+    for (size_t i = 0; own != NULL && own->is_accepted && i < kinds->defined_count; i++) {
+        if (shares_name(own, own->unit->names, &kinds->defined[i])) {
+            return kinds->defined[i].name;
+        }
+    }
+    return NULL;
 }
 
 uint64_t tt_registry_revision(const struct tt_registry *registry)

@@ -30,7 +30,7 @@ struct tt_definition {
 enum { TT_DEFINITIONS_MAX = 1024, TT_DEFINITIONS_SIZE_MAX = 32 << 20 };
 /* Publishes a new registry snapshot with the built-in kinds and exactly these CRDs, given oldest
  * first, unless their names, revisions and order are unchanged. A CRD that is invalid, exceeds the
- * limits or has a name conflict with an older one is not served (tt_kinds_defined). Always records
+ * limits or loses a name conflict (ADR 0748) is not served (tt_kinds_defined). Always records
  * `revision`, the store revision at which they were read. Borrows `definitions` only for the
  * call. */
 void tt_registry_define(struct tt_registry *registry, const struct tt_definition *definitions,

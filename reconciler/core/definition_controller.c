@@ -13,7 +13,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/deputy.h"
 
-enum { DELETE_MAX = 100 };
+enum { DELETE_MAX = 100, CONFLICT_RESYNC_MS = 5000 };
 
 struct definition_pass {
     struct tt_pass *pass; /* borrowed */
@@ -60,7 +60,7 @@ static int reconcile_deletion(struct definition_pass *rec, struct tt_err *err)
 }
 
 static bool put_conditions(struct definition_pass *rec, struct tt_object *object,
-                           const char *problem)
+                           const char *problem, bool is_served)
 {
     bool ok = problem[0] == '\0';
     const struct tt_condition accepted = {.type = "NamesAccepted",
@@ -69,10 +69,10 @@ static bool put_conditions(struct definition_pass *rec, struct tt_object *object
                                           .message = ok ? TT_STR("no conflicts found")
                                                         : tt_str_c(problem)};
     const struct tt_condition established = {.type = "Established",
-                                             .status = ok ? "True" : "False",
-                                             .reason = ok ? "InitialNamesAccepted" : "NotAccepted",
+                                             .status = is_served ? "True" : "False",
+                                             .reason = is_served ? "InitialNamesAccepted" : "NotAccepted",
                                              .message =
-                                                 ok ? TT_STR("the initial names have been accepted")
+                                                 is_served ? TT_STR("the initial names have been accepted")
                                                     : TT_STR("the resource is not served")};
     return tt_object_set_condition(object, &accepted, rec->pass->now_ms, false) &&
            tt_object_set_condition(object, &established, rec->pass->now_ms, false);
@@ -90,7 +90,15 @@ static int reconcile_status(struct definition_pass *rec, struct tt_err *err)
         return r;
     }
     yyjson_mut_val *names = tt_json_copy(object.doc, tt_json_mut_get(object.root, "spec.names"));
-    bool ok = put_conditions(rec, &object, problem);
+    bool is_served = problem[0] == '\0';
+    const char *other = tt_kinds_name_conflict(rec->pass->kinds, rec->definition.ref.name);
+    TT_AUTO_FREE char *conflict =
+        other != NULL ? tt_xasprintf("%s has one of the same names; change it in either definition", other) : NULL;
+    problem = conflict != NULL ? conflict : problem;
+    if (problem[0] != '\0') { /* a change of another definition can resolve it */
+        tt_pass_requeue_after(rec->pass, CONFLICT_RESYNC_MS);
+    }
+    bool ok = put_conditions(rec, &object, problem, is_served);
     if (ok && problem[0] == '\0') {
         ok = tt_json_set(object.doc, object.root, "status.acceptedNames", names);
     }

@@ -112,6 +112,30 @@ class Upgrade(unittest.TestCase):
         for plural in "doors", "gates":
             self.call("GET", f"/apis/{self.group}/v1/{plural}")
 
+    def test_concurrent_renames_keep_all_kinds_served(self):
+        def has(condition):
+            return [c["status"] == "True" for url in urls
+                    for c in self.call("GET", url)["status"].get("conditions") or []
+                    if c["type"] == condition]  # fmt: skip
+
+        plurals = [f"gate{i}s" for i in range(6)]
+        urls = [f"{CRDS}/{plural}.{self.group}" for plural in plurals]
+        for plural in plurals:
+            body = self.definition(V1, has_webhook=False)
+            body["metadata"]["name"] = f"{plural}.{self.group}"
+            body["spec"]["names"] = {"plural": plural, "kind": plural[:-1].capitalize()}
+            self.call("POST", CRDS, body, 201)
+        wait_for("the definitions", lambda: sum(has("Established")) == len(urls))
+        patch = {"spec": {"names": {"shortNames": ["g"]}}}
+        self.cluster.call_together([("PATCH", url, patch) for url in urls],
+                                   content_type="application/merge-patch+json")  # fmt: skip
+        if sum("shortNames" in self.call("GET", url)["spec"]["names"] for url in urls) > 1:
+            wait_for("the conflict", lambda: not all(has("NamesAccepted")))
+        self.assertTrue(all(has("Established")))
+        for plural, url in zip(plurals, urls):
+            self.call("PATCH", url, {"metadata": {"labels": {"a": "b"}}})
+            self.call("GET", f"/apis/{self.group}/v1/{plural}")
+
     def test_a_spec_change_ends_watches(self):
         def watch(api, query=""):
             stream = Watch(self.client.open(), f"{self.url(api)}?watch=1{query}")

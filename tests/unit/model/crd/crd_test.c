@@ -357,6 +357,75 @@ static void a_name_belongs_to_the_older_definition(void **state)
     tt_kinds_unref(kinds);
 }
 
+/* Returns a definition of `kind` with one short name, in the fixture's arena. */
+static struct tt_definition named(struct fixture *f, const char *plural, const char *kind,
+                                  const char *short_name, bool is_served, bool is_established)
+{
+    struct tt_str json = tt_str_c(tt_arena_printf(
+        f->arena,
+        "{\"spec\":{\"group\":\"x.io\",\"names\":{\"plural\":\"%s\",\"kind\":\"%s\","
+        "\"shortNames\":[\"%s\"]},\"versions\":[{\"name\":\"v1\",\"storage\":true,\"served\":%s,"
+        "\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]},"
+        "\"status\":{\"conditions\":[{\"type\":\"Established\",\"status\":\"%s\"}]}}",
+        plural, kind, short_name, is_served ? "true" : "false", is_established ? "True" : "False"));
+    return (struct tt_definition){tt_str_c(plural), json, tt_str_hash(json)};
+}
+
+/* Loads the definitions, and checks which are served: `expected` has a 'y' or an 'n' for each. */
+static void assert_served(struct fixture *f, const struct tt_definition *all, const char *expected)
+{
+    tt_registry_define(f->registry, all, strlen(expected), 1);
+    tt_kinds_unref(f->kinds);
+    f->kinds = tt_registry_get(f->registry);
+    for (size_t i = 0; expected[i] != '\0'; i++) {
+        assert_int_equal(tt_kinds_resource(f->kinds, TT_STR("x.io"), TT_STR("v1"), all[i].name) != NULL, expected[i] == 'y');
+    }
+}
+
+static void established_definitions_stay_served(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_definition all[] = {named(f, "as", "A", "x", true, true),
+                                  named(f, "bs", "B", "x", true, true)};
+    assert_served(f, all, "yy");
+    assert_string_equal(tt_kinds_name_conflict(f->kinds, all[0].name), "bs");
+    assert_int_equal(tt_kinds_check_update(f->kinds, &all[1], NULL), TT_OK);
+    all[0] = named(f, "as", "A", "x", true, false);
+    assert_served(f, all, "ny");
+    assert_int_equal(tt_kinds_check_update(f->kinds, &all[0], NULL), TT_OK);
+    assert_int_equal(tt_kinds_check_update(f->kinds, &all[1], NULL), TT_OK);
+
+    all[0] = named(f, "as", "B", "y", false, true); /* has the same kind, but serves no version */
+    assert_served(f, all, "ny");
+    const struct tt_definition served = named(f, "as", "B", "y", true, true);
+    assert_int_equal(tt_kinds_check_update(f->kinds, &served, NULL), TT_EINVALID);
+    all[1] = named(f, "bs", "B", "x", true, false);
+    assert_served(f, all, "nn");
+}
+
+static void the_total_size_of_definitions_is_limited(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_err err;
+    TT_AUTO_FREE char *filler = tt_xcalloc(1, TT_DEFINITIONS_SIZE_MAX);
+    const struct tt_definition grown = named(f, "as", "A", "xx", true, true);
+    struct tt_definition all[] = {{TT_STR("filler"), tt_str(filler, 0), 1},
+                                  named(f, "as", "A", "x", true, true),
+                                  named(f, "bs", "B", "y", true, false)};
+    tt_err_init(&err);
+    all[0].json.len = TT_DEFINITIONS_SIZE_MAX - grown.json.len;
+    assert_served(f, all, "nyn");
+    assert_int_equal(tt_kinds_check_update(f->kinds, &grown, NULL), TT_OK);
+    for (int i = 0; i < 2; i++) { /* at the limit, and beyond it */
+        all[0].json.len++;
+        all[0].revision++;
+        assert_served(f, all, "nyn");
+        assert_int_equal(tt_kinds_check_update(f->kinds, &all[1], NULL), TT_OK);
+        assert_int_equal(tt_kinds_check_update(f->kinds, &grown, &err), TT_EINVALID);
+        assert_non_null(strstr(tt_err_cause(&err), "would exceed 32 MiB"));
+    }
+}
+
 static void tables_and_openapi_reflect_the_definition(void **state)
 {
     struct fixture *f = *state;
@@ -524,6 +593,8 @@ int main(void)
         T(validation_work_is_bounded),
         T(comparing_the_items_of_a_set_is_charged),
         T(a_name_belongs_to_the_older_definition),
+        T(established_definitions_stay_served),
+        T(the_total_size_of_definitions_is_limited),
         T(tables_and_openapi_reflect_the_definition),
         T(large_schemas_do_not_hide_other_kinds_from_openapi),
         T(older_objects_get_new_defaults_on_read),
