@@ -50,14 +50,37 @@ struct run {
     bool is_new;                  /* the object is being created */
     bool has_new_namespace;       /* the run has created the namespace */
     bool is_cached;               /* using the cached object */
+    bool is_paused;               /* the last response had the cause ClusterPaused */
     bool is_settled;              /* the object has reached its desired state */
 };
+
+static yyjson_val *parse(const struct run *run, struct tt_str text)
+{
+    yyjson_doc *doc = NULL;
+    return text.len > 0 && tt_json_read(run->arena, text, &doc, NULL) == TT_OK
+               ? yyjson_doc_get_root(doc)
+               : NULL;
+}
+
+/* Reports whether the Status `response` has the cause ClusterPaused. */
+static bool reports_pause(const struct run *run, struct tt_str response)
+{
+    yyjson_arr_iter causes =
+        yyjson_arr_iter_with(tt_json_get(parse(run, response), "details.causes"));
+    for (yyjson_val *cause; (cause = yyjson_arr_iter_next(&causes)) != NULL;) {
+        if (tt_str_eq_c(tt_json_get_str(cause, "reason"), tt_issue_reason(TT_ISSUE_PAUSED))) {
+            return true;
+        }
+    }
+    return false;
+}
 
 static void response_received(void *ctx, int status, struct tt_str response,
                               const struct tt_err *err)
 {
     struct run *run = ctx;
     run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
+    run->is_paused = status == 503 && reports_pause(run, response);
     run->pending.done(run, status, response, err);
 }
 
@@ -223,8 +246,7 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
                TT_F_ERR(err));
     }
     /* A pause is not reported as a rejection, which would start a failover. */
-    bool is_paused = status == 503 && strstr(tt_err_cause(err), "paused after a restore") != NULL;
-    end(run, is_paused ? DELIVER_PAUSED : DELIVER_RETRY);
+    end(run, run->is_paused ? DELIVER_PAUSED : DELIVER_RETRY);
     return false;
 }
 
@@ -244,14 +266,6 @@ static void cache_object(struct run *run, struct tt_str object)
     if (!tt_buf_ok(run->order.live)) {
         tt_buf_reset(run->order.live); /* too large to cache */
     }
-}
-
-static yyjson_val *parse(const struct run *run, struct tt_str text)
-{
-    yyjson_doc *doc = NULL;
-    return text.len > 0 && tt_json_read(run->arena, text, &doc, NULL) == TT_OK
-               ? yyjson_doc_get_root(doc)
-               : NULL;
 }
 
 static void namespace_created(void *ctx, int status, struct tt_str response,

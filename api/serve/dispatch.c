@@ -185,10 +185,21 @@ static bool is_delivered_write(const struct api_request *rq)
            !tt_str_eq_c(rq->path.ns, TT_SITE_AGENT_NAMESPACE);
 }
 
+int api_paused(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_issues *causes = api_request_causes(rq);
+    if (causes != NULL) {
+        tt_issues_add(causes, TT_ISSUE_PAUSED, TT_STR(""), "the cluster is paused");
+    }
+    return TT_FAIL(err, TT_EUNAVAILABLE,
+                   "the cluster is paused after a restore until an administrator runs "
+                   "\"tuttictl cluster resume\"");
+}
+
 /* Rejects the requests through which others would act on restored state: those of a site for its
  * Deliveries, the writes of the local site agent, and those of a worker that claims a Task.
  * An empty store is being replaced by a snapshot, which may be paused. */
-static int check_not_paused(const struct api_request *rq, struct tt_err *err)
+static int check_not_paused(struct api_request *rq, struct tt_err *err)
 {
     bool is_delivery =
         rq->subject.kind == TT_SUBJECT_SITE && tt_str_eq_c(rq->path.resource, "deliveries");
@@ -202,11 +213,7 @@ static int check_not_paused(const struct api_request *rq, struct tt_err *err)
     if (tt_version_revision(version) == 0) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "this server is loading the cluster's state");
     }
-    return tt_version_is_paused(version)
-               ? TT_FAIL(err, TT_EUNAVAILABLE,
-                         "the cluster is paused after a restore until an administrator runs "
-                         "\"tuttictl cluster resume\"")
-               : TT_OK;
+    return tt_version_is_paused(version) ? api_paused(rq, err) : TT_OK;
 }
 
 /* Runs the checks that follow each authorization of a resource request. */

@@ -233,4 +233,8 @@ void api_worker_listen(struct tt_api_worker *worker);
 /* Undoes one api_worker_listen, which made the `publish` hooks run on every commit. */
 void api_worker_unlisten(struct tt_api_worker *worker);
 
+/* Sets the Status cause ClusterPaused, and returns the error for a request that the cluster rejects
+ * while it is paused after a restore. */
+int api_paused(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
+
 #endif

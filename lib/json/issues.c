@@ -37,6 +37,8 @@ const char *tt_issue_reason(enum tt_issue_kind kind)
         return "NamespaceTerminating";
     case TT_ISSUE_TOO_NEW:
         return "ResourceVersionTooLarge";
+    case TT_ISSUE_PAUSED:
+        return "ClusterPaused";
     case TT_ISSUE_MANAGER:
         return "FieldManagerConflict";
     case TT_ISSUE_UNKNOWN_FIELD:

@@ -31,6 +31,7 @@ enum tt_issue_kind {
     TT_ISSUE_DISRUPTION,        /* DisruptionBudget, in a 429 */
     TT_ISSUE_TOO_NEW,           /* ResourceVersionTooLarge, in a 504 */
     TT_ISSUE_MANAGER,           /* FieldManagerConflict, in a 409 */
+    TT_ISSUE_PAUSED,            /* ClusterPaused, in a 503 */
 };
 /* Returns the Status cause reason for `kind`, such as "FieldValueRequired". */
 const char *tt_issue_reason(enum tt_issue_kind kind);

@@ -530,6 +530,8 @@ class Restore(unittest.TestCase):
             for namespace, code in (("default", 503), ("tutti-site", 201)):
                 path = f"/api/v1/namespaces/{namespace}/secrets"
                 self.assertEqual(agent.call("POST", path, {"metadata": {"name": "a"}}).code, code)
+            status = agent.call("DELETE", f"{DEPLOYMENTS}/web").json
+            self.assertEqual(status["details"]["causes"][0]["reason"], "ClusterPaused")
         placed = shop.call("GET", f"{DEPLOYMENTS}/web")["metadata"]
         job = {"metadata": {key: placed[key] for key in ("name", "labels", "annotations")},
                "spec": {"template": {"spec": {**template["spec"], "restartPolicy": "Never"}}}}

@@ -36,9 +36,7 @@ int api_events_subscription(struct api_request *rq, struct tt_version *version, 
                        api_object_title(rq, rq->path.name));
     }
     if (needs_pull && tt_version_is_paused(version)) {
-        return TT_FAIL(err, TT_EUNAVAILABLE,
-                       "the cluster is paused after a restore until an administrator runs "
-                       "\"tuttictl cluster resume\"");
+        return api_paused(rq, err);
     }
     tt_subscription_open(version, item, root, ret_subscription);
     return tt_progress_load(ret_subscription, rq->worker->scratch, ret_progress, err);
