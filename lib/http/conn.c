@@ -322,9 +322,9 @@ static bool is_stalled(const struct tt_http_exchange *ex, uint64_t now_ms)
         return now_ms - ex->progress_ms >
                ex->server->limits.header_timeout_ms + ex->body_len / HTTP_BODY_BYTES_PER_MS;
     }
-    /* Upgraded sessions are exempt, because a user may pause their output for a long time. TCP
-     * detects dead peers. */
-    return !ex->on_data && ex->out_bytes > 0 && now_ms - ex->progress_ms > HTTP_STALL_MS;
+    /* A user may pause the output of an upgraded session for a long time (ADR 0749). */
+    uint64_t timeout_ms = ex->on_data ? (uint64_t)TT_TLS_UNREAD_MS_MAX : (uint64_t)HTTP_STALL_MS;
+    return ex->out_bytes > 0 && now_ms - ex->progress_ms > timeout_ms;
 }
 
 /* Returns false if a stalled exchange caused the connection to be aborted. */

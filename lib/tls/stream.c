@@ -365,7 +365,8 @@ static void linger(struct tt_tls_stream *stream)
     stream->lingering_size = size;
     bool awaits_eof =
         stream->eof_timeout_ms > 0 && !has_received_close_notify(stream) && !discard(stream);
-    bool is_done = awaits_eof ? size == 0 && stream->lingered_ms >= stream->eof_timeout_ms
+    uint32_t timeout_ms = size == 0 ? stream->eof_timeout_ms : (uint32_t)TT_TLS_UNREAD_MS_MAX;
+    bool is_done = awaits_eof ? stream->lingered_ms >= timeout_ms
                               : size <= TT_SOCKET_ORPHANED_MAX ||
                                     stream->lingered_ms >= LINGER_MS || !stream->notified_end;
     if (is_done) {

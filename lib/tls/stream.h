@@ -69,9 +69,11 @@ void tt_tls_stream_autotune(struct tt_tls_stream *stream);
  * error, if the stream is not yet open or the peer accepts none for 1.5 s. Delivers no more data.
  * `closed` runs later. Idempotent. */
 void tt_tls_stream_close(struct tt_tls_stream *stream);
+enum { TT_TLS_UNREAD_MS_MAX = 4 * 3600 * 1000 }; /* how long a session's peer may read nothing */
 /* Makes a graceful close wait up to `timeout_ms` (UINT32_MAX: indefinitely) for the peer's EOF. A
  * server's timeout starts when the peer has acknowledged all bytes. Without this wait, a peer that
- * still writes causes a reset, and can lose the bytes that it has not read. */
+ * still writes causes a reset, and can lose the bytes that it has not read. The wait also ends if
+ * the peer acknowledges none of the remaining bytes for TT_TLS_UNREAD_MS_MAX. */
 void tt_tls_stream_set_eof_timeout(struct tt_tls_stream *stream, uint32_t timeout_ms);
 /* Closes the socket immediately with a TCP RST and discards the queued bytes. `closed` runs
  * later. */

@@ -1,5 +1,8 @@
 /* Tests upgraded connections, with the tunnel client and with raw bytes. */
 #include "lib/http/tunnel.h"
+
+#include "lib/http/server_internal.h"
+#include "lib/tls/stream_internal.h"
 #include "tests/unit/lib/http/raw.h"
 
 /* A tunnel client and the events that it received. */
@@ -196,12 +199,75 @@ static void an_upgrade_without_connection_is_a_plain_request(void **state)
     web_down(&web);
 }
 
+/* Opens a session whose client does not read, and writes until the server's queues are full. */
+static struct tt_http_exchange *begin_unread(struct web *web, struct end *end)
+{
+    static const char zeros[64 << 10];
+    const struct tt_http_part part = {.bytes = tt_str(zeros, sizeof zeros)};
+    web_up(web, NULL);
+    web->route = route;
+    begin(web, end, "/up");
+    tt_http_tunnel_pause(end->tunnel, true);
+    struct http_conn *conn = TT_CONTAINER_OF(web->server->conns.next, struct http_conn, link);
+    struct tt_http_exchange *ex =
+        TT_CONTAINER_OF(conn->exchanges.next, struct tt_http_exchange, link);
+    while (tt_http_stream_write(ex, &part, 1) == TT_OK) {
+        http_conn_flush(conn);
+    }
+    return ex;
+}
+
+static void unread_session_expires(void **state)
+{
+    (void)state;
+    struct web web;
+    struct end end;
+    struct tt_http_exchange *ex = begin_unread(&web, &end);
+    struct http_conn *conn = ex->conn;
+    tt_http_stream_end(ex);
+    http_conn_sweep(conn, ex->progress_ms + TT_TLS_UNREAD_MS_MAX);
+    assert_false(conn->is_aborting);
+    http_conn_sweep(conn, ex->progress_ms + TT_TLS_UNREAD_MS_MAX + 1);
+    assert_true(conn->is_aborting);
+    tt_http_tunnel_abort(end.tunnel);
+    finish(&web, &end);
+}
+
+/* Reports whether the server has no connection. Otherwise advances its stream to the deadline. */
+static bool expire_stream(void *ctx)
+{
+    struct tt_http_server *server = ctx;
+    if (server->conn_count > 0) {
+        TT_CONTAINER_OF(server->conns.next, struct http_conn, link)->stream->lingered_ms =
+            TT_TLS_UNREAD_MS_MAX;
+    }
+    return server->conn_count == 0;
+}
+
+static void unread_closing_socket_expires(void **state)
+{
+    (void)state;
+    struct web web;
+    struct end end;
+    struct http_conn *conn = begin_unread(&web, &end)->conn;
+    conn->is_closing = true;
+    tt_tls_stream_set_eof_timeout(conn->stream, UINT32_MAX);
+    tt_tls_stream_close(conn->stream);
+    assert_true(fixture_turn_until(&web.fixture, expire_stream, web.server));
+    if (end.tunnel != NULL) {
+        tt_http_tunnel_abort(end.tunnel);
+    }
+    finish(&web, &end);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_flow_both_ways_until_server_closes),
         cmocka_unit_test(rejected_upgrade_keeps_code_and_message),
         cmocka_unit_test(server_is_notified_of_client_close),
+        cmocka_unit_test(unread_session_expires),
+        cmocka_unit_test(unread_closing_socket_expires),
         cmocka_unit_test(early_data_after_request_is_not_lost),
         cmocka_unit_test(an_upgrade_without_connection_is_a_plain_request),
     };
