@@ -13,6 +13,7 @@
 #include "lib/json/json.h"
 #include "lib/tls/context.h"
 #include "lib/tls/pki.h"
+#include "lib/tls/revocation.h"
 
 enum { KEY, CERT, CA, FILES };
 enum {
@@ -71,6 +72,21 @@ static struct tt_str decode(struct tt_arena *arena, yyjson_val *root, const char
     return size > 0 ? tt_str(pem, (size_t)size) : TT_STR("");
 }
 
+/* Returns the part of the issuer's store ID that restores and CA rotations keep, or "" if the
+ * certificate does not record it. */
+static struct tt_str origin_of(const struct tt_peer_identity *identity)
+{
+    struct tt_str origin = tt_str_skip(tt_str_c(identity->issued_store_id), TT_STORE_ID_HALF + 1);
+    return origin.len == TT_STORE_ID_HALF ? origin : TT_STR("");
+}
+
+/* Reports whether one hub issued both certificates for one site. Hubs can have the same name. */
+static bool is_same_identity(const struct tt_peer_identity *a, const struct tt_peer_identity *b)
+{
+    return strcmp(a->uri, b->uri) == 0 && origin_of(a).len > 0 &&
+           tt_str_eq(origin_of(a), origin_of(b));
+}
+
 /* Reports whether the files are usable, and have a later certificate for the identity in `cert`. */
 static bool has_newer_files(const struct hub_secret *secret, struct tt_str cert)
 {
@@ -85,7 +101,7 @@ static bool has_newer_files(const struct hub_secret *secret, struct tt_str cert)
     bool is_newer = tt_file_read(files.cert_path, TT_PKI_PEM_SIZE_MAX, &pem, NULL) == TT_OK &&
                     tt_pki_cert_info(tt_buf_view(&pem), &own, NULL) == TT_OK &&
                     tt_pki_cert_info(cert, &stored, NULL) == TT_OK &&
-                    strcmp(own.identity.uri, stored.identity.uri) == 0 &&
+                    is_same_identity(&own.identity, &stored.identity) &&
                     own.identity.issued_ms > stored.identity.issued_ms &&
                     own.not_before_ms <= now_ms && now_ms < own.not_after_ms &&
                     tt_tls_context_new(&files, &tls, NULL) == TT_OK;

@@ -12,6 +12,7 @@ import re
 import signal
 import subprocess
 import unittest
+from unittest import mock
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
 from link import url
@@ -280,6 +281,8 @@ class TuttiSite(SiteCase):
             self.agent.send_signal(signal.SIGHUP)
             return self.site.call("GET", path)["data"]
 
+        with Cluster(1) as other, mock.patch.object(self, "hub", other):
+            foreign = join()  # from another hub with the same name
         old, new = join(), join()
         start()
         self.site.call("PATCH", path, {"data": old}, MERGE)
@@ -295,6 +298,9 @@ class TuttiSite(SiteCase):
         start()
         self.assertEqual(read(f"{self.out}/copy/{self.name}.crt").encode(),
                          base64.b64decode(latest["tls.crt"]))  # fmt: skip
+        self.site.call("PATCH", path, {"data": foreign}, MERGE)
+        for _ in range(300):
+            self.assertTrue(tick() == foreign, "the other hub's certificate was overwritten")
 
     @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     @unittest.skipUnless(can_unshare(), "needs a mount namespace")
