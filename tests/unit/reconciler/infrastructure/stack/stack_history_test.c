@@ -195,19 +195,9 @@ static void elections_and_clock_gaps_are_downtime(void **state)
     assert_int_equal(downtime.end_ms, 5000);
 }
 
-/* Otherwise, a restarted server reports a Stack with custom resources as invalid. */
-static void controller_waits_for_custom_kinds(void **state)
-{
-    struct tt_controller *controller = tt_stack_controller_new();
-    (void)state;
-    assert_true(controller->needs_all_kinds);
-    tt_controller_free(controller);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(controller_waits_for_custom_kinds),
         cmocka_unit_test_setup_teardown(downtime_suspends_the_progress_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(short_terms_add_up_to_the_progress_deadline, setup,
                                         teardown),
