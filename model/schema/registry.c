@@ -517,7 +517,8 @@ static int check_names(const struct tt_kinds *kinds, const struct defined *own,
              !serve_same_kind(unit, other->unit))) {
             continue;
         }
-        bool stays_unserved = !own->is_accepted && (other < own || (other->is_established && !own->is_established));
+        bool stays_unserved =
+            !own->is_accepted && (other < own || (other->is_established && !own->is_established));
         return stays_unserved ? TT_OK
                               : TT_FAIL(err, TT_EINVALID,
                                         "spec.names: a name is already in use by %s; choose "

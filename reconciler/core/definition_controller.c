@@ -68,12 +68,12 @@ static bool put_conditions(struct definition_pass *rec, struct tt_object *object
                                           .reason = ok ? "NoConflicts" : "NotAccepted",
                                           .message = ok ? TT_STR("no conflicts found")
                                                         : tt_str_c(problem)};
-    const struct tt_condition established = {.type = "Established",
-                                             .status = is_served ? "True" : "False",
-                                             .reason = is_served ? "InitialNamesAccepted" : "NotAccepted",
-                                             .message =
-                                                 is_served ? TT_STR("the initial names have been accepted")
-                                                    : TT_STR("the resource is not served")};
+    const struct tt_condition established = {
+        .type = "Established",
+        .status = is_served ? "True" : "False",
+        .reason = is_served ? "InitialNamesAccepted" : "NotAccepted",
+        .message = is_served ? TT_STR("the initial names have been accepted")
+                             : TT_STR("the resource is not served")};
     return tt_object_set_condition(object, &accepted, rec->pass->now_ms, false) &&
            tt_object_set_condition(object, &established, rec->pass->now_ms, false);
 }
@@ -93,7 +93,9 @@ static int reconcile_status(struct definition_pass *rec, struct tt_err *err)
     bool is_served = problem[0] == '\0';
     const char *other = tt_kinds_name_conflict(rec->pass->kinds, rec->definition.ref.name);
     TT_AUTO_FREE char *conflict =
-        other != NULL ? tt_xasprintf("%s has one of the same names; change it in either definition", other) : NULL;
+        other != NULL
+            ? tt_xasprintf("%s has one of the same names; change it in either definition", other)
+            : NULL;
     problem = conflict != NULL ? conflict : problem;
     if (problem[0] != '\0') { /* a change of another definition can resolve it */
         tt_pass_requeue_after(rec->pass, CONFLICT_RESYNC_MS);

@@ -152,7 +152,7 @@ static void report_unresolved(struct gc_pass *rec, const struct tt_view *depende
 static const struct tt_kind *kind_of(const struct gc_pass *rec, yyjson_val *reference)
 {
     return tt_kinds_owner(rec->pass->kinds, tt_json_get_str(reference, "apiVersion"),
-                         tt_json_get_str(reference, "kind"));
+                          tt_json_get_str(reference, "kind"));
 }
 
 static enum owner classify_existing(const struct tt_view *owner, yyjson_val *reference)

@@ -174,6 +174,22 @@ class Upgrade(unittest.TestCase):
         for name, code in ("stale", 200), ("unserved", 404), ("gone", 404):
             self.call("GET", f"{maps}/{name}", code=code)
 
+    def test_an_unserved_version_needs_permission_to_block(self):
+        body = self.definition(V2, has_webhook=False)
+        body["metadata"]["name"] = f"gates.{self.group}"
+        body["spec"].update(scope="Cluster", names={"plural": "gates", "kind": "Gate"})
+        self.call("POST", CRDS, body, 201)
+        self.call("GET", f"/apis/{self.group}/v2/gates")
+        self.call("POST", f"/apis/rbac.authorization.k8s.io/v1/namespaces/{self.ns}/rolebindings",
+                  {"metadata": {"name": "a"}, "subjects": [{"kind": "User", "name": "a"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "edit"}}, 201)  # fmt: skip
+        owner = {"apiVersion": f"{self.group}/v1", "kind": "Gate", "name": "a", "uid": "u"}
+        for blocks, code in (True, 403), (False, 201):
+            metadata = {"name": "a", "ownerReferences": [{**owner, "blockOwnerDeletion": blocks}]}
+            response = self.client.call("POST", f"/api/v1/namespaces/{self.ns}/configmaps",
+                                        {"metadata": metadata}, {"Impersonate-User": "a"})
+            self.assertEqual(response.code, code, response.text)
+
     def test_unchanged_writes_migrate(self):
         cases = [(method, api) for method in ("PUT", "PATCH") for api in ("v1", "v2")]
         for method, api in cases:

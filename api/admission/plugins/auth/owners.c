@@ -19,7 +19,7 @@ static const struct tt_kind *cluster_kind(const struct tt_admission *admission,
 {
     const struct tt_kind *kind =
         tt_kinds_owner(admission->kinds, tt_json_mut_get_text(reference, "apiVersion"),
-                      tt_json_mut_get_text(reference, "kind"));
+                       tt_json_mut_get_text(reference, "kind"));
     return kind != NULL && !kind->namespaced ? kind : NULL;
 }
 

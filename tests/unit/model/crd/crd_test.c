@@ -378,7 +378,9 @@ static void assert_served(struct fixture *f, const struct tt_definition *all, co
     tt_kinds_unref(f->kinds);
     f->kinds = tt_registry_get(f->registry);
     for (size_t i = 0; expected[i] != '\0'; i++) {
-        assert_int_equal(tt_kinds_resource(f->kinds, TT_STR("x.io"), TT_STR("v1"), all[i].name) != NULL, expected[i] == 'y');
+        assert_int_equal(tt_kinds_resource(f->kinds, TT_STR("x.io"), TT_STR("v1"), all[i].name) !=
+                             NULL,
+                         expected[i] == 'y');
     }
 }
 
