@@ -267,7 +267,12 @@ static int handle_list(struct api_request *rq, struct tt_err *err)
         tt_buf_printf(buf, "%s{\"id\":\"%016" PRIx64 "\",\"active\":%s}", i > 0 ? "," : "",
                       status.ids[i], i == 0 ? "true" : "false");
     }
-    tt_buf_c(buf, "]}");
+    tt_buf_char(buf, ']');
+    if (status.activated_ms != 0) {
+        tt_buf_printf(buf, ",\"secondsSinceActivation\":%" PRIu64,
+                      (tt_clock_ms(rq->worker->api->config.clock) - status.activated_ms) / 1000);
+    }
+    tt_buf_char(buf, '}');
     api_respond_json(rq, 200, tt_buf_view(buf));
     return TT_OK;
 }

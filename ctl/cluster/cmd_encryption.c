@@ -17,10 +17,12 @@
 #define KEYS_PATH "/tutti/v1/encryption-keys"
 
 enum { TIMEOUT_S_DEFAULT = 600, BODY_SIZE_MAX = 2 * TT_SEAL_NAME_SIZE_MAX };
+enum { RECENT_S = 24 * 3600 }; /* a rotation within this time is probably a repeated command */
 
 struct rotation {
     const char *key_path;     /* --new-key */
     const char *timeout_text; /* --timeout */
+    bool supersede;           /* --supersede */
     const struct ctl_common *common;
     struct ctl_session *session;
     yyjson_val *members;
@@ -28,6 +30,28 @@ struct rotation {
     uint64_t deadline_ms;
     int64_t reencrypted_count;
 };
+
+/* Rejects the creation of a key while the last rotation is unfinished or recent, which suggests a
+ * wrong path (ADR 0750). */
+static int check_creation(struct ctl_session *leader, const char *path, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {0};
+    int r = ctl_get(leader, TT_STR(KEYS_PATH), &response, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *root = yyjson_doc_get_root(response.doc);
+    bool is_unfinished = yyjson_arr_size(yyjson_obj_get(root, "keys")) > 1;
+    if (!is_unfinished && tt_json_get_i64(root, "secondsSinceActivation", RECENT_S) >= RECENT_S) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_ECONFLICT,
+                   "%s does not exist, and %s: pass that rotation's key file, or add --supersede "
+                   "to create another key",
+                   path,
+                   is_unfinished ? "a rotation is unfinished"
+                                 : "the key was rotated in the last 24 hours");
+}
 
 /* Reads the new key, and creates its file if there is none. */
 static int load_key(const char *path, struct tt_secret **ret_key, struct tt_err *err)
@@ -176,6 +200,9 @@ static int run_rotate(const struct ctl_args *args, struct tt_err *err)
     if (r == TT_OK) {
         r = ctl_leader_open(&args->common, &session, &status, err);
     }
+    if (r == TT_OK && !rotation->supersede && !tt_path_exists(rotation->key_path)) {
+        r = check_creation(session, rotation->key_path, err);
+    }
     if (r == TT_OK) {
         r = load_key(rotation->key_path, &key, err);
     }
@@ -196,6 +223,8 @@ static int run_rotate(const struct ctl_args *args, struct tt_err *err)
 static const struct ctl_option rotate_options[] = {
     CTL_OPTION(struct rotation, key_path, "new-key", 0, "FILE",
                "File with the new key; created if it does not exist"),
+    CTL_OPTION(struct rotation, supersede, "supersede", 0, NULL,
+               "Create a key although the last rotation is unfinished or recent"),
     CTL_OPTION(struct rotation, timeout_text, "timeout", 0, "DURATION",
                "Time to wait for data that still uses the old key (default: 10m)"),
     {.name = NULL},
@@ -204,7 +233,7 @@ static const struct ctl_option rotate_options[] = {
 const struct ctl_command ctl_encryption_commands[] = {
     {
         .name = "cluster rotate-root-key",
-        .usage = "--new-key FILE [--timeout DURATION]",
+        .usage = "--new-key FILE [--supersede] [--timeout DURATION]",
         .summary = "Replace the key that encrypts Secrets at rest.",
         .help = "Sends the new key to every server, re-encrypts the stored data and retires the\n"
                 "old key, without downtime. Keep FILE, because later backups need it. After a\n"

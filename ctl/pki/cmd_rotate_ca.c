@@ -5,7 +5,7 @@
  *
  * Failure: each step is idempotent and leaves a working cluster, and the new CA is saved before the
  * first one. Running the command again continues the rotation. A directory that does not fit the
- * servers' state is rejected before any change (docs/adr/0738). */
+ * servers' state is rejected before any change (docs/adr/0738, docs/adr/0750). */
 #include <stdio.h>
 #include <uv.h>
 
@@ -93,7 +93,15 @@ static int check_directory(const struct rotation *rotation, bool exists, struct 
     if (rotation->rollback) {
         return TT_FAIL(err, TT_ECONFLICT, "--rollback: %s contains no previous CA", rotation->dir);
     }
-    if (!rotation->supersede && tt_pki_bundle_count_valid(trusted, rotation->wall_ms) > 1) {
+    bool is_unfinished = tt_pki_bundle_count_valid(trusted, rotation->wall_ms) > 1;
+    /* No option confirms this case, because a repeated command would repeat the option. */
+    if (!exists && rotation->retire && !is_unfinished) {
+        return TT_FAIL(err, TT_ECONFLICT,
+                       "--retire: %s contains no CA, and no rotation is in progress; to start one, "
+                       "run the command without --retire first",
+                       rotation->dir);
+    }
+    if (is_unfinished && !rotation->supersede) {
         return TT_FAIL(err, TT_ECONFLICT,
                        "a rotation is unfinished, and %s does not contain its CA: pass that "
                        "rotation's directory, or add --supersede to start another",
@@ -413,8 +421,8 @@ const struct ctl_command ctl_rotate_ca_commands[] = {
         .usage = "--dir DIR [--retire] [OPTIONS]",
         .summary = "Replace the cluster's CA without downtime.",
         .help = "Servers, nodes and sites get certificates from a new CA. The previous CA stays\n"
-                "trusted unless --retire is given. To continue an interrupted rotation, run the\n"
-                "command again with the same directory.\n\n"
+                "trusted until you repeat the command with --retire. To continue an interrupted\n"
+                "rotation, run the command again with the same directory.\n\n"
                 "Examples:\n"
                 "  tuttictl pki rotate-ca --dir pki2\n"
                 "  tuttictl pki rotate-ca --dir pki2 --retire",

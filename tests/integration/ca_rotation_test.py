@@ -149,6 +149,8 @@ class Mistakes(unittest.TestCase):
         return read(f"{self.cluster.first[0].dir}/pki/ca.crt")
 
     def test_wrong_directory_changes_nothing(self):
+        self.rotate("typo", "--retire", code=6)
+        self.rotate("typo", "--retire", "--supersede", "--force", code=6)
         self.rotate("pki2")
         before = self.bundle()
         self.rotate("pki", "--retire", "--force", code=6)
@@ -164,6 +166,8 @@ class Mistakes(unittest.TestCase):
         self.rotate("pki", "--retire")
         self.assertEqual(self.bundle(), read(f"{self.cluster.pki}/ca.crt"))
         self.rotate("pki3")
+        self.rotate("pki4", "--supersede", "--retire")
+        self.rotate("elsewhere", "--supersede", "--retire", code=6)
         self.rotate("pki4", "--supersede", "--retire")
         self.rotate("pki3", code=6)
         self.assertEqual(self.bundle(), read(f"{self.cluster.dir}/pki4/ca.crt"))

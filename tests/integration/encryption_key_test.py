@@ -58,6 +58,12 @@ class Rotation(unittest.TestCase):
 
         wait_for("the rotation has finished", attempt)
 
+    def assert_creates_no_key(self, reason):
+        path = f"{self.cluster.dir}/elsewhere.key"
+        with self.assertRaisesRegex(RuntimeError, reason):
+            self.cluster.ctl("cluster", "rotate-root-key", "--new-key", path)
+        self.assertFalse(os.path.exists(path))
+
     def create(self, name, value):
         body = {"metadata": {"name": name}, "stringData": {"value": value}}
         self.cluster.call("POST", SECRETS, body, codes=(201, 409))
@@ -171,6 +177,16 @@ class Rotation(unittest.TestCase):
             self.assertNotIn("b" * 20, str(response))
         self.cluster.call("POST", KEYS, {"step": "Retire", "key": "b" * 64}, codes=(409,))
         self.cluster.call("POST", f"{KEYS}/reencrypt", {"continue": "x"}, codes=(400,))
+        self.assert_creates_no_key("a rotation is unfinished")
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_repeated_rotation_creates_a_key_only_with_supersede(self):
+        self.start(1)
+        self.rotate()
+        self.assert_creates_no_key("rotated in the last 24 hours")
+        self.assertIn("continuing with the key", self.rotate())
+        self.new_key += ".next"
+        self.assertIn("created the key", self.rotate("--supersede"))
 
 
 if __name__ == "__main__":
