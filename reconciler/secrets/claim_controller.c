@@ -21,7 +21,7 @@
 #define ROTATE TT_SECRETS_GROUP "/rotate" /* a new value requests a rotation */
 enum { POLL_MS = 500, BLOCKED_POLL_MS = 5000, RETAINED_POLL_MS = 30000, WATCH_DELAY_MS = 100 };
 enum { SLOW_MS = 60000 };            /* a longer rotation is polled less often */
-enum { OVERLAP_MS = 5 * 60 * 1000 }; /* see overlap_left_ms */
+enum { OVERLAP_MS = 5 * 60 * 1000 }; /* see is_in_overlap */
 
 struct claim_pass {
     struct tt_controller *controller; /* borrowed */
@@ -34,6 +34,8 @@ struct claim_pass {
     const char *awaited;        /* the first consumer that is not healthy yet; NULL: none */
     size_t lease_count;         /* of leases that are not being deleted */
     uint64_t retained_until_ms; /* the end of the last lease that is kept for sites; 0: none */
+    uint64_t settled_revision;  /* creation of the newest lease issued at least OVERLAP_MS ago */
+    uint64_t next_settle_ms;    /* time until the next lease reaches that age; 0: none */
     bool has_live_pods, has_running_pods; /* that use the Secret; set by note_pod */
     bool outlives_consumer;               /* spec.consumerRef has ended, but pods use the Secret */
     bool is_delivered;                    /* a Placement delivers the Secret to a site */
@@ -114,6 +116,23 @@ static int each_lease(struct claim_pass *rec,
     return tt_pass_search(rec->pass, &search, err);
 }
 
+static bool is_issued(const struct tt_view *lease)
+{
+    return credential_time_ms(lease, "status.issueTime") > 0;
+}
+
+/* Records when an issued lease ends the overlap of the leases that were created before it. */
+static void note_overlap(struct claim_pass *rec, const struct tt_view *lease)
+{
+    uint64_t now_ms = rec->pass->now_ms;
+    uint64_t end_ms = credential_time_ms(lease, "status.issueTime") + OVERLAP_MS;
+    if (end_ms <= now_ms) {
+        rec->settled_revision = tt_u64_max(rec->settled_revision, lease->item->create_revision);
+    } else if (rec->next_settle_ms == 0 || end_ms - now_ms < rec->next_settle_ms) {
+        rec->next_settle_ms = end_ms - now_ms;
+    }
+}
+
 static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err)
 {
     struct claim_pass *rec = ctx;
@@ -122,6 +141,9 @@ static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err
         return TT_OK;
     }
     rec->lease_count++;
+    if (is_issued(lease)) {
+        note_overlap(rec, lease);
+    }
     if (tt_str_eq(lease->ref.name, tt_view_str(&rec->view, "status.leaseName"))) {
         r = tt_pass_view(rec->pass, lease->item, &rec->current, err);
     }
@@ -138,34 +160,31 @@ static struct tt_str rotation_of(const struct tt_view *view)
     return value != NULL ? tt_json_str_of(value) : TT_STR("");
 }
 
-static bool is_issued(const struct tt_view *lease)
-{
-    return credential_time_ms(lease, "status.issueTime") > 0;
-}
-
 static uint64_t rotate_ms(const struct tt_view *lease)
 {
     return credential_due_ms(lease, "status.issueTime", "status.maxExpireTime");
 }
 
-/* Returns how much longer a previous lease stays valid for indirect consumers, such as those of a
- * Secret that a Stack derives from the claim's. A scheduled rotation always waits. */
-static uint64_t overlap_left_ms(const struct claim_pass *rec, const struct tt_view *lease)
+/* Reports whether a previous lease stays valid for indirect consumers, such as those of a
+ * Secret that a Stack derives from the claim's. A scheduled rotation always waits. The overlap
+ * starts with the lease's own successor, so later rotations do not extend it. */
+static bool is_in_overlap(const struct claim_pass *rec, const struct tt_view *lease)
 {
-    if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease)) {
-        return 0;
+    if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease) ||
+        lease->item->create_revision < rec->settled_revision) {
+        return false;
     }
-    uint64_t now_ms = rec->pass->now_ms;
-    uint64_t end_ms = credential_time_ms(&rec->current, "status.issueTime") + OVERLAP_MS;
     bool is_scheduled =
-        now_ms >= rotate_ms(lease) && tt_str_eq(rotation_of(lease), rotation_of(&rec->current));
-    return (is_scheduled || rec->is_derived) && now_ms < end_ms ? end_ms - now_ms : 0;
+        rec->pass->now_ms >= rotate_ms(lease) && tt_str_eq(rotation_of(lease), rotation_of(&rec->current));
+    return is_scheduled || rec->is_derived;
 }
 
 static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_err *err)
 {
     struct claim_pass *rec = ctx;
-    if (!credential_is_owned(lease, &rec->view) || lease->item == rec->current.item) {
+    if (!credential_is_owned(lease, &rec->view) ||
+        (rec->current.item != NULL &&
+         lease->item->create_revision >= rec->current.item->create_revision)) {
         return TT_OK;
     }
     uint64_t end_ms = credential_time_ms(lease, "status.maxExpireTime");
@@ -175,13 +194,12 @@ static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_
         tt_pass_requeue_after(rec->pass, RETAINED_POLL_MS); /* Deliveries are not watched */
         return TT_OK;
     }
-    uint64_t left_ms = overlap_left_ms(rec, lease);
-    if (left_ms > 0) {
+    if (is_in_overlap(rec, lease)) {
         rec->awaited =
             rec->is_derived
                 ? "previous credentials stay valid for 5 minutes, because a Stack uses the Secret"
                 : "previous credentials stay valid for 5 minutes after a scheduled rotation";
-        tt_pass_requeue_after(rec->pass, left_ms);
+        tt_pass_requeue_after(rec->pass, rec->next_settle_ms);
         return TT_OK;
     }
     rec->is_revoking = true;
@@ -214,7 +232,8 @@ static int note_stack(void *ctx, const struct tt_view *stack, struct tt_err *err
     return TT_OK;
 }
 
-/* Deletes the leases other than rec->current, except those that a site or Stack may still use. */
+/* Deletes the leases that precede rec->current, or all if there is none, except those that a site
+ * or Stack may still use. */
 static int revoke_other_leases(struct claim_pass *rec, struct tt_err *err)
 {
     const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
@@ -550,6 +569,21 @@ static int report_current(struct claim_pass *rec, struct tt_err *err)
                : report_failure(rec, "RenewalFailed", problem_of(&rec->current), err);
 }
 
+/* Reports that the newest lease is not issued yet. That does not delay the revocation of the leases
+ * that a completed restart has replaced. */
+static int await_issue(struct claim_pass *rec, struct tt_err *err)
+{
+    bool has_replaced = rec->current.item != NULL && rec->lease_count > 2 &&
+                        !yyjson_is_true(tt_json_get(rec->view.root, "status.restarting"));
+    int r = has_replaced ? revoke_other_leases(rec, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    return set_rotated(rec, "Issuing", problem_of(&rec->newest))
+               ? report_current(rec, err)
+               : TT_TOO_LARGE(err, "the claim status");
+}
+
 static int sync_claim(struct claim_pass *rec, struct tt_err *err)
 {
     struct tt_view issued;
@@ -557,9 +591,7 @@ static int sync_claim(struct claim_pass *rec, struct tt_err *err)
         return create_lease(rec, err);
     }
     if (!is_issued(&rec->newest)) {
-        return set_rotated(rec, "Issuing", problem_of(&rec->newest))
-                   ? report_current(rec, err)
-                   : TT_TOO_LARGE(err, "the claim status");
+        return await_issue(rec, err);
     }
     int r = get(rec, "", "secrets", rec->newest.ref.name, &issued, err);
     if (r != TT_OK) {

@@ -1,4 +1,5 @@
 /* Tests the timers of claims and leases, also with a wrong clock. The test acts as the issuer. */
+#include "reconciler/secrets/consumers.h"
 #include "reconciler/secrets/credentials.h"
 #include "tests/unit/reconciler/settle.h"
 
@@ -7,7 +8,7 @@
 #define POD_SPEC                                                                                   \
     "\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"a\",\"image\":\"a\","       \
     "\"envFrom\":[{\"secretRef\":{\"name\":\"web\"}}]}]}"
-enum { HOUR_MS = 3600000 };
+enum { MINUTE_MS = 60000, HOUR_MS = 3600000 };
 
 static struct world *world_with(struct tt_controller *controller)
 {
@@ -25,6 +26,9 @@ static int issue_one(void *ctx, const struct tt_view *peeked, struct tt_err *err
     struct tt_view view;
     struct tt_object lease;
     yyjson_doc *data;
+    if (credential_time_ms(peeked, "status.issueTime") > 0) {
+        return TT_OK;
+    }
     assert_int_equal(tt_pass_view(pass, peeked->item, &view, err), TT_OK);
     assert_int_equal(tt_pass_edit(pass, &view, &lease, err), TT_OK);
     assert_true(credential_set_time(&lease, "status.issueTime", pass->now_ms) &&
@@ -35,7 +39,7 @@ static int issue_one(void *ctx, const struct tt_view *peeked, struct tt_err *err
     return credential_create_secret(pass, &view, view.ref.name, yyjson_doc_get_root(data), err);
 }
 
-/* Issues the credentials of all leases, for a day. */
+/* Issues the credentials of all pending leases, for a day. */
 static void issue(struct world *world)
 {
     const struct tt_object_ref all = world_ref(TT_SECRETS_GROUP, "credentialleases", "shop", "");
@@ -136,6 +140,61 @@ static void claim_does_not_poll_pods_that_outlive_its_consumer(void **state)
     world_free(world);
 }
 
+static void request_rotation(struct tt_object *claim)
+{
+    assert_true(consumer_annotate(claim, "metadata", TT_STR(TT_SECRETS_GROUP "/rotate"),
+                                  tt_json_mut_get_text(claim->root, "status.leaseName")));
+}
+
+static void rotate(struct world *world)
+{
+    world_edit(world, world_ref(TT_SECRETS_GROUP, "credentialclaims", "shop", "web"),
+               request_rotation);
+    world_run(world);
+}
+
+/* Returns a world with a second rotation request, one minute before the first overlap ends. */
+static struct world *world_with_two_rotations(void)
+{
+    struct world *world = world_with_claim();
+    world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
+                 "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"resources\":[{\"name\":\"url\","
+                 "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Secret\","
+                 "\"data\":{\"a\":\"${secret/web:data.a}\"}}}]}}");
+    issue(world);
+    rotate(world);
+    issue(world);
+    pass_time(world, 4 * MINUTE_MS);
+    rotate(world);
+    assert_int_equal(lease_count(world), 3);
+    return world;
+}
+
+static void further_rotation_does_not_extend_the_overlap(void **state)
+{
+    static const size_t counts_by_minute[] = {3, 2, 2, 2, 2, 1};
+    struct world *world = world_with_two_rotations();
+    (void)state;
+    issue(world);
+    for (size_t i = 0; i < sizeof counts_by_minute / sizeof counts_by_minute[0]; i++) {
+        assert_int_equal(lease_count(world), counts_by_minute[i]);
+        pass_time(world, MINUTE_MS);
+    }
+    world_free(world);
+}
+
+static void pending_lease_does_not_extend_the_overlap(void **state)
+{
+    struct world *world = world_with_two_rotations();
+    (void)state;
+    pass_time(world, MINUTE_MS);
+    assert_int_equal(lease_count(world), 2);
+    pass_time(world, HOUR_MS);
+    issue(world);
+    assert_int_equal(lease_count(world), 2);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +202,8 @@ int main(void)
         cmocka_unit_test(claim_is_not_rotated_while_the_clock_is_briefly_behind),
         cmocka_unit_test(lease_does_not_outlive_its_ttl_by_a_year),
         cmocka_unit_test(claim_does_not_poll_pods_that_outlive_its_consumer),
+        cmocka_unit_test(further_rotation_does_not_extend_the_overlap),
+        cmocka_unit_test(pending_lease_does_not_extend_the_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
