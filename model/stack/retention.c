@@ -173,6 +173,59 @@ static int record_resource(const struct tt_retention_edit *edit, const struct tt
     return TT_OK;
 }
 
+/* Returns the name of the item of spec.resources for a row named NAME, NAME[KEY] or NAME@OBJECT. */
+static struct tt_str item_name(struct tt_str row_name)
+{
+    size_t size = 0;
+    while (size < row_name.len && row_name.ptr[size] != '[' && row_name.ptr[size] != '@') {
+        size++;
+    }
+    return tt_str_head(row_name, size);
+}
+
+static bool retains_or_protects(yyjson_mut_val *item)
+{
+    return tt_str_eq_c(tt_json_mut_get_text(item, "deletionPolicy"), "Retain") ||
+           yyjson_mut_is_true(yyjson_mut_obj_get(item, "protect"));
+}
+
+/* Reports whether the old spec has retention settings, but could not be expanded to a graph. */
+static bool has_unread_settings(const struct tt_retention_edit *edit, const struct tt_object *old)
+{
+    yyjson_mut_arr_iter items =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(old->root, "spec.resources"));
+    yyjson_mut_val *item;
+    while (edit->before->resources == NULL && (item = yyjson_mut_arr_iter_next(&items)) != NULL) {
+        if (retains_or_protects(item)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Retains the removed objects to which a setting of an unreadable spec may apply (ADR 0751). A row
+ * that matches no item by name may belong to a renamed resource. */
+static void record_by_name(const struct tt_retention_edit *edit, const struct tt_object *old,
+                           const struct tt_inventory *rows, struct tt_buf *records)
+{
+    yyjson_mut_val *list = tt_json_mut_get(old->root, "spec.resources"), *item;
+    struct tt_map *items = tt_map_new(yyjson_mut_arr_size(list), NULL);
+    size_t i, n;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        TT_IGNORE(tt_map_set(items, tt_json_mut_get_text(item, "name"), item, NULL)); /* all fit */
+    }
+    for (i = 0; i < rows->count; i++) {
+        const struct tt_inventory_entry *entry = &rows->items[i];
+        item = tt_map_get(items, item_name(entry->name));
+        if ((item == NULL || retains_or_protects(item)) && !entry->is_retained &&
+            !entry->is_protected && !is_listed(edit->after, entry)) {
+            add_record(records, RETAIN, &entry->ref);
+        }
+    }
+    tt_map_free(items);
+}
+
 static bool put_annotation(struct tt_object *object, struct tt_str records)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
@@ -205,7 +258,8 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
     TT_AUTO_BUF struct tt_buf records;
     struct tt_inventory rows = {0};
     tt_buf_init(&records, ANNOTATION_SIZE_MAX);
-    int r = has_retention(edit, old)
+    bool is_unread = has_unread_settings(edit, old);
+    int r = is_unread || has_retention(edit, old)
                 ? tt_inventory_read(edit->version, edit->arena, &edit->stack, &rows, err)
                 : TT_OK;
     struct tt_map *index = index_rows(&rows);
@@ -215,6 +269,9 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
         r = has_settings(resource) ? record_resource(edit, index, resource, &records, err) : r;
     }
     tt_map_free(index);
+    if (is_unread) {
+        record_by_name(edit, old, &rows, &records);
+    }
     if (r == TT_OK && (!tt_buf_ok(&records) || !put_annotation(object, tt_buf_view(&records)))) {
         return TT_FAIL(err, TT_ETOOLARGE,
                        "too many retained resources are removed from the stack at once: remove "
@@ -261,7 +318,7 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
                                            .spec = r == TT_OK ? yyjson_doc_get_root(doc) : NULL};
     /* A spec becomes invalid if a kind is no longer served. Its graph still has the resources. */
     if (r != TT_OK || tt_graph_read(&source, &issues, &graph, NULL) == TT_ETOOLARGE) {
-        return TT_OK; /* the Stack must remain deletable; its inventory's settings apply */
+        graph = empty; /* it may be incomplete */
     }
     return tt_retention_record(&edit, stack, stack, err);
 }

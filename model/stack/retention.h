@@ -22,7 +22,7 @@ struct tt_retention_edit {
     struct tt_version *version;    /* borrowed */
     struct tt_arena *arena;        /* borrowed; for temporary data */
     struct tt_stack_id stack;      /* borrowed */
-    const struct tt_graph *before; /* of the old spec; borrowed */
+    const struct tt_graph *before; /* of the old spec; borrowed; zeroed if it is unreadable */
     bool is_by_user;               /* a user's edit cannot remove protected resources */
     const struct tt_graph *after;  /* of the new spec; borrowed; empty for a deletion */
 };
@@ -40,7 +40,7 @@ int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                       struct tt_err *err) TT_MUST_USE;
 /* Updates the TT_STACK_RETAINED annotation of a Stack that is being deleted, as tt_retention_record
  * does for an edit that removes all resources. Protected resources do not cause an error. Nor
- * does an invalid spec, whose settings apply as far as it can be read. */
+ * does an unreadable spec, whose settings apply by resource name. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
 /* Indexes the Stack's TT_STACK_RETAINED annotation. Returns NULL if the Stack has none. The caller
