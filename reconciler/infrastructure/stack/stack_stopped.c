@@ -110,8 +110,10 @@ static bool is_independent(const struct stack_pass *stack, const struct tt_objec
            (tt_str_eq_c(ref->resource, "schedules") && is_current_schedule(stack, ref));
 }
 
-/* Reports whether the object is starting, or has a stop with an independent source. Follows the
- * bounds that Stacks pass on; `depth` counts those Stacks. */
+/* Reports whether the object is starting, or is stopped by a ScalingBound that can end before the
+ * Job runs. A bound does not count if a Stack may update or prune it, or its owner, only after the
+ * Job: waiting for it would deadlock. If a stopped Stack owns the bound, the function checks that
+ * Stack's own bound instead; `depth` counts those Stacks. */
 static bool is_stopped_target(const struct stack_pass *stack, const struct tt_object_ref *ref,
                               unsigned depth)
 {
