@@ -13,7 +13,9 @@
 #include "base/map.h"
 #include "base/metrics.h"
 #include "base/work.h"
+#include "lib/json/find.h"
 #include "model/kinds/area.h"
+#include "model/kinds/storage/volume.h"
 #include "model/kinds/workloads/node_pressure.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
@@ -22,6 +24,8 @@
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 enum { FAILING_SOURCES_MAX = 10000 };
+
+#define CLAIM "PersistentVolumeClaim"
 
 enum state {
     STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
@@ -117,6 +121,7 @@ static struct tt_str label_of(const struct tt_kind *kind)
     bool has_readiness =
         readiness->is_ready != NULL || tt_str_eq_c(kind->kind, "Pod") ||
         tt_str_eq_c(kind->kind, "Node") || tt_str_eq_c(kind->kind, "Namespace") ||
+        tt_str_eq_c(kind->kind, CLAIM) ||
         (tt_str_ends(kind->group, TT_STR(".tutti.dev")) && !readiness->has_no_condition);
     return has_readiness ? kind->kind : TT_STR("");
 }
@@ -144,6 +149,43 @@ static enum state credential_state(yyjson_val *ready)
     return ready_is_true(ready) ? STATE_READY : STATE_NOT_READY;
 }
 
+/* Reports whether a started Job has no pods although it needs some. */
+static bool lacks_pods(struct tt_str label, yyjson_val *root)
+{
+    return tt_str_eq_c(label, "Job") && tt_json_get(root, "status.startTime") != NULL &&
+           tt_json_get_i64(root, "spec.parallelism", 1) > 0 &&
+           tt_json_get_i64(root, "status.active", 0) == 0 &&
+           tt_json_get_i64(root, "status.terminating", 0) == 0 &&
+           !tt_condition_is_true(root, "Complete") && !tt_condition_is_true(root, "Failed");
+}
+
+/* Reports whether the StorageClass exists and binds a claim only when a pod uses it. */
+static bool delays_binding(const struct count *count, struct tt_str class)
+{
+    const struct tt_object_ref ref = {TT_STR("storage.k8s.io"), TT_STR("storageclasses"),
+                                      TT_STR(""), class};
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item = class.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
+                                     ? tt_version_get(count->version, tt_buf_view(&key))
+                                     : NULL;
+    return item != NULL &&
+           tt_str_eq_c(tt_json_find_value(item->value.bytes, TT_STR("volumeBindingMode")),
+                       "\"WaitForFirstConsumer\"");
+}
+
+static enum state claim_state(const struct count *count, yyjson_val *claim)
+{
+    if (tt_str_eq_c(tt_json_get_str(claim, "status.phase"), "Bound")) {
+        return STATE_READY;
+    }
+    bool awaits_consumer = tt_json_get_str(claim, "spec.volumeName").len == 0 &&
+                           yyjson_obj_get(tt_json_get(claim, "metadata.annotations"),
+                                          TT_VOLUME_SELECTED_NODE) == NULL &&
+                           delays_binding(count, tt_json_get_str(claim, "spec.storageClassName"));
+    return awaits_consumer ? STATE_READY : STATE_NOT_READY;
+}
+
 static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjson_val *root)
 {
     char missing[TT_MISSING_SIZE];
@@ -169,7 +211,7 @@ static enum state state_of(const struct tt_kind *kind, struct tt_str label, yyjs
     } else if (tt_str_eq_c(label, "Namespace")) {
         is_ready = tt_json_get(root, "metadata.deletionTimestamp") == NULL;
     } else if (tt_kind_runs_to_completion(kind->group, kind->kind)) {
-        is_ready = !tt_object_has_failed(kind->group, kind->kind, root);
+        is_ready = !tt_object_has_failed(kind->group, kind->kind, root) && !lacks_pods(label, root);
     } else {
         is_ready = tt_str_eq_c(reason, "Suspended") ||
                    tt_object_is_ready(kind->group, kind->kind, root, missing);
@@ -209,11 +251,12 @@ static void add_failing_source(struct count *count, yyjson_val *root)
 }
 
 /* Returns the Unix time since which an unready object has not been ready, or 0 if that is unknown.
- * A workload without conditions counts from `now_ms`, when its revision is first read. */
-static uint64_t not_ready_since(struct tt_str label, yyjson_val *root, uint64_t now_ms)
+ * An object without that condition counts from `read_ms`, when its revision was first read. */
+static uint64_t not_ready_since(struct tt_str label, yyjson_val *root, uint64_t read_ms)
 {
-    if (tt_str_eq_c(label, "StatefulSet") || tt_str_eq_c(label, "DaemonSet")) {
-        return now_ms;
+    if (tt_str_eq_c(label, "StatefulSet") || tt_str_eq_c(label, "DaemonSet") ||
+        tt_str_eq_c(label, CLAIM) || lacks_pods(label, root)) {
+        return read_ms;
     }
     yyjson_val *ready =
         tt_condition_find(root, tt_str_eq_c(label, "Deployment") ? "Available" : "Ready");
@@ -229,13 +272,15 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
 {
     const struct server_state_metrics *collector = count->collector;
     struct object_state object = {.revision = item->mod_revision, .state = STATE_READY};
+    const struct object_state *known = NULL;
+    bool is_claim = tt_str_eq_c(label, CLAIM);
     if (item->mod_revision <= collector->revision) {
-        const struct object_state *known =
-            collector->known.count == 0
-                ? NULL
-                : bsearch(&object, collector->known.items, collector->known.count, sizeof object,
-                          by_revision);
-        if (known == NULL || !has_failing_source(known->state)) { /* else its name is needed */
+        known = collector->known.count == 0
+                    ? NULL
+                    : bsearch(&object, collector->known.items, collector->known.count,
+                              sizeof object, by_revision);
+        /* A failing source's name is needed again, and a claim's StorageClass may exist now. */
+        if (known == NULL || !(has_failing_source(known->state) || is_claim)) {
             return known != NULL ? *known : object;
         }
     }
@@ -245,9 +290,11 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
     if (tt_item_json(collector->config.seal, item, count->arena, &text) &&
         tt_renames_read(count->arena, text, &doc, NULL) == TT_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        uint64_t since_ms = not_ready_since(label, root, tt_clock_wall_ms(collector->config.clock));
+        uint64_t read_ms = known != NULL ? (uint64_t)known->since_s * 1000
+                                         : tt_clock_wall_ms(collector->config.clock);
+        uint64_t since_ms = not_ready_since(label, root, read_ms);
         object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
-        object.state = (uint8_t)state_of(kind, label, root);
+        object.state = (uint8_t)(is_claim ? claim_state(count, root) : state_of(kind, label, root));
         object.flags = (uint8_t)flags_of(label, root);
         if (has_failing_source(object.state)) {
             add_failing_source(count, root);

@@ -91,6 +91,33 @@ class Controllers(unittest.TestCase):
         call("DELETE", "/api/v1/namespaces/stuck")
         self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Namespace"}', bool)
 
+    def test_jobs_without_pods_and_pending_claims_have_an_age(self):
+        def post(path, name, **members):
+            self.cluster.call("POST", path, {"metadata": {"name": name}, **members}, codes=(201,))
+
+        def add_class(name, mode="WaitForFirstConsumer"):
+            post("/apis/storage.k8s.io/v1/storageclasses", name, provisioner="example.com/none",
+                 volumeBindingMode=mode)  # fmt: skip
+
+        post("/api/v1/namespaces", "full")
+        post("/api/v1/namespaces/full/resourcequotas", "q", spec={"hard": {"pods": "0"}})
+        pod = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "none"}]}}
+        for name, spec in (("suspended", {"suspend": True}), ("paused", {"parallelism": 0}),
+                           ("complete", {"completions": 0}), ("rejected", {})):  # fmt: skip
+            post("/apis/batch/v1/namespaces/full/jobs", name, spec={"template": pod, **spec})
+        add_class("delayed")
+        add_class("immediate", "Immediate")
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+        for name in ("delayed", "immediate", "missing"):
+            post(f"{CORE}/persistentvolumeclaims", name, spec={**spec, "storageClassName": name})
+        claims = 'tutti_objects_not_ready{kind="PersistentVolumeClaim"}'
+        self.wait_metric(claims, lambda n: n == 2)
+        add_class("missing")
+        self.wait_metric(claims, lambda n: n == 1)
+        self.wait_metric('tutti_objects_not_ready{kind="Job"}', lambda n: n == 1)
+        for kind in ("Job", "PersistentVolumeClaim"):
+            self.wait_metric(f'tutti_objects_longest_not_ready_seconds{{kind="{kind}"}}', bool)
+
     def test_guides_name_every_controller_and_effect_class(self):
         for guide, pattern in (("quarantine.md", r'workqueue_depth{controller="(.*)"'),
                                ("controllers.md", r'effect_queue_depth{class="(.*)"')):  # fmt: skip
