@@ -174,8 +174,8 @@ static bool is_in_overlap(const struct claim_pass *rec, const struct tt_view *le
         lease->item->create_revision < rec->settled_revision) {
         return false;
     }
-    bool is_scheduled =
-        rec->pass->now_ms >= rotate_ms(lease) && tt_str_eq(rotation_of(lease), rotation_of(&rec->current));
+    bool is_scheduled = rec->pass->now_ms >= rotate_ms(lease) &&
+                        tt_str_eq(rotation_of(lease), rotation_of(&rec->current));
     return is_scheduled || rec->is_derived;
 }
 

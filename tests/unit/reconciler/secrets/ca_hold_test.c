@@ -29,7 +29,8 @@ static yyjson_val *parse(struct tt_pass *pass, const char *json)
     return yyjson_doc_get_root(doc);
 }
 
-static struct tt_object edit(struct tt_pass *pass, struct tt_object_ref ref, struct tt_view *ret_view)
+static struct tt_object edit(struct tt_pass *pass, struct tt_object_ref ref,
+                             struct tt_view *ret_view)
 {
     struct tt_object object;
     assert_int_equal(tt_pass_get(pass, &ref, ret_view, NULL), TT_OK);
@@ -44,18 +45,21 @@ static struct tt_object_ref lease_ref(const char *name)
 
 static void set_lease_name(struct tt_object *claim)
 {
-    assert_true(tt_json_set_str(claim->doc, claim->root, "status.leaseName", tt_object_name(claim)));
+    assert_true(
+        tt_json_set_str(claim->doc, claim->root, "status.leaseName", tt_object_name(claim)));
 }
 
 /* Creates a claim whose lease the old CA issued `age_minutes` ago. */
 static void add_claim(struct world *world, const char *name, uint64_t age_minutes)
 {
-    TT_AUTO_FREE char *json = tt_xasprintf(
-        "{\"metadata\":{\"name\":\"%s\"},"
-        "\"spec\":{\"sourceName\":\"ca\",\"dnsNames\":[\"web.shop.svc\"]}}", name);
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},"
+                     "\"spec\":{\"sourceName\":\"ca\",\"dnsNames\":[\"web.shop.svc\"]}}",
+                     name);
     world_create(world, SECRETS, "CredentialClaim", "shop", json);
     world_create(world, SECRETS, "CredentialLease", "shop", json);
-    world_edit(world, world_ref(TT_SECRETS_GROUP, "credentialclaims", "shop", name), set_lease_name);
+    world_edit(world, world_ref(TT_SECRETS_GROUP, "credentialclaims", "shop", name),
+               set_lease_name);
     struct tt_pass *pass = world_pass(world);
     struct tt_view view;
     struct tt_object lease = edit(pass, lease_ref(name), &view);
@@ -105,7 +109,8 @@ static void overdue_lease_does_not_end_the_hold(void **state)
 
 static void set_generation(struct tt_object *lease)
 {
-    assert_true(tt_json_set(lease->doc, lease->root, "metadata.generation", yyjson_mut_sint(lease->doc, 2)));
+    assert_true(tt_json_set(lease->doc, lease->root, "metadata.generation",
+                            yyjson_mut_sint(lease->doc, 2)));
 }
 
 static void set_ttl(struct tt_object *lease)
