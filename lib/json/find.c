@@ -116,6 +116,57 @@ static void drop_strings(struct scan *scan, struct marks *marks)
     marks->closes &= ~inside;
 }
 
+/* Scans the block at text[at], which the end of the text may shorten. */
+static inline struct marks scan_block(struct scan *scan, struct tt_str text, size_t at)
+{
+    char rest[BLOCK] = {0};
+    const char *block = text.ptr + at;
+    if (text.len - at < BLOCK) {
+        block = memcpy(rest, block, text.len - at);
+    }
+    struct marks marks = marks_of(block);
+    drop_strings(scan, &marks);
+    return marks;
+}
+
+/* Counts opening brackets, including those in strings, until the count exceeds `limit`. */
+static size_t count_openings(struct tt_str text, size_t limit)
+{
+    typedef int8_t bytes __attribute__((vector_size(16), aligned(1)));
+    typedef uint64_t words __attribute__((vector_size(16)));
+    size_t total = 0, at = 0;
+    for (; at + BLOCK <= text.len && total <= limit; at += BLOCK) {
+        const bytes *part = (const bytes *)(text.ptr + at);
+        /* Setting 0x20 folds [ to {, and a matching lane is -1. */
+        words counts = (words)(-((part[0] | 0x20) == '{') - ((part[1] | 0x20) == '{') -
+                               ((part[2] | 0x20) == '{') - ((part[3] | 0x20) == '{'));
+        total += ((counts[0] + counts[1]) * UINT64_C(0x0101010101010101)) >> 56; /* sums bytes */
+    }
+    for (; at < text.len && total <= limit; at++) {
+        total += (text.ptr[at] | 0x20) == '{';
+    }
+    return total;
+}
+
+bool tt_json_exceeds_depth(struct tt_str text, uint32_t depth_max)
+{
+    if (count_openings(text, depth_max) <= depth_max) {
+        return false;
+    }
+    struct scan scan = {0};
+    int64_t depth = 0; /* negative in malformed text */
+    for (size_t at = 0; at < text.len; at += BLOCK) {
+        struct marks marks = scan_block(&scan, text, at);
+        for (uint64_t rest = marks.opens | marks.closes; rest != 0; rest &= rest - 1) {
+            depth += (marks.opens & rest & -rest) != 0 ? 1 : -1;
+            if (depth > depth_max) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Returns the bit of the bracket that brings the depth to 0, or 0 if it is in a later block. */
 static uint64_t last_close(struct scan *scan, const struct marks *marks)
 {
@@ -135,13 +186,7 @@ static size_t nested_end(struct tt_str text, size_t at)
 {
     struct scan scan = {.depth = 0};
     for (; at < text.len; at += BLOCK) {
-        char rest[BLOCK] = {0};
-        const char *block = text.ptr + at;
-        if (text.len - at < BLOCK) {
-            block = memcpy(rest, block, text.len - at);
-        }
-        struct marks marks = marks_of(block);
-        drop_strings(&scan, &marks);
+        struct marks marks = scan_block(&scan, text, at);
         uint64_t close = last_close(&scan, &marks);
         if (close != 0) {
             return at + (size_t)__builtin_ctzll(close) + 1;

@@ -28,5 +28,8 @@ struct tt_str tt_json_find_value(struct tt_str text, struct tt_str name);
 bool tt_json_find_equal_except(struct tt_str a, struct tt_str b, struct tt_str name);
 /* Returns the number of values and keys in the JSON `text`, including containers. */
 size_t tt_json_find_count(struct tt_str text);
+/* Reports whether `text`, which can be any bytes, nests more than `depth_max` containers. The
+ * result is exact for the valid prefix that a parser would read. */
+bool tt_json_exceeds_depth(struct tt_str text, uint32_t depth_max);
 
 #endif

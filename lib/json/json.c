@@ -10,11 +10,9 @@
 #include <stdlib.h>
 
 #include "base/arena_realloc.h"
+#include "lib/json/find.h"
 
-enum {
-    NAIVE_MEMBERS_MAX = 24, /* up to this size, pairwise comparison is fastest */
-    BLOCK = 64,
-};
+enum { NAIVE_MEMBERS_MAX = 24 }; /* up to this size, pairwise comparison is fastest */
 
 static void *alc_malloc(void *ctx, size_t size)
 {
@@ -43,39 +41,6 @@ yyjson_mut_doc *tt_json_new(struct tt_arena *arena)
     yyjson_alc alc;
     tt_json_alc(arena, &alc);
     return yyjson_mut_doc_new(&alc);
-}
-
-/* Counts opening brackets, including those in strings, as an upper bound on the depth. */
-static size_t count_openings(struct tt_str text)
-{
-    size_t total = 0, i = 0;
-    for (; i + BLOCK <= text.len; i += BLOCK) {
-        uint8_t count = 0;
-        for (size_t k = 0; k < BLOCK; k++) { /* the constant length enables vectorization */
-            count = (uint8_t)(count + ((text.ptr[i + k] | 0x20) == '{'));
-        }
-        total += count;
-    }
-    for (; i < text.len; i++) {
-        total += (text.ptr[i] | 0x20) == '{';
-    }
-    return total;
-}
-
-/* Checks the exact depth, which is accurate for the valid prefix that the parser would read.
- * Branch-free, because per-byte branches are unpredictable. */
-static bool depth_ok(struct tt_str text)
-{
-    static const int8_t steps[UINT8_MAX + 1] = {['{'] = 1, ['['] = 1, ['}'] = -1, [']'] = -1};
-    int64_t depth = 0;
-    int in_string = 0, is_escaped = 0;
-    for (size_t i = 0; i < text.len && depth <= TT_JSON_DEPTH_MAX; i++) {
-        uint8_t c = (uint8_t)text.ptr[i];
-        in_string ^= (c == '"') & ~is_escaped;
-        is_escaped = (c == '\\') & ~is_escaped;
-        depth += steps[c] & (in_string - 1);
-    }
-    return depth <= TT_JSON_DEPTH_MAX;
 }
 
 /* Reports whether any string contains a NUL. Only an escape can produce one, so text and strings
@@ -112,7 +77,7 @@ int tt_json_read_large(struct tt_arena *arena, struct tt_str text, size_t size_m
         return TT_FAIL(err, TT_ETOOLARGE, "the JSON size of %zu bytes exceeds the limit of %zu",
                        text.len, size_max);
     }
-    if (count_openings(text) > TT_JSON_DEPTH_MAX && !depth_ok(text)) {
+    if (tt_json_exceeds_depth(text, TT_JSON_DEPTH_MAX)) {
         return TT_FAIL(err, TT_EBADREQUEST, "JSON is nested deeper than %d levels",
                        (int)TT_JSON_DEPTH_MAX);
     }

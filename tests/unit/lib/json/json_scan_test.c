@@ -58,9 +58,40 @@ static void depth_limits_agree(void **state)
     assert_agreement(tt_str(text + 1, sizeof text - 2));
 }
 
+static void assert_nesting_agrees(int indent, const char *key, int depth)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    tt_buf_printf(&text, "%*s", indent, "");
+    for (int level = 0; level < depth; level++) {
+        tt_buf_printf(&text, level % 2 == 0 ? "{\"%s\":" : "[\"%s\",", key);
+    }
+    tt_buf_char(&text, '0');
+    for (int level = depth - 1; level >= 0; level--) {
+        tt_buf_char(&text, level % 2 == 0 ? '}' : ']');
+    }
+    assert_int_equal(tt_json_scan_validate(tt_buf_view(&text), NULL) == TT_OK,
+                     depth <= TT_JSON_DEPTH_MAX);
+    assert_agreement(tt_buf_view(&text));
+}
+
+/* The parser checks the depth in blocks of 64 bytes. */
+static void strings_do_not_change_the_depth_at_any_offset(void **state)
+{
+    const char *const keys[] = {"", "[{", "]}", "\\\"]", "\\\"[", "\\\\", "\\\\\\\"}", "\xdb\x9b"};
+    (void)state;
+    for (int indent = 0; indent < 64; indent++) {
+        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+            assert_nesting_agrees(indent, keys[i], TT_JSON_DEPTH_MAX);
+            assert_nesting_agrees(indent, keys[i], TT_JSON_DEPTH_MAX + 1);
+        }
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(mutated_and_truncated_texts_agree),
-                                       cmocka_unit_test(depth_limits_agree)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(mutated_and_truncated_texts_agree), cmocka_unit_test(depth_limits_agree),
+        cmocka_unit_test(strings_do_not_change_the_depth_at_any_offset)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
