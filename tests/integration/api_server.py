@@ -6,11 +6,10 @@ import re
 import select
 import shutil
 import socket
-import ssl
 import subprocess
 import tempfile
 
-from cluster import HANG_S
+from cluster import HANG_S, client_context
 
 
 class Server:
@@ -85,7 +84,7 @@ class Server:
             return handle.read()
 
     def context(self, user):
-        context = ssl.create_default_context(cafile=self.path("ca.crt"))
+        context = client_context(self.path("ca.crt"))
         if user:
             context.load_cert_chain(self.path(user + ".crt"), self.path(user + ".key"))
         return context

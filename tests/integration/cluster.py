@@ -15,6 +15,7 @@ import http.client
 import json
 import os
 import random
+import select
 import shutil
 import signal
 import socket
@@ -22,6 +23,7 @@ import ssl
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -86,6 +88,50 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
+class KeepAlive(threading.local):
+    """Keeps a thread's connections open between the polls of one wait_for().
+
+    A TLS handshake costs more than ten requests. Connections never outlive the outermost wait, so
+    each step of a test still proves that the server accepts a new connection.
+    """
+
+    clients = None
+
+    @contextlib.contextmanager
+    def scope(self):
+        if self.clients is not None:
+            yield
+            return
+        self.clients = {}
+        try:
+            yield
+        finally:
+            for client in self.clients.values():
+                client.close()
+            self.clients = None
+
+    def reuse(self, client):
+        """Returns a context manager for `client`, or for an equivalent one of an earlier poll."""
+        if self.clients is None:
+            return client
+        client = self.clients.setdefault((client.port, client.context, client.timeout_s), client)
+        if client.connection and not is_idle(client.connection.sock):
+            client.close()
+        return contextlib.nullcontext(client)
+
+
+def is_idle(sock):
+    """Returns whether a socket is open and has neither data nor an end of file to read."""
+    if sock is None:
+        return False
+    poll = select.poll()
+    poll.register(sock, select.POLLIN)
+    return not poll.poll(0)
+
+
+KEEP_ALIVE = KeepAlive()
+
+
 def wait_for(what, condition, timeout_s=READY_S, step_s=0.02, strict=False):
     """Waits until condition() is true and returns its value, or raises AssertionError.
 
@@ -94,13 +140,25 @@ def wait_for(what, condition, timeout_s=READY_S, step_s=0.02, strict=False):
     """
     timeout_s *= 1 if strict else SLOWDOWN_MAX
     deadline = time.monotonic() + timeout_s
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() >= deadline:
-            raise AssertionError(f"waited {timeout_s} s for: {what}")
-        time.sleep(step_s)
+    with KEEP_ALIVE.scope():
+        while True:
+            value = condition()
+            if value:
+                return value
+            if time.monotonic() >= deadline:
+                raise AssertionError(f"waited {timeout_s} s for: {what}")
+            time.sleep(step_s)
+
+
+def client_context(ca_path):
+    """Returns a TLS context that trusts a test CA.
+
+    The context offers P-256 for the key exchange. Some systems default to P-384, with which
+    OpenSSL 3.0 needs three times as long for a handshake.
+    """
+    context = ssl.create_default_context(cafile=ca_path)
+    context.set_ecdh_curve("prime256v1")
+    return context
 
 
 class Unknown(Exception):
@@ -248,7 +306,7 @@ class Server:
         def ready():
             assert self.alive(), f"{self.name} exited with {self.process.returncode}: {self.tail()}"
             try:
-                with self.client(timeout_s=2) as client:
+                with KEEP_ALIVE.reuse(self.client(timeout_s=2)) as client:
                     return client.call("GET", "/api/v1/namespaces/default").code == 200
             except (OSError, http.client.HTTPException):
                 return False
@@ -299,7 +357,7 @@ class Server:
     def status(self):
         """Returns the server's view of the cluster, or {} if it does not respond promptly."""
         try:
-            with self.client(timeout_s=1) as client:
+            with KEEP_ALIVE.reuse(self.client(timeout_s=1)) as client:
                 response = client.call("GET", "/tutti/v1/cluster")
                 return response.json if response.code == 200 else {}
         except (OSError, http.client.HTTPException):
@@ -421,7 +479,7 @@ class Cluster:
     def context(self, user):
         """Returns the TLS context of a user, without a client certificate if `user` is ""."""
         if user not in self.contexts:
-            context = ssl.create_default_context(cafile=f"{self.pki}/ca.crt")
+            context = client_context(f"{self.pki}/ca.crt")
             if user:
                 context.load_cert_chain(f"{self.pki}/{user}.crt", f"{self.pki}/{user}.key")
             self.contexts[user] = context
@@ -446,7 +504,7 @@ class Cluster:
 
         def done():
             try:
-                with self.client() as client:
+                with KEEP_ALIVE.reuse(self.client()) as client:
                     response = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed

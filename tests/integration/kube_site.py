@@ -18,7 +18,7 @@ import subprocess
 import sys
 import threading
 
-from cluster import SKIP, Client, Unknown, free_ports, wait_for
+from cluster import SKIP, Client, Unknown, client_context, free_ports, wait_for
 from kube_peer import find_programs
 
 MISSING = "needs etcd, and kube-apiserver from micromamba or TUTTI_KUBERNETES"
@@ -129,7 +129,7 @@ class KubernetesSite(contextlib.ExitStack):
         return process
 
     def client(self):
-        context = ssl.create_default_context(cafile=f"{self.dir}/ca.crt")
+        context = client_context(f"{self.dir}/ca.crt")
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         context.load_cert_chain(f"{self.dir}/admin.crt", f"{self.dir}/admin.key")
         return Client(self.port, context)

@@ -2,10 +2,9 @@
 import json
 import re
 import signal
-import ssl
 import subprocess
 
-from cluster import HANG_S, ROOT, Client, wait_for
+from cluster import HANG_S, ROOT, Client, client_context, wait_for
 
 # The errors of a read through the hub that missed a deadline of 1 to 1.5 s, as on a busy machine.
 READ_TIMEOUT = re.compile("did not respond in time|within one second|to the hub in time|"
@@ -62,7 +61,7 @@ class Link:
 
     def client(self):
         """Returns a client of the hub that uses the site's certificate."""
-        context = ssl.create_default_context(cafile=f"{self.pki}/ca.crt")
+        context = client_context(f"{self.pki}/ca.crt")
         context.load_cert_chain(f"{self.pki}/{self.name}.crt", f"{self.pki}/{self.name}.key")
         return Client(self.hub.servers["s1"].api_port, context)
 
