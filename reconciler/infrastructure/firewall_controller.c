@@ -7,6 +7,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "reconciler/infrastructure/server_decide.h"
 
 #define GROUP "infra.tutti.dev"
 enum { FIELD_SIZE_MAX = 1024 }; /* including a Server's name */
@@ -19,6 +20,7 @@ struct rule {
     int64_t selected;                         /* number of selected Servers */
     int64_t enforced;                         /* selected Servers that enforce the rule */
     int64_t drifted;                          /* selected Servers on which it has drifted */
+    const char *failure;                      /* of one Server that lacks the rule, or NULL */
     struct tt_object object;                  /* mutable copy, for the status */
     struct tt_drift drift;                    /* differences on all selected Servers */
 };
@@ -58,9 +60,15 @@ static int count_server(void *ctx, const struct tt_view *server, struct tt_err *
         rule->enforced++; /* it accepts no traffic, and gets the current rules when it starts */
         return TT_OK;
     }
+    int64_t before = rule->enforced;
     yyjson_arr_foreach(tt_json_get(server->root, "status.firewallRules"), i, count, item)
     {
         rule->enforced += tt_str_eq(tt_json_str_of(item), rule->id);
+    }
+    if (rule->enforced == before && rule->failure == NULL && server_update_has_failed(server)) {
+        struct tt_str cause = tt_json_get_str(tt_view_condition(server, "Ready"), "message");
+        rule->failure = tt_arena_printf(rule->pass->arena, "not enforced on the Server %.*s: %.*s",
+                                        TT_STR_ARG(server->ref.name), TT_STR_ARG(cause));
     }
     return collect_drift(rule, server, err);
 }
@@ -71,6 +79,9 @@ static struct tt_condition ready_condition(const struct rule *rule)
     bool is_ignored = tt_drift_policy_of(rule->view.root) == TT_DRIFT_IGNORE;
     bool is_done = rule->enforced + (is_ignored ? rule->drifted : 0) == rule->selected;
     bool is_drifted = !is_done && rule->drifted > 0;
+    if (rule->failure != NULL && rule->drifted == 0) {
+        return (struct tt_condition){"Ready", "False", "UpdateFailed", tt_str_c(rule->failure)};
+    }
     const char *text =
         rule->drifted > 0
             ? tt_arena_printf(rule->pass->arena, "drifted on %lld of %lld servers%s",

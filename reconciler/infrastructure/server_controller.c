@@ -28,6 +28,7 @@
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/server_decide.h"
+#include "reconciler/infrastructure/server_tags.h"
 
 enum {
     REFRESH_MS = 30000,
@@ -257,8 +258,9 @@ static uint64_t left_ms(const struct server_pass *server)
     uint64_t now = server->pass->now_ms;
     uint64_t period_ms =
         tt_server_is_spot(tt_json_get(server->view.root, "spec")) ? SPOT_REFRESH_MS : REFRESH_MS;
-    uint64_t keep_ms =
-        server->run.code == TT_OK ? period_ms : tt_effect_backoff_ms(&server->run, RETRY_MS);
+    uint64_t keep_ms = server->run.code == TT_OK || server_update_has_failed(&server->view)
+                           ? period_ms
+                           : tt_effect_backoff_ms(&server->run, RETRY_MS);
     uint64_t age_ms = now >= server->run.ended_ms ? now - server->run.ended_ms : keep_ms;
     return server->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
@@ -282,34 +284,6 @@ static bool was_down(const struct server_pass *server)
     yyjson_val *first =
         yyjson_arr_get_first(tt_json_get(server->view.root, "status.drift.differences"));
     return !server->state.has_succeeded && tt_str_eq_c(tt_json_get_str(first, "field"), MACHINE);
-}
-
-/* Adds the applied tags for which a refresh reports another value. */
-static bool compare_tags(struct server_pass *server)
-{
-    yyjson_val *observed = yyjson_obj_get(server->run.result, "tags"), *key, *value;
-    bool is_known = server->state.last == SERVER_RUN_REFRESH && yyjson_is_obj(observed);
-    bool ok = true;
-    size_t i, count;
-    yyjson_obj_foreach(is_known ? applied_tags(server) : NULL, i, count, key, value)
-    {
-        struct tt_str name = tt_json_str_of(key);
-        yyjson_val *actual = yyjson_obj_getn(observed, name.ptr, name.len);
-        if (ok && !tt_json_iequal(value, actual)) {
-            const char *field = tt_arena_printf(server->pass->arena, "tags.%.*s", TT_STR_ARG(name));
-            ok = field != NULL &&
-                 tt_drift_add(&server->drift, tt_str_c(field), tt_json_str_of(value),
-                              tt_drift_text(server->pass, actual));
-        }
-    }
-    return ok;
-}
-
-static bool are_tags_applied(const struct server_pass *server)
-{
-    yyjson_val *desired = tt_json_get(server->view.root, "spec.tags");
-    return yyjson_obj_size(desired) + yyjson_obj_size(applied_tags(server)) == 0 ||
-           tt_json_iequal(desired, applied_tags(server));
 }
 
 static enum tt_drift_policy drift_policy(const struct server_pass *server)
@@ -345,7 +319,10 @@ static bool evaluate_drift(struct server_pass *server)
     if (ok && server->firewall.is_known) {
         ok = firewall_compare(server->pass, &server->firewall, &server->drift, &server->rules);
     }
-    ok = ok && compare_tags(server);
+    if (ok && state->last == SERVER_RUN_REFRESH) {
+        ok = server_tags_compare(server->pass, applied_tags(server),
+                                 yyjson_obj_get(server->run.result, "tags"), &server->drift);
+    }
     state->drift = drift_policy(server);
     state->is_down = server->down.len > 0 || was_down(server);
     state->needs_repair = server->rules.needs_repair ||
@@ -376,6 +353,7 @@ static int evaluate(struct server_pass *server, struct tt_err *err)
         .should_stop = tt_server_should_stop(server->view.root, server->pool.root),
         .can_stop = knows_stop(server) && (may_exist(server) || is_confirmed(server)),
         .has_succeeded = server->run.state == TT_EFFECT_DONE && server->run.code == TT_OK,
+        .has_failed_update = server_update_has_failed(&server->view),
         .is_recent = left_ms(server) > 0};
     if (!is_shutting_down(server)) {
         r = firewall_desired_rules(server->pass, &server->view, server->object.doc,
@@ -386,7 +364,8 @@ static int evaluate(struct server_pass *server, struct tt_err *err)
     }
     read_firewall(server);
     bool ok = evaluate_drift(server);
-    server->state.is_applied = firewall_is_applied(&server->firewall) && are_tags_applied(server);
+    server->state.is_applied = firewall_is_applied(&server->firewall) &&
+                               server_tags_are_applied(&server->view, applied_tags(server));
     server->state.can_refresh = server->state.last == SERVER_RUN_REFRESH || server->state.is_down ||
                                 yyjson_is_true(yyjson_obj_get(server->run.result, REFRESHES)) ||
                                 yyjson_is_true(yyjson_obj_get(server->run.result, "looks"));
@@ -611,15 +590,15 @@ static bool report_failure(struct server_pass *server)
     bool was_running = known != NULL && !tt_str_eq_c(tt_json_get_str(known, "status"), "False");
     bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
     bool is_certain = yyjson_is_obj(server->run.result) && !server->run.is_repeated;
+    /* Without a refresh, a failed apply is the only evidence of a lost machine. */
+    bool is_update = server->state.last == SERVER_RUN_APPLY && was_running &&
+                     !server->state.is_down && (aws_of(server) != NULL || knows_refresh(server));
     bool is_in_doubt = is_refresh ? was_running
                                   : !server->state.is_deleting && was_running &&
                                         server_is_in_doubt(server->run.code, is_certain);
-    const struct tt_condition ready = {.type = "Ready",
-                                       .status = is_in_doubt ? "Unknown" : "False",
-                                       .reason = is_in_doubt || is_refresh   ? "Unreachable"
-                                                 : server->state.is_deleting ? "DeleteFailed"
-                                                                             : "CreateFailed",
-                                       .message = server->run.message};
+    const struct tt_condition ready = {
+        "Ready", is_in_doubt || is_update ? "Unknown" : "False",
+        server_failure_reason(&server->state, is_in_doubt, is_update), server->run.message};
     return tt_pass_set_condition(server->pass, &server->view, &server->object, &ready);
 }
 
@@ -712,7 +691,10 @@ static int stop(struct server_pass *server, struct tt_err *err)
 static int apply(struct server_pass *server, struct tt_err *err)
 {
     bool is_start = server->state.last == SERVER_RUN_STOP;
-    bool ok = (!is_identity_unsaved(server) || set_identity(server)) &&
+    bool is_refreshed = server->state.last == SERVER_RUN_REFRESH && server->state.has_succeeded &&
+                        tt_json_get_str(server->run.result, "address").len > 0 &&
+                        !server->state.is_down;
+    bool ok = (!(is_identity_unsaved(server) || is_refreshed) || set_identity(server)) &&
               (!is_start || report_power(server, "Starting", "the machine is being started"));
     return ok ? run(server, "apply", err) : TT_TOO_LARGE(err, "the server status");
 }
@@ -732,6 +714,9 @@ static int reconcile_machine(struct server_pass *server, struct tt_err *err)
     case SERVER_STOP:
         return stop(server, err);
     case SERVER_REFRESH:
+        if (server->state.has_failed_update && !server->state.has_succeeded) {
+            server->firewall.applied = NULL; /* rejected rules could fail the refresh too */
+        }
         return run(server, "look", err);
     case SERVER_REPAIR:
         return repair(server, err);

@@ -1,6 +1,9 @@
 #include "reconciler/infrastructure/server_decide.h"
 
 #include "base/err.h"
+#include "reconciler/engine/condition.h"
+
+#define UPDATE_FAILED "UpdateFailed"
 
 static enum server_action decide_deletion(const struct server_state *state)
 {
@@ -39,6 +42,16 @@ static enum server_action decide_running(const struct server_state *state)
     return state->drift == TT_DRIFT_REPAIR ? SERVER_APPLY : SERVER_REPORT;
 }
 
+/* Refreshes before each retry, because a rejected update does not show whether the machine runs. */
+static enum server_action decide_failed_update(const struct server_state *state)
+{
+    if (state->last == SERVER_RUN_REFRESH) {
+        return SERVER_APPLY;
+    }
+    bool is_due = !state->has_succeeded && !state->is_recent && state->is_applied;
+    return is_due ? SERVER_REFRESH : decide_running(state);
+}
+
 enum server_action server_decide(const struct server_state *state)
 {
     if (state->is_deleting) {
@@ -46,6 +59,9 @@ enum server_action server_decide(const struct server_state *state)
     }
     if (state->should_stop && state->can_stop) {
         return decide_stop(state);
+    }
+    if (state->has_failed_update && !state->is_down) {
+        return decide_failed_update(state);
     }
     /* A machine that was deleted while it was stopped is drift, which a refresh confirms. */
     return state->last == SERVER_RUN_STOP && state->is_down ? SERVER_REFRESH
@@ -55,4 +71,19 @@ enum server_action server_decide(const struct server_state *state)
 bool server_is_in_doubt(int code, bool is_certain)
 {
     return code == TT_ETIMEOUT ? !is_certain : code != TT_EINVALID;
+}
+
+const char *server_failure_reason(const struct server_state *state, bool is_in_doubt,
+                                  bool is_update)
+{
+    if (is_in_doubt || state->last == SERVER_RUN_REFRESH) {
+        return "Unreachable";
+    }
+    return state->is_deleting ? "DeleteFailed" : is_update ? UPDATE_FAILED : "CreateFailed";
+}
+
+bool server_update_has_failed(const struct tt_view *server)
+{
+    return tt_str_eq_c(tt_json_get_str(tt_view_condition(server, "Ready"), "reason"),
+                       UPDATE_FAILED);
 }

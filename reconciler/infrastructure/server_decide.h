@@ -24,6 +24,7 @@ struct server_state {
     bool has_succeeded;         /* the last run succeeded */
     bool is_recent;             /* the last run is not stale yet */
     bool is_applied;            /* the desired state was applied, or attempted */
+    bool has_failed_update;     /* see server_update_has_failed */
     bool can_refresh;           /* the provider has a read-only refresh */
     bool is_down;               /* found deleted or stopped after it had run */
     bool needs_repair;          /* some drift has the policy Repair */
@@ -48,5 +49,12 @@ enum server_action server_decide(const struct server_state *state);
  * `is_certain`. That flag means that the provider itself reported the failure, and that no previous
  * leader had started the operation. */
 bool server_is_in_doubt(int code, bool is_certain);
+/* Returns the reason of the Ready condition after a failed apply, refresh or deletion. `is_update`
+ * means that the operation was to change a running machine. */
+const char *server_failure_reason(const struct server_state *state, bool is_in_doubt,
+                                  bool is_update);
+/* Reports whether the Server's status says that the provider rejected a change of the running
+ * machine, such as a firewall rule or a tag. */
+bool server_update_has_failed(const struct tt_view *server);
 
 #endif

@@ -255,6 +255,52 @@ static void timed_out_run_does_not_fail_a_running_machine(void **state)
     }
 }
 
+#define REFRESHABLE "{\"address\":\"10.0.0.1\",\"firewall\":true,\"refreshes\":true}"
+
+static void reject_update(struct world *world)
+{
+    end_run(world, TT_OK, REFRESHABLE);
+    world_edit(world, rule_ref("a"), set_two_ports);
+    world_settle(world);
+    end_run(world, TT_EINVALID, "");
+    assert_reason(world, server_ref(), "UpdateFailed");
+    const struct tt_object_ref ref = server_ref();
+    struct tt_view view;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    assert_true(
+        tt_str_eq_c(tt_json_get_str(tt_view_condition(&view, "Ready"), "status"), "Unknown"));
+}
+
+static void rejected_update_does_not_fail_a_running_machine(void **state)
+{
+    struct world *world = *state;
+    reject_update(world);
+    for (int i = 0; i < 2; i++) {
+        assert_reason(world, rule_ref("a"), "UpdateFailed");
+        assert_reason(world, rule_ref("b"), "Enforced");
+        start_refresh(world);
+        end_run(world, TT_OK, "{\"address\":\"10.0.0.1\",\"firewall\":[" RULE_B "]}");
+        assert_reason(world, server_ref(), "UpdateFailed");
+        assert_runs(world, "apply", "[" RULE_TWO "," RULE_B "]");
+        end_run(world, i == 0 ? TT_ETIMEOUT : TT_OK, i == 0 ? "{}" : REFRESHABLE);
+    }
+    assert_reason(world, server_ref(), "Running");
+    assert_reason(world, rule_ref("a"), "Enforced");
+}
+
+static void rejected_update_does_not_hide_a_lost_machine(void **state)
+{
+    struct world *world = *state;
+    reject_update(world);
+    world_edit(world, server_ref(), set_repair);
+    start_refresh(world);
+    end_run(world, TT_OK, TERMINATED);
+    assert_runs(world, "apply", NULL);
+    end_run(world, TT_EINVALID, "");
+    assert_reason(world, server_ref(), "CreateFailed");
+}
+
 static void provider_without_refresh_is_not_polled(void **state)
 {
     struct world *world = *state;
@@ -562,6 +608,8 @@ int main(void)
                                        TEST(missing_firewall_is_drift_of_the_server),
                                        TEST(rule_change_does_not_recreate_a_terminated_machine),
                                        TEST(timed_out_run_does_not_fail_a_running_machine),
+                                       TEST(rejected_update_does_not_fail_a_running_machine),
+                                       TEST(rejected_update_does_not_hide_a_lost_machine),
                                        TEST(provider_without_refresh_is_not_polled),
                                        TEST(change_during_creation_does_not_hide_the_machine),
                                        TEST(oversized_request_does_not_hide_the_machine),
