@@ -2,12 +2,13 @@
  * only while the Server is stopped, and the provider applies it at the next start.
  *
  * Failure: if the smaller machine is saturated, the previous type returns at the next stop. If it
- * does not start, the previous type returns at once. A type that admission denies is only
+ * fails its first start, the previous type returns at once. A type that admission denies is only
  * recommended. */
 #include "api/admission/review.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/autoscaling/vpa.h"
 
+#define STARTED "status.rollout.started"
 enum { SATURATED_PERCENT = 90, WINDOW_MS_MIN = 240000, HOLD_MS = 8 * 86400 * 1000 };
 
 /* Reports whether the Node runs on the Server, whose name any tenant can choose. */
@@ -144,6 +145,15 @@ static void record(struct vpa_pass *vpa, struct tt_str type, struct tt_str previ
             yyjson_mut_strncpy(doc, previous.ptr, previous.len));
 }
 
+/* Records that the new type works. The type was set during a stop, so a running machine has it. */
+static void record_start(struct vpa_pass *vpa)
+{
+    if (vpa->phase == VPA_APPLIED &&
+        tt_str_eq_c(tt_view_str(&vpa->target, "status.powerState"), "Running")) {
+        vpa_set(vpa, STARTED, yyjson_mut_true(vpa->object.doc));
+    }
+}
+
 static bool has_failed_to_start(const struct vpa_pass *vpa)
 {
     return tt_str_eq_c(tt_json_get_str(tt_view_condition(&vpa->target, "Ready"), "reason"),
@@ -156,7 +166,7 @@ static const char *find_regression(const struct vpa_pass *vpa,
                                    const struct tt_instance_type *previous)
 {
     const struct tt_resource_usage *live = &vpa->containers[0].live;
-    if (has_failed_to_start(vpa)) {
+    if (has_failed_to_start(vpa) && !yyjson_is_true(tt_json_get(vpa->view->root, STARTED))) {
         return "the machine did not start";
     }
     if (current->millicores < previous->millicores &&
@@ -248,6 +258,7 @@ int vpa_size_server(struct vpa_pass *vpa, struct tt_err *err)
     struct tt_str chosen = tt_view_str(&vpa->target, "status.instanceType");
     struct tt_str previous = tt_view_str(vpa->view, "status.rollout.previousInstanceType");
     struct tt_instance_type current, best;
+    record_start(vpa);
     query.sku = chosen.len > 0 ? chosen : query.sku;
     if (!tt_price_type(prices, &query, vpa->pass->now_ms, &current)) {
         vpa_report(vpa, true, "Unpriced",

@@ -437,9 +437,8 @@ static const char *type_for(struct fixture *f, const char *memory)
     return text(f, SERVER, "status.instanceType");
 }
 
-static void admission_restricts_the_instance_type(void **state)
+static void add_stopped_server(struct fixture *f)
 {
-    struct fixture *f = *state;
     f->pod_count = 0;
     world_create(
         f->world, "cost.tutti.dev/v1", "PriceBook", "",
@@ -458,6 +457,37 @@ static void admission_restricts_the_instance_type(void **state)
     add_vpa(f, "Server", "\"minHistorySeconds\":0");
     run_for(f, 300);
     set_power(f, "\"Stopped\"");
+}
+
+static void fail_start(struct fixture *f)
+{
+    set(f, SERVER, "status.powerState", "\"Starting\"");
+    set(f, SERVER, "status.conditions",
+        "[{\"type\":\"Ready\",\"status\":\"False\",\"reason\":\"StartFailed\",\"message\":\"\","
+        "\"lastTransitionTime\":\"2023-01-01T00:00:00Z\"}]");
+    run_for(f, 3);
+    set(f, SERVER, "status.conditions", "[]");
+    set_power(f, "\"Stopped\"");
+}
+
+static void failed_start_reverts_only_a_type_that_has_never_run(void **state)
+{
+    struct fixture *f = *state;
+    add_stopped_server(f);
+    assert_string_equal(type_for(f, "4Gi"), "m");
+    set_power(f, "\"Running\"");
+    set_power(f, "\"Stopped\"");
+    fail_start(f);
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "m");
+    assert_string_equal(type_for(f, "8Gi"), "l");
+    fail_start(f);
+    assert_string_equal(text(f, SERVER, "status.instanceType"), "m");
+}
+
+static void admission_restricts_the_instance_type(void **state)
+{
+    struct fixture *f = *state;
+    add_stopped_server(f);
     add_policy(f, "ValidatingAdmissionPolicy",
                "\"validations\":[{\"expression\":\"object.spec.settings.size != 'l'\"}]",
                ",\"validationActions\":[\"Deny\"]");
@@ -499,6 +529,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
         cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
         cmocka_unit_test_setup_teardown(other_provider_is_resized_only_if_it_can, setup, teardown),
+        cmocka_unit_test_setup_teardown(failed_start_reverts_only_a_type_that_has_never_run, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(admission_restricts_the_instance_type, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
