@@ -193,9 +193,8 @@ static int save_credentials(const struct ctl_joining *joining, struct tt_str res
     return r;
 }
 
-int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err)
+int ctl_join_request(struct ctl_joining *joining, struct tt_api_result *ret, struct tt_err *err)
 {
-    struct tt_api_result result = {.status = 0};
     if (strcmp(joining->name, "ca") == 0 || strcmp(joining->name, "seal") == 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--name: \"%s\" is reserved for a file of the cluster",
                        joining->name);
@@ -204,17 +203,28 @@ int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err)
     if (r == TT_OK) {
         r = ctl_pki_may_trust(joining->out, joining->token.ca_sha256, err);
     }
-    if (r == TT_OK) {
-        r = ctl_join_exchange(joining, &result, err);
-    }
-    if (r == TT_OK) {
-        r = save_credentials(joining, tt_buf_view(&result.body), err);
-    }
-    tt_pki_buf_wipe(&result.body); /* may contain keys */
+    return r != TT_OK ? r : ctl_join_exchange(joining, ret, err);
+}
+
+int ctl_join_save(const struct ctl_joining *joining, const struct tt_api_result *result,
+                  struct tt_err *err)
+{
+    int r = save_credentials(joining, tt_buf_view(&result->body), err);
     if (r == TT_OK) {
         ctl_print("wrote %s/%s.crt, %s.key and ca.crt for %s %s\n", joining->out, joining->name,
                   joining->name, tt_role_name(joining->token.role), joining->name);
     }
+    return r;
+}
+
+int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err)
+{
+    struct tt_api_result result = {.status = 0};
+    int r = ctl_join_request(joining, &result, err);
+    if (r == TT_OK) {
+        r = ctl_join_save(joining, &result, err);
+    }
+    tt_pki_buf_wipe(&result.body); /* may contain keys */
     return r;
 }
 

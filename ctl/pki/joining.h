@@ -32,6 +32,12 @@ int ctl_join_exchange(struct ctl_joining *joining, struct tt_api_result *ret,
  * ca.key and seal.key if the response has them. First checks that no other identity's files are
  * overwritten (pki_files.h), and rejects the names "ca" and "seal". */
 int ctl_join_to_directory(struct ctl_joining *joining, struct tt_err *err) TT_MUST_USE;
+/* Performs ctl_join_to_directory without writing the files. The caller wipes ret->body. */
+int ctl_join_request(struct ctl_joining *joining, struct tt_api_result *ret,
+                     struct tt_err *err) TT_MUST_USE;
+/* Writes the files from the result of ctl_join_request. */
+int ctl_join_save(const struct ctl_joining *joining, const struct tt_api_result *result,
+                  struct tt_err *err) TT_MUST_USE;
 void ctl_join_fini(struct ctl_joining *joining);
 
 #endif

@@ -79,7 +79,8 @@ static int prepare_join(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- preflight checks ---- */
 
-/* Rejects the hub itself, and a cluster that has joined under another name. */
+/* Rejects the hub itself, a cluster that has joined under another name, and a cluster other than
+ * that of the installed agent. */
 static int check_cluster(struct site_join *join, struct tt_err *err)
 {
     const struct tt_kubeconfig *config = ctl_session_kubeconfig(join->session);
@@ -111,7 +112,7 @@ static int check_cluster(struct site_join *join, struct tt_err *err)
             err, TT_EBADREQUEST,
             "specify where the hub may place objects: --namespaces NAME,… or --all-namespaces");
     }
-    return TT_OK;
+    return join->image == NULL ? site_host_check_cluster(join, name.len > 0, err) : TT_OK;
 }
 
 static int check_role(struct site_join *join, struct tt_err *err)
@@ -227,6 +228,7 @@ static int run_join(const struct ctl_args *args, struct tt_err *err)
     } else if (r == TT_OK) {
         r = join->manifest != NULL ? write_manifest(join, err) : join_cluster(join, err);
     }
+    tt_free(join->cluster_id);
     ctl_session_free(join->session);
     ctl_join_fini(&join->hub);
     tt_pki_buf_wipe(&join->objects);

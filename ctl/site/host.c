@@ -3,7 +3,8 @@
  * At a tutti site, the agent gets a client certificate, which it renews and which follows a CA
  * rotation. Managed Kubernetes services do not all issue client certificates, so there it gets a
  * kubeconfig with a ServiceAccount token. The administrator's credentials are never copied. The
- * hub's token is consumed last, after the site has accepted the agent's credentials. */
+ * hub's token is consumed last, after the site has accepted the agent's credentials. A running
+ * agent reloads its credentials, so they are replaced only after the hub has accepted the token. */
 #include <errno.h>
 #include <limits.h>
 #include <spawn.h>
@@ -27,6 +28,7 @@ extern char **environ;
 #define SERVICE        "tuttid-site"
 #define SERVICE_DIR    "/var/lib/tutti-site"
 #define SERVICE_CONFIG "/etc/tutti/site.conf"
+#define CLUSTER_ID     "cluster-id" /* file with the UID of the namespace kube-system */
 enum { TEXT_SIZE_MAX = 4 << 20, WAIT_MS = 60000, POLL_MS = 100 };
 
 char *site_server_urls(const struct tt_kubeconfig *config, const char *separator)
@@ -43,15 +45,25 @@ char *site_server_urls(const struct tt_kubeconfig *config, const char *separator
     return tt_str_xdup(tt_buf_view(&urls));
 }
 
+static int join_hub(struct site_join *join, const char *dir, struct tt_err *err)
+{
+    TT_AUTO_FREE char *hub_dir = tt_xasprintf("%s/hub", dir);
+    join->hub.out = hub_dir;
+    int r = ctl_join_to_directory(&join->hub, err);
+    join->hub.out = NULL;
+    return r;
+}
+
 /* ---- a certificate from a tutti site ---- */
 
-static int issue_certificate(struct site_join *join, const char *dir, struct tt_buf *options,
-                             struct tt_err *err)
+static int join_with_certificate(struct site_join *join, const char *dir, struct tt_buf *options,
+                                 struct tt_err *err)
 {
     CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
     TT_AUTO_FREE char *servers = site_server_urls(ctl_session_kubeconfig(join->session), ",");
     TT_AUTO_FREE char *out = tt_xasprintf("%s/local", dir);
     struct ctl_joining local = {.server = servers, .name = SITE_USER, .out = out};
+    struct tt_api_result issued = {.status = 0};
     const struct ctl_request request = {
         .method = "POST",
         .path = TT_STR("/tutti/v1/invitations"),
@@ -63,12 +75,17 @@ static int issue_certificate(struct site_join *join, const char *dir, struct tt_
         r = tt_join_token_parse(tt_buf_view(&local.token_text), &local.token, err);
     }
     if (r == TT_OK) {
-        r = ctl_join_to_directory(&local, err);
+        r = ctl_join_request(&local, &issued, err);
     }
+    r = r != TT_OK ? TT_WRAP(err, r, "issue a certificate for the site's user \"" SITE_USER "\"")
+                   : join_hub(join, dir, err);
+    if (r == TT_OK) {
+        r = ctl_join_save(&local, &issued, err);
+    }
+    tt_pki_buf_wipe(&issued.body);
     ctl_join_fini(&local);
     tt_buf_printf(options, "server = %s\npki = %s\n", servers, out);
-    return r != TT_OK ? TT_WRAP(err, r, "issue a certificate for the site's user \"" SITE_USER "\"")
-                      : r;
+    return r;
 }
 
 /* ---- a ServiceAccount token ---- */
@@ -144,10 +161,11 @@ static int verify_kubeconfig(const char *path, struct tt_err *err)
                       : r;
 }
 
-static int issue_kubeconfig(struct site_join *join, const char *dir, struct tt_buf *options,
-                            struct tt_err *err)
+static int join_with_kubeconfig(struct site_join *join, const char *dir, struct tt_buf *options,
+                                struct tt_err *err)
 {
     TT_AUTO_FREE char *path = tt_xasprintf("%s/site.kubeconfig", dir);
+    TT_AUTO_FREE char *candidate = tt_xasprintf("%s.new", path);
     struct tt_buf text;
     tt_buf_init(&text, TEXT_SIZE_MAX);
     tt_buf_c(&text, "apiVersion: v1\nkind: Config\ncurrent-context: site\n"
@@ -157,12 +175,62 @@ static int issue_kubeconfig(struct site_join *join, const char *dir, struct tt_b
     int r = wait_for_token(join, &text, err);
     tt_buf_char(&text, '\n');
     if (r == TT_OK) {
-        r = tt_buf_ok(&text) ? tt_file_write_atomic(path, tt_buf_view(&text), 0600, err)
+        r = tt_buf_ok(&text) ? tt_file_write_atomic(candidate, tt_buf_view(&text), 0600, err)
                              : TT_TOO_LARGE(err, "the kubeconfig");
+    }
+    if (r == TT_OK) {
+        r = verify_kubeconfig(candidate, err);
+        (void)unlink(candidate); /* no agent reads it */
+    }
+    if (r == TT_OK) {
+        r = join_hub(join, dir, err);
+    }
+    if (r == TT_OK) {
+        r = tt_file_write_atomic(path, tt_buf_view(&text), 0600, err);
     }
     tt_pki_buf_wipe(&text);
     tt_buf_printf(options, "kubeconfig = %s\n", path);
-    return r != TT_OK ? r : verify_kubeconfig(path, err);
+    return r;
+}
+
+/* ---- an existing installation ---- */
+
+static char *config_path(const struct site_join *join, const char *dir)
+{
+    return join->out != NULL ? tt_xasprintf("%s/site.conf", dir) : tt_xstrdup(SERVICE_CONFIG);
+}
+
+/* Compares the cluster IDs, or the site names if either ID is unknown. */
+static bool is_same_cluster(const struct site_join *join, const char *dir, bool has_joined)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/" CLUSTER_ID, dir);
+    TT_AUTO_FREE char *certificate = tt_xasprintf("%s/hub/%s.crt", dir, join->hub.name);
+    TT_AUTO_BUF struct tt_buf id = {.ptr = NULL};
+    if (join->cluster_id[0] != '\0' && tt_file_read(path, TEXT_SIZE_MAX, &id, NULL) == TT_OK &&
+        id.len > 0) {
+        return tt_str_eq_c(tt_buf_view(&id), join->cluster_id);
+    }
+    return has_joined && tt_path_exists(certificate);
+}
+
+int site_host_check_cluster(struct site_join *join, bool has_joined, struct tt_err *err)
+{
+    const char *dir = join->out != NULL ? join->out : SERVICE_DIR;
+    TT_AUTO_FREE char *config = config_path(join, dir);
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    int r = ctl_get(join->session, TT_STR("/api/v1/namespaces/kube-system"), &response, err);
+    if (r != TT_OK && response.status != 403 && response.status != 404) {
+        return TT_WRAP(err, r, "identify the cluster");
+    }
+    join->cluster_id =
+        tt_str_xdup(tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.uid"));
+    if (!tt_path_exists(config) || is_same_cluster(join, dir, has_joined)) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EEXISTS,
+                   "%s is for another cluster than the context \"%s\": change --context or --out; "
+                   "if the site was rebuilt, stop its agent and delete that file",
+                   config, ctl_session_kubeconfig(join->session)->context);
 }
 
 /* ---- the service ---- */
@@ -202,9 +270,12 @@ static int systemctl(const char *verb, struct tt_err *err)
 static int write_config(const struct site_join *join, const char *dir, struct tt_str options,
                         struct tt_err *err)
 {
-    TT_AUTO_FREE char *path =
-        join->out != NULL ? tt_xasprintf("%s/site.conf", dir) : tt_xstrdup(SERVICE_CONFIG);
+    TT_AUTO_FREE char *path = config_path(join, dir);
+    TT_AUTO_FREE char *id_path = tt_xasprintf("%s/" CLUSTER_ID, dir);
     int r = join->out != NULL ? TT_OK : tt_dir_create("/etc/tutti", 0755, err);
+    if (r == TT_OK) {
+        r = tt_file_write_atomic(id_path, tt_str_c(join->cluster_id), 0644, err);
+    }
     if (r == TT_OK) {
         r = tt_file_write_atomic(path, options, 0644, err);
     }
@@ -239,18 +310,12 @@ int site_host_install(struct site_join *join, struct tt_err *err)
     if (realpath(given, dir) == NULL) {
         return TT_FAIL_ERRNO(err, errno, "resolve %s", given);
     }
-    TT_AUTO_FREE char *hub_dir = tt_xasprintf("%s/hub", dir);
     TT_AUTO_BUF struct tt_buf options;
     tt_buf_init(&options, TEXT_SIZE_MAX);
-    tt_buf_printf(&options, "name = %s\nhub = %s\nhub-pki = %s\n", join->hub.name, join->hub.server,
-                  hub_dir);
-    r = join->has_user ? issue_certificate(join, dir, &options, err)
-                       : issue_kubeconfig(join, dir, &options, err);
-    if (r == TT_OK) {
-        join->hub.out = hub_dir;
-        r = ctl_join_to_directory(&join->hub, err);
-        join->hub.out = NULL;
-    }
+    tt_buf_printf(&options, "name = %s\nhub = %s\nhub-pki = %s/hub\n", join->hub.name,
+                  join->hub.server, dir);
+    r = join->has_user ? join_with_certificate(join, dir, &options, err)
+                       : join_with_kubeconfig(join, dir, &options, err);
     if (r == TT_OK) {
         r = write_config(join, dir, tt_buf_view(&options), err);
     }

@@ -24,6 +24,7 @@ struct site_join {
     struct ctl_session *session; /* of the site's administrator; NULL with `manifest` */
     struct tt_buf objects;       /* the YAML for `manifest` */
     bool has_user;               /* the agent authenticates as SITE_USER */
+    char *cluster_id;            /* set by site_host_check_cluster; "" if unknown */
 };
 
 /* Each function applies its objects to the site, or appends them to join->objects (objects.c). */
@@ -45,6 +46,10 @@ void site_write_base64(struct tt_buf *buf, struct tt_str bytes);
 /* Returns TT_EBADREQUEST unless the process runs as root and systemd is running, which installing
  * the agent as a service of this machine requires (host.c). */
 int site_host_check_service(struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EEXISTS if site_host_install would replace the configuration of another cluster's
+ * agent. `has_joined` means that the cluster has already joined under this name. */
+int site_host_check_cluster(struct site_join *join, bool has_joined,
+                            struct tt_err *err) TT_MUST_USE;
 /* Installs the agent on this machine: obtains credentials for the site and, with the join token,
  * for the hub, writes them and the agent's configuration, and calls site_apply_name. Writes to the
  * directory join->out if it is set; otherwise uses the system paths, and enables and restarts the

@@ -42,6 +42,14 @@ class Kubernetes(SiteCase):
     def setUp(self):
         self.must_join("--namespaces", "shop", "--out", self.out)
 
+    def test_failed_join_keeps_the_kubeconfig(self):
+        used = self.hub.ctl("site", "invite", self.name)
+        self.must_join("--out", self.out, token=used)
+        write(f"{self.out}/site.kubeconfig", "previous")
+        before = self.agent_files()
+        self.assertIn("invalid token", self.join("--out", self.out, token=used).stderr)
+        self.assertEqual(self.agent_files(), before)
+
     def start(self):
         self.start_agent("site", "--config", f"{self.out}/site.conf")
 

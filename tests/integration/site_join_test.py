@@ -8,6 +8,7 @@ import base64
 import itertools
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -155,6 +156,10 @@ class SiteCase(unittest.TestCase):
         self.start_agent("site", "--name", self.name, "--hub", url(self.hub), "--hub-pki",
                          f"{self.out}/hub", "--kubeconfig", self.write_kubeconfig(user, server))
 
+    def agent_files(self):
+        return {path: hash(read(path)) for path in pathlib.Path(self.out).rglob("*")
+                if path.is_file()}  # fmt: skip
+
     def check_plugin(self):
         """The plugin reports no expiry, so only a 401 makes the agent run it again."""
         path, first = f"{self.hub.dir}/plugin-token", self.new_token("plugin-1")
@@ -239,6 +244,33 @@ class TuttiSite(SiteCase):
         self.must_join(*out, "--namespaces", "more", token=token)
         for namespace in ("shop", "more"):
             wait_for(namespace, lambda: self.is_allowed("site", "create", "secrets", namespace))
+
+    def test_failed_join_keeps_the_credentials(self):
+        used = self.hub.ctl("site", "invite", self.name)
+        self.must_join("--out", self.out, token=used)
+        before = self.agent_files()
+        self.assertIn("invalid token", self.join("--out", self.out, token=used).stderr)
+        self.assertEqual(self.agent_files(), before)
+
+    def test_directory_of_another_cluster_is_rejected(self):
+        self.out = f"{self.site.dir}/shared"
+        self.must_join("--out", self.out)
+        other = self.enterContext(Cluster(count=1))
+        words = ("--namespaces", "shop", "--out", self.out,
+                 "--kubeconfig", f"{other.dir}/admin.kubeconfig")  # fmt: skip
+        token = self.hub.ctl("site", "invite", self.name)
+        for has_id in (True, False):
+            if not has_id:
+                os.remove(f"{self.out}/cluster-id")
+            before = self.agent_files()
+            for name in (self.name, "other"):
+                self.assertIn("another cluster", self.join(*words, token=token, name=name).stderr)
+            self.assertEqual(self.agent_files(), before)
+            self.must_join("--out", self.out)
+        other.call("GET", f"/api/v1{AGENT}", codes=(404,))
+        os.remove(f"{self.out}/site.conf")  # the site was rebuilt
+        self.must_join(*words, token=token)
+        self.assertIn("another cluster", self.join("--out", self.out).stderr)
 
     def test_credential_plugin(self):
         self.check_plugin()
