@@ -779,6 +779,8 @@ int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues
     if (r == TT_OK && !source->is_refs_only) {
         tt_ignore_mark_autoscaled(&graph);
     }
-    *ret_graph = graph;
+    if (r != TT_ETOOLARGE) { /* an incomplete graph would hide retention settings */
+        *ret_graph = graph;
+    }
     return r;
 }
