@@ -28,6 +28,7 @@
 #include "reconciler/infrastructure/firewall.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/server_decide.h"
+#include "reconciler/infrastructure/server_status.h"
 #include "reconciler/infrastructure/server_tags.h"
 
 enum {
@@ -172,12 +173,13 @@ static yyjson_mut_val *request_of(const struct server_pass *server, const char *
     yyjson_mut_val *input = TT_JSON_BUILD(
         doc,
         "{uid: %, namespace: %, name: %, settings: %?, authorizedKeys: %?, aws: %?, machine: %?,"
-        " purchaseOption: %?, instanceType: %?}",
+        " purchaseOption: %?, instanceType: %?, accountId: %?}",
         TT_IN(tt_view_uid(&server->view)), TT_IN(server->view.ref.ns), TT_IN(server->view.ref.name),
         TT_IN(yyjson_obj_get(spec, "settings")), TT_IN(yyjson_obj_get(spec, "authorizedKeys")),
         TT_IN(aws), TT_IN(tt_view_str(&server->view, "status.machine")),
         TT_IN(yyjson_obj_get(spec, "purchaseOption")),
-        TT_IN(tt_view_str(&server->view, "status.instanceType")));
+        TT_IN(tt_view_str(&server->view, "status.instanceType")),
+        TT_IN(tt_view_str(&server->view, "status.accountId")));
     bool is_refresh = strcmp(verb, "look") == 0;
     yyjson_val *tags = input_tags(server, is_refresh);
     if (input != NULL && tags != NULL &&
@@ -388,23 +390,6 @@ static bool report_created(struct server_pass *server, struct tt_str address)
     return tt_json_set_str(server->object.doc, server->object.root, "status.provisionTime", when);
 }
 
-static bool set_machine(struct server_pass *server)
-{
-    struct tt_str machine = tt_json_get_str(server->run.result, "machine");
-    return machine.len == 0 ||
-           tt_json_set_str(server->object.doc, server->object.root, "status.machine", machine);
-}
-
-static bool set_resizable(struct server_pass *server)
-{
-    yyjson_mut_doc *doc = server->object.doc;
-    if (!yyjson_is_true(yyjson_obj_get(server->run.result, "resizes"))) {
-        (void)tt_json_remove_path(server->object.root, "status.resizable"); /* may be absent */
-        return true;
-    }
-    return tt_json_set(doc, server->object.root, "status.resizable", yyjson_mut_true(doc));
-}
-
 /* Records the provider's interruption notice, or that the running machine has none. */
 static bool set_interruption(struct server_pass *server)
 {
@@ -420,14 +405,6 @@ static bool set_interruption(struct server_pass *server)
                       "the provider will reclaim the machine at %.*s", TT_STR_ARG(when));
     }
     return tt_json_set_str(server->object.doc, server->object.root, INTERRUPTION, when);
-}
-
-static bool set_host_keys(struct server_pass *server)
-{
-    yyjson_mut_doc *doc = server->object.doc;
-    yyjson_val *keys = yyjson_obj_get(server->run.result, "hostKeys");
-    return !yyjson_is_arr(keys) ||
-           tt_json_set(doc, server->object.root, "status.hostKeys", yyjson_val_mut_copy(doc, keys));
 }
 
 /* Sets a list in the status, or removes the field if the list is empty. */
@@ -490,8 +467,11 @@ static struct tt_condition running_condition(const struct server_pass *server)
 static bool set_identity(struct server_pass *server)
 {
     struct tt_str address = tt_json_get_str(server->run.result, "address");
-    return report_created(server, address) && set_machine(server) && set_resizable(server) &&
-           set_interruption(server) && set_host_keys(server) &&
+    return report_created(server, address) &&
+           server_status_set_machine(&server->object, server->run.result) &&
+           set_interruption(server) &&
+           server_status_set_aws(server->pass, &server->view, &server->object,
+                                 server->run.result) &&
            tt_json_set_str(server->object.doc, server->object.root, "status.address", address);
 }
 
@@ -534,6 +514,8 @@ static bool report_power(struct server_pass *server, const char *state, const ch
 static bool report_stopped(struct server_pass *server)
 {
     return tt_drift_write(server->pass, &server->view, &server->object, &server->drift) &&
+           server_status_set_aws(server->pass, &server->view, &server->object,
+                                 server->run.result) &&
            report_power(server, "Stopped", "the machine is stopped and keeps its disk");
 }
 

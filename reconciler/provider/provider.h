@@ -62,7 +62,8 @@ struct tt_effector *tt_credentials_effector_new(const char *class, const struct 
  * Request: do, region, secret {namespace, name} with accessKeyId and secretAccessKey, input. `do`
  * is one of the following, where "look" only reads:
  * - "apply server", "look server", "delete server": an EC2 instance and its security group. The
- *   input is that of a provider executable, plus `aws` and `machine` (the last instance ID).
+ *   input is that of a provider executable, plus `aws`, `machine` (the last instance ID) and
+ *   `accountId` (its owner). The result adds `accountId` and `duplicates` (instance IDs).
  * - "stop server": stops that instance.
  * - "power instances": lists, starts and stops the EC2 and RDS instances that have `tags`.
  * - "apply bucket", "look bucket", "delete bucket": an S3 bucket. The input has uid, spec and

@@ -54,6 +54,8 @@ struct aws_work {
     void (*chain)(struct aws_work *work);       /* the chain's first function */
     unsigned waits, throttles, losses, backoff; /* counters; backoff resets after a mutation */
     bool is_changed;                            /* a mutation may have been executed */
+    bool is_account_verified;                   /* the credentials belong to input.accountId */
+    void (*retry)(struct aws_work *work);       /* continuation after the account is verified */
     bool is_cancelled;                          /* timed out */
     const char *awaited;                        /* reason for the wait; in the call's arena */
     int code;                                   /* outcome of the call */
@@ -289,7 +291,7 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
 static bool is_mutation(const struct aws_work *work)
 {
     return strncmp(work->action, "Describe", 8) != 0 && strcmp(work->method, "GET") != 0 &&
-           strcmp(work->method, "HEAD") != 0;
+           strcmp(work->method, "HEAD") != 0 && strcmp(work->action, "GetCallerIdentity") != 0;
 }
 
 static void done(void *ctx, const struct tt_web_result *end)
@@ -455,6 +457,52 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
     tt_buf_str(&work->url, rest->path);
     tt_buf_str(&work->body, rest->body);
     aws_send(work, expected, then);
+}
+
+/* ---- account verification ---- */
+
+static struct tt_str expected_account(const struct aws_work *work)
+{
+    return tt_json_get_str(aws_input(work), "accountId");
+}
+
+void aws_observe_owner(struct aws_work *work, const struct xml_node *resource)
+{
+    if (tt_str_eq(xml_text(resource, "ownerId"), expected_account(work))) {
+        work->is_account_verified = true;
+    }
+}
+
+static void on_caller_identity(struct aws_work *work, const struct aws_response *response)
+{
+    struct tt_str actual = xml_text(response->root, "GetCallerIdentityResult.Account");
+    struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
+    struct tt_str expected = expected_account(work);
+    if (actual.len == 0) {
+        aws_fail(work, TT_EUNAVAILABLE,
+                 "cannot verify that the Secret %.*s belongs to the AWS account %.*s "
+                 "(status.accountId): sts:GetCallerIdentity returned no account (HTTP status %u)",
+                 TT_STR_ARG(secret), TT_STR_ARG(expected), response->status);
+    } else if (!tt_str_eq(actual, expected)) {
+        aws_fail(work, TT_EFORBIDDEN,
+                 "the Secret %.*s belongs to the AWS account %.*s, but the instance is in %.*s: "
+                 "correct the Secret, or remove status.accountId to abandon the instance",
+                 TT_STR_ARG(secret), TT_STR_ARG(actual), TT_STR_ARG(expected));
+    } else {
+        work->is_account_verified = true;
+        work->retry(work);
+    }
+}
+
+bool aws_require_account(struct aws_work *work, void (*retry)(struct aws_work *work))
+{
+    if (work->is_account_verified || expected_account(work).len == 0) {
+        return true;
+    }
+    work->retry = retry;
+    aws_query(work, "sts", "GetCallerIdentity");
+    aws_send(work, AWS_ANY_ERROR, on_caller_identity);
+    return false;
 }
 
 /* ---- the effector ---- */

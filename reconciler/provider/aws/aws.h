@@ -39,6 +39,14 @@ void **aws_state(struct aws_work *work);
  * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
+/* Records the `ownerId` of an EC2 resource in a response, which identifies the account of the
+ * credentials without a request to STS. */
+void aws_observe_owner(struct aws_work *work, const struct xml_node *resource);
+/* Returns true if the input has no `accountId` or the credentials are known to belong to it.
+ * Otherwise returns false and queries STS, then calls `retry` or fails the effect. Call it before
+ * concluding that a resource does not exist. */
+bool aws_require_account(struct aws_work *work, void (*retry)(struct aws_work *work));
+
 #define AWS_ANY_ERROR     "*"  /* for `expected`: all but credential and permission errors */
 #define AWS_ANY_REJECTION "**" /* also permission errors, which may concern one resource */
 

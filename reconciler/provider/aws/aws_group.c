@@ -1,4 +1,4 @@
-/* Manages a Server's security group. The group is created before the instance, found by its tag,
+/* Manages a Server's security group. The group is created before the instance, found by its name,
  * and kept in sync with the FirewallRules; without rules it allows no inbound traffic. It is
  * deleted after the instance. EC2 rejects deleting a group that is in use, so an instance that is
  * not visible yet cannot be leaked. */
@@ -151,12 +151,34 @@ static struct sync_state *state_of(struct aws_work *work)
     return *aws_state(work);
 }
 
+/* Returns the group's name, which unlike a tag is immutable and unique in its VPC. */
+static struct tt_str group_name(struct aws_work *work)
+{
+    struct tt_str uid = tt_json_get_str(aws_input(work), "uid");
+    return text_of(tt_arena_printf(aws_call(work)->arena, "tutti-%.*s", TT_STR_ARG(uid)));
+}
+
 static void describe_group(struct aws_work *work, aws_then then)
 {
     aws_query(work, "ec2", "DescribeSecurityGroups");
-    aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
-    aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
+    aws_put(work, group_name(work), "Filter.1.Value.1");
+    aws_put(work, TT_STR("group-name"), "Filter.1.Name");
     aws_send(work, "", then);
+}
+
+/* Returns the Server's group, or NULL. If several VPCs have the name, prefers a tagged group. */
+static const struct xml_node *find_group(const struct aws_response *response)
+{
+    const struct xml_node *first = xml_first(response->root, "securityGroupInfo");
+    for (const struct xml_node *group = first; group != NULL; group = group->next) {
+        for (const struct xml_node *tag = xml_first(group, "tagSet"); tag != NULL;
+             tag = tag->next) {
+            if (tt_str_eq_c(xml_text(tag, "key"), AWS_TAG)) {
+                return group;
+            }
+        }
+    }
+    return first;
 }
 
 static void on_group(struct aws_work *work, const struct aws_response *response);
@@ -177,9 +199,8 @@ static void create_group(struct aws_work *work, struct tt_str vpc)
 {
     yyjson_val *input = aws_input(work);
     struct tt_str uid = tt_json_get_str(input, "uid");
-    const char *name = tt_arena_printf(aws_call(work)->arena, "tutti-%.*s", TT_STR_ARG(uid));
     aws_query(work, "ec2", "CreateSecurityGroup");
-    aws_put(work, text_of(name), "GroupName");
+    aws_put(work, group_name(work), "GroupName");
     aws_put(work, TT_STR("managed by tutti from FirewallRules"), "GroupDescription");
     if (vpc.len > 0) {
         aws_put(work, vpc, "VpcId");
@@ -382,9 +403,13 @@ static void report_observed(struct aws_work *work, const struct xml_node *group)
 
 static void on_group(struct aws_work *work, const struct aws_response *response)
 {
-    const struct xml_node *group = xml_first(response->root, "securityGroupInfo");
+    const struct xml_node *group = find_group(response);
     struct tt_str id = xml_text(group, "groupId");
     struct sync_state *sync_state = state_of(work);
+    aws_observe_owner(work, group);
+    if (!aws_require_account(work, read_rules)) {
+        return;
+    }
     if (sync_state->is_refresh) {
         report_observed(work, group);
         return;
@@ -459,7 +484,12 @@ static void on_deleted(struct aws_work *work, const struct aws_response *respons
 
 static void on_group_for_delete(struct aws_work *work, const struct aws_response *response)
 {
-    struct tt_str id = xml_text(xml_first(response->root, "securityGroupInfo"), "groupId");
+    const struct xml_node *group = find_group(response);
+    struct tt_str id = xml_text(group, "groupId");
+    aws_observe_owner(work, group);
+    if (!aws_require_account(work, aws_group_remove)) {
+        return;
+    }
     if (id.len == 0) {
         aws_done(work, TT_STR("{}"));
         return;

@@ -8,8 +8,11 @@
  * An instance is tagged with the Server's UID at launch, so it is found even if the response was
  * lost. EC2 is eventually consistent, so a missing instance is not immediately considered deleted,
  * and repeated RunInstances requests carry the same client token and create one instance. The token
- * includes the previous instance's ID; otherwise EC2 would return that instance. If two instances
- * exist anyway, the newer one is terminated. */
+ * includes the previous instance's ID; otherwise EC2 would return that instance.
+ *
+ * Tags can be copied and removed, so they only locate candidates. The recorded instance ID and the
+ * client token establish ownership. An instance counts as missing only after a query by its ID with
+ * credentials of its account. */
 #include "reconciler/provider/aws/aws_server.h"
 #include "base/clock.h"
 #include "base/json.h"
@@ -20,7 +23,16 @@ enum { UNSEEN_MAX = 3, STOP_POLL_MS = 3000, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX
 
 enum { SPOT_NOTICE_MS = 120000 }; /* from the notice to the interruption; source: EC2 User Guide */
 
+enum lookup {
+    LOOKUP_TAG,
+    LOOKUP_ID,        /* the query by tag did not list the recorded instance */
+    LOOKUP_SUCCESSOR, /* by tag again, because the query by ID did not find it live either */
+};
+
 struct machine {
+    enum lookup lookup;         /* the next DescribeInstances request */
+    char recorded[ID_SIZE_MAX]; /* status.machine, the instance that this call launched, or "" */
+    bool has_set_uid;
     bool has_read_notice;
     bool has_set_tags;
     uint64_t interruption_ms; /* announced for a spot instance; 0: none */
@@ -39,6 +51,11 @@ static struct machine *machine_of(struct aws_work *work)
     return *aws_state(work);
 }
 
+static void record(struct machine *machine, struct tt_str id)
+{
+    (void)snprintf(machine->recorded, sizeof machine->recorded, "%.*s", TT_STR_ARG(id)); /* fits */
+}
+
 static bool begin(struct aws_work *work, bool is_deleting)
 {
     struct machine *machine = tt_arena_alloc(aws_call(work)->arena, sizeof *machine);
@@ -49,6 +66,7 @@ static bool begin(struct aws_work *work, bool is_deleting)
     struct tt_str known = tt_json_get_str(aws_input(work), "machine");
     *machine = (struct machine){.is_deleting = is_deleting};
     (void)snprintf(machine->dead, sizeof machine->dead, "%.*s", TT_STR_ARG(known)); /* an ID fits */
+    record(machine, known);
     *aws_state(work) = machine;
     return true;
 }
@@ -75,34 +93,92 @@ static bool is_alive(const struct aws_instance *instance)
     return instance->state < AWS_INSTANCE_TERMINATING;
 }
 
-/* Keeps the oldest live instance, and the newest terminated one as the predecessor. */
-void aws_instances_read(const struct xml_node *root, struct aws_instances *ret)
+static const struct xml_node *find_tag(const struct aws_instance *instance, struct tt_str key)
 {
-    *ret = (struct aws_instances){.count = 0};
+    const struct xml_node *tag = instance->tags;
+    while (tag != NULL && !tt_str_eq(xml_text(tag, "key"), key)) {
+        tag = tag->next;
+    }
+    return tag;
+}
+
+struct summary {
+    struct tt_str uid, recorded;
+    struct aws_instances found;
+};
+
+static void visit_instances(const struct xml_node *root, struct summary *summary,
+                            void (*visit)(struct summary *summary, const struct aws_instance *one))
+{
     for (const struct xml_node *set = xml_first(root, "reservationSet"); set != NULL;
          set = set->next) {
         for (const struct xml_node *item = xml_first(set, "instancesSet"); item != NULL;
              item = item->next) {
-            const struct aws_instance one = {.id = xml_text(item, "instanceId"),
-                                             .state =
-                                                 state_of(xml_text(item, "instanceState.name")),
-                                             .private_address = xml_text(item, "privateIpAddress"),
-                                             .public_address = xml_text(item, "ipAddress"),
-                                             .type = xml_text(item, "instanceType"),
-                                             .launch_time = xml_text(item, "launchTime"),
-                                             .tags = xml_first(item, "tagSet")};
-            struct aws_instance *best = is_alive(&one) ? &ret->kept : &ret->dead;
-            int order = tt_str_cmp(one.launch_time, best->launch_time);
-            order = order != 0 ? order : tt_str_cmp(one.id, best->id);
-            bool is_better = best->id.len == 0 || (is_alive(&one) ? order < 0 : order > 0);
-            ret->terminating += one.state == AWS_INSTANCE_TERMINATING;
-            ret->count += is_alive(&one);
-            if (is_alive(&one) && ret->count > 1) {
-                ret->surplus = is_better ? best->id : one.id;
-            }
-            *best = is_better ? one : *best;
+            struct aws_instance one = {.id = xml_text(item, "instanceId"),
+                                       .state = state_of(xml_text(item, "instanceState.name")),
+                                       .private_address = xml_text(item, "privateIpAddress"),
+                                       .public_address = xml_text(item, "ipAddress"),
+                                       .type = xml_text(item, "instanceType"),
+                                       .launch_time = xml_text(item, "launchTime"),
+                                       .token = xml_text(item, "clientToken"),
+                                       .account =
+                                           tt_str_head(xml_text(set, "ownerId"), ID_SIZE_MAX),
+                                       .tags = xml_first(item, "tagSet")};
+            one.uid = xml_text(find_tag(&one, TT_STR(AWS_TAG)), "value");
+            visit(summary, &one);
         }
     }
+}
+
+/* Keeps the recorded or oldest live instance, and the newest terminated one as the predecessor. */
+static void add_instance(struct summary *summary, const struct aws_instance *one)
+{
+    struct aws_instances *found = &summary->found;
+    struct aws_instance *best = is_alive(one) ? &found->kept : &found->dead;
+    bool is_recorded = tt_str_eq(one->id, summary->recorded);
+    int order = tt_str_cmp(one->launch_time, best->launch_time);
+    order = order != 0 ? order : tt_str_cmp(one->id, best->id);
+    bool is_preferred = is_recorded || (order < 0 && !tt_str_eq(best->id, summary->recorded));
+    if (best->id.len == 0 || (is_alive(one) ? is_preferred : order > 0)) {
+        *best = *one;
+    }
+    found->has_recorded = found->has_recorded || is_recorded;
+    found->terminating += one->state == AWS_INSTANCE_TERMINATING;
+    found->count += is_alive(one);
+}
+
+static void add_owned(struct summary *summary, const struct aws_instance *one)
+{
+    if (tt_str_eq(one->id, summary->recorded) || tt_str_starts(one->token, summary->uid)) {
+        add_instance(summary, one);
+    }
+}
+
+static void add_duplicate(struct summary *summary, const struct aws_instance *one)
+{
+    struct aws_instances *found = &summary->found;
+    if (!is_alive(one) || tt_str_eq(one->id, found->kept.id)) {
+        return;
+    }
+    /* An instance of an earlier or later launch may hold data, unlike that of a repeated request. */
+    if (tt_str_starts(one->token, summary->uid) && tt_str_eq(one->token, found->kept.token)) {
+        found->surplus = one->id;
+    }
+    if (found->duplicate_count < AWS_DUPLICATES_MAX) {
+        found->duplicates[found->duplicate_count++] = tt_str_head(one->id, ID_SIZE_MAX);
+    }
+}
+
+void aws_instances_read(const struct xml_node *root, struct tt_str uid, struct tt_str recorded,
+                        struct aws_instances *ret)
+{
+    struct summary summary = {.uid = uid, .recorded = recorded};
+    visit_instances(root, &summary, add_owned);
+    if (recorded.len == 0 && summary.found.count == 0 && summary.found.dead.id.len == 0) {
+        visit_instances(root, &summary, add_instance);
+    }
+    visit_instances(root, &summary, add_duplicate);
+    *ret = summary.found;
 }
 
 /* ---- apply ---- */
@@ -125,6 +201,7 @@ static void act_on(struct aws_work *work, const char *action, struct tt_str id)
 static void on_launched(struct aws_work *work, const struct aws_response *response)
 {
     machine_of(work)->is_new = true;
+    record(machine_of(work), xml_text(xml_first(response->root, "instancesSet"), "instanceId"));
     wait_and_describe(work, response);
 }
 
@@ -165,23 +242,13 @@ static void put_desired_tags(struct aws_work *work, const char *list, size_t fir
     }
 }
 
-/* Returns the instance's tag whose key is the JSON string `key`, or NULL. */
-static const struct xml_node *find_tag(const struct aws_instance *instance, yyjson_val *key)
-{
-    const struct xml_node *tag = instance->tags;
-    while (tag != NULL && !tt_str_eq(xml_text(tag, "key"), tt_json_str_of(key))) {
-        tag = tag->next;
-    }
-    return tag;
-}
-
 static bool has_desired_tags(struct aws_work *work, const struct aws_instance *instance)
 {
     yyjson_val *key, *value;
     size_t i, count;
     yyjson_obj_foreach(yyjson_obj_get(aws_input(work), "tags"), i, count, key, value)
     {
-        const struct xml_node *tag = find_tag(instance, key);
+        const struct xml_node *tag = find_tag(instance, tt_json_str_of(key));
         if (tag == NULL || !tt_str_eq(xml_text(tag, "value"), tt_json_str_of(value))) {
             return false;
         }
@@ -201,7 +268,7 @@ static void write_tags(struct aws_work *work, const struct aws_instance *instanc
     tt_json_object(w, "tags");
     yyjson_obj_foreach(tags, i, count, key, value)
     {
-        const struct xml_node *tag = find_tag(instance, key);
+        const struct xml_node *tag = find_tag(instance, tt_json_str_of(key));
         if (tag != NULL) {
             tt_json_str(w, yyjson_get_str(key), xml_text(tag, "value"));
         }
@@ -295,8 +362,31 @@ static void report_down(struct aws_work *work, struct tt_str id, const char *how
     aws_done(work, tt_buf_view(&text));
 }
 
-static void report_running(struct aws_work *work, const struct aws_instance *instance)
+static void write_ownership(const struct aws_instances *observed, struct tt_json_writer *w)
 {
+    tt_json_str(w, "accountId", observed->kept.account);
+    tt_json_array(w, "duplicates");
+    for (size_t i = 0; i < observed->duplicate_count; i++) {
+        tt_json_str(w, NULL, observed->duplicates[i]);
+    }
+    tt_json_array_end(w);
+}
+
+static void report_stopped(struct aws_work *work, const struct aws_instances *observed)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_json_writer w;
+    tt_buf_init(&text, TT_EFFECT_RESULT_SIZE_MAX);
+    tt_json_begin(&w, &text);
+    tt_json_object(&w, NULL);
+    write_ownership(observed, &w);
+    tt_json_object_end(&w);
+    aws_done(work, tt_buf_view(&text));
+}
+
+static void report_running(struct aws_work *work, const struct aws_instances *observed)
+{
+    const struct aws_instance *instance = &observed->kept;
     bool is_public = yyjson_is_true(tt_json_get(aws_input(work), "aws.publicAddress"));
     struct tt_str address = is_public ? instance->public_address : instance->private_address;
     TT_AUTO_BUF struct tt_buf text = {0};
@@ -319,6 +409,7 @@ static void report_running(struct aws_work *work, const struct aws_instance *ins
     tt_json_bool(&w, "created",
                  !tt_str_eq(instance->id, tt_json_get_str(aws_input(work), "machine")));
     tt_json_bool(&w, "looks", true);
+    write_ownership(observed, &w);
     write_tags(work, instance, &w);
     if (machine_of(work)->interruption_ms > 0) {
         char when[TT_TIME_TEXT_SIZE];
@@ -358,10 +449,11 @@ static void handle_missing(struct aws_work *work)
     }
 }
 
-static void continue_stop(struct aws_work *work, const struct aws_instance *instance)
+static void continue_stop(struct aws_work *work, const struct aws_instances *observed)
 {
+    const struct aws_instance *instance = &observed->kept;
     if (instance->state == AWS_INSTANCE_STOPPED) {
-        aws_done(work, TT_STR("{}"));
+        report_stopped(work, observed);
     } else if (instance->state == AWS_INSTANCE_RUNNING) {
         act_on(work, "StopInstances", instance->id);
     } else if (instance->state == AWS_INSTANCE_STOPPING) {
@@ -384,9 +476,19 @@ static void on_spot_request(struct aws_work *work, const struct aws_response *re
 
 /* Reports a running instance. First sets its tags, unless this is a refresh, and reads the
  * interruption notice of a spot instance. */
-static void handle_running(struct aws_work *work, const struct aws_instance *instance)
+static void handle_running(struct aws_work *work, const struct aws_instances *observed)
 {
+    const struct aws_instance *instance = &observed->kept;
     struct machine *machine = machine_of(work);
+    if (!machine->is_refresh && !machine->has_set_uid && instance->uid.len == 0) {
+        machine->has_set_uid = true;
+        aws_query(work, "ec2", "CreateTags");
+        aws_put(work, instance->id, "ResourceId.1");
+        aws_put(work, TT_STR(AWS_TAG), "Tag.1.Key");
+        aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Tag.1.Value");
+        aws_send(work, AWS_ANY_REJECTION, wait_and_describe); /* the ID suffices */
+        return;
+    }
     if (!machine->is_refresh && !machine->has_set_tags && !has_desired_tags(work, instance)) {
         machine->has_set_tags = true;
         aws_query(work, "ec2", "CreateTags");
@@ -396,7 +498,7 @@ static void handle_running(struct aws_work *work, const struct aws_instance *ins
         return;
     }
     if (!is_spot(work) || machine_of(work)->has_read_notice) {
-        report_running(work, instance);
+        report_running(work, observed);
         return;
     }
     machine_of(work)->has_read_notice = true;
@@ -406,16 +508,17 @@ static void handle_running(struct aws_work *work, const struct aws_instance *ins
     aws_send(work, "", on_spot_request);
 }
 
-static void handle_live(struct aws_work *work, const struct aws_instance *instance)
+static void handle_live(struct aws_work *work, const struct aws_instances *observed)
 {
+    const struct aws_instance *instance = &observed->kept;
     bool is_refresh = machine_of(work)->is_refresh;
     if (machine_of(work)->is_stopping) {
-        continue_stop(work, instance);
+        continue_stop(work, observed);
         return;
     }
     switch (instance->state) {
     case AWS_INSTANCE_RUNNING:
-        handle_running(work, instance);
+        handle_running(work, observed);
         break;
     case AWS_INSTANCE_STOPPED:
         if (is_refresh) {
@@ -440,13 +543,45 @@ static void handle_live(struct aws_work *work, const struct aws_instance *instan
 
 static void continue_delete(struct aws_work *work, const struct aws_instances *observed);
 
+/* Returns true if `observed` is conclusive. Otherwise sends the next request. */
+static bool finish_lookup(struct aws_work *work, const struct aws_instances *observed)
+{
+    struct machine *machine = machine_of(work);
+    if (machine->lookup == LOOKUP_ID) {
+        struct tt_str uid = observed->kept.uid;
+        /* A deletion skips an instance that another Server has adopted. */
+        bool is_transferred =
+            uid.len > 0 && !tt_str_eq(uid, tt_json_get_str(aws_input(work), "uid"));
+        if (machine->is_deleting ? observed->count + observed->terminating > 0 && !is_transferred
+                                 : observed->count > 0) {
+            return true;
+        }
+        machine->lookup = LOOKUP_SUCCESSOR;
+    } else if (machine->lookup == LOOKUP_TAG && machine->recorded[0] != '\0' &&
+               !observed->has_recorded) {
+        machine->lookup = LOOKUP_ID;
+    } else {
+        machine->lookup = LOOKUP_TAG;
+        /* aws_group_remove verifies the account of a deletion that finds no instance. */
+        return (machine->is_deleting && observed->count == 0) ||
+               aws_require_account(work, describe);
+    }
+    describe(work);
+    return false;
+}
+
 static void on_described(struct aws_work *work, const struct aws_response *response)
 {
     struct machine *machine = machine_of(work);
     struct aws_instances observed;
-    aws_instances_read(response->root, &observed);
-    /* The predecessor is still visible, and the new instance is not yet. */
-    bool is_late = machine->is_new && tt_str_eq_c(observed.dead.id, machine->dead);
+    aws_instances_read(response->root, tt_json_get_str(aws_input(work), "uid"),
+                       tt_str_c(machine->recorded), &observed);
+    aws_observe_owner(work, xml_first(response->root, "reservationSet"));
+    if (!finish_lookup(work, &observed)) {
+        return;
+    }
+    /* The new instance is not visible yet. */
+    bool is_late = machine->is_new && !observed.has_recorded;
     /* A terminated predecessor reveals nothing about its successor, which may not be visible. */
     bool is_older = machine->is_refresh && machine->dead[0] != '\0' &&
                     !tt_str_eq_c(observed.dead.id, machine->dead);
@@ -457,7 +592,7 @@ static void on_described(struct aws_work *work, const struct aws_response *respo
     if (observed.surplus.len > 0 && !machine->is_refresh) {
         act_on(work, "TerminateInstances", observed.surplus);
     } else if (observed.count > 0) {
-        handle_live(work, &observed.kept);
+        handle_live(work, &observed);
     } else if (observed.dead.id.len > 0 && !is_late && !is_older) {
         /* The instance is known to be terminated. */
         bool was_launched = machine->is_new;
@@ -476,8 +611,13 @@ static void on_described(struct aws_work *work, const struct aws_response *respo
 static void describe(struct aws_work *work)
 {
     aws_query(work, "ec2", "DescribeInstances");
-    aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
-    aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
+    if (machine_of(work)->lookup == LOOKUP_ID) {
+        aws_put(work, TT_STR("instance-id"), "Filter.1.Name");
+        aws_put(work, tt_str_c(machine_of(work)->recorded), "Filter.1.Value.1");
+    } else {
+        aws_put(work, TT_STR("tag:" AWS_TAG), "Filter.1.Name");
+        aws_put(work, tt_json_get_str(aws_input(work), "uid"), "Filter.1.Value.1");
+    }
     aws_send(work, "", on_described);
 }
 

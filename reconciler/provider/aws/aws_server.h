@@ -22,20 +22,29 @@ struct aws_instance {
     struct tt_str private_address; /* may be empty */
     struct tt_str public_address;  /* may be empty */
     struct tt_str type;            /* such as "t3.small" */
-    struct tt_str launch_time;     /* sorts chronologically as text */
+    struct tt_str launch_time;     /* of the last start; sorts chronologically as text */
+    struct tt_str token;           /* client token of its launch; may be empty */
+    struct tt_str account;         /* ID of the account that owns it; may be empty */
+    struct tt_str uid;             /* value of its AWS_TAG; may be empty */
     const struct xml_node *tags;   /* first item of its tagSet; may be NULL */
 };
+enum { AWS_DUPLICATES_MAX = 8 };
+/* The instances of one Server. Only `duplicates` includes instances that it does not own. */
 struct aws_instances {
-    struct aws_instance kept; /* the oldest live instance */
+    struct aws_instance kept; /* the recorded instance if it is live, or else the oldest live one */
     struct aws_instance dead; /* the newest terminated or terminating instance */
-    struct tt_str surplus;    /* ID of another live instance, or empty */
+    struct tt_str surplus;    /* ID of another live instance with the token of `kept`, or empty */
     size_t count;             /* live instances */
     size_t terminating;       /* terminating instances */
+    bool has_recorded;        /* the response lists the recorded instance */
+    struct tt_str duplicates[AWS_DUPLICATES_MAX]; /* IDs of live instances other than `kept` */
+    size_t duplicate_count;
 };
-/* Summarizes an EC2 DescribeInstances response in *ret: the oldest live instance, the newest
- * terminated or terminating one, the ID of one surplus live instance, and the numbers of live and
- * terminating instances. */
-void aws_instances_read(const struct xml_node *root, struct aws_instances *ret);
+/* Summarizes an EC2 DescribeInstances response in *ret. The Server owns the instance with the ID
+ * `recorded` and those whose client token starts with `uid`. If `recorded` is empty and no token
+ * matches, the Server adopts the oldest live instance. */
+void aws_instances_read(const struct xml_node *root, struct tt_str uid, struct tt_str recorded,
+                        struct aws_instances *ret);
 
 /* One ingress permission of a security group: a port range and one source. */
 struct aws_rule {

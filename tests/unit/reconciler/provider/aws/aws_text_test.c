@@ -66,17 +66,49 @@ static void malformed_or_expanding_xml_is_rejected(void **state)
     assert_int_equal(xml_read(full, TT_STR("<a/>"), &root, NULL), TT_ETOOLARGE);
 }
 
-#define INSTANCE(id, is, begun)                                                                    \
+#define INSTANCE(id, is, begun) LAUNCH(id, is, begun, "uid")
+#define LAUNCH(id, is, begun, token)                                                               \
     "<item><instancesSet><item><instanceId>" id "</instanceId><instanceState><name>" is            \
     "</name></instanceState><launchTime>2026-01-" begun "T00:00:00Z</launchTime>"                  \
+    "<clientToken>" token "</clientToken>"                                                         \
     "<privateIpAddress>10.0.0.1</privateIpAddress></item></instancesSet></item>"
 
-static struct aws_instances instances(void **state, const char *items)
+static struct aws_instances instances_of(void **state, const char *recorded, const char *items)
 {
     struct aws_instances found;
     const char *text = tt_arena_printf(*state, "<r><reservationSet>%s</reservationSet></r>", items);
-    aws_instances_read(tree_of(state, text), &found);
+    aws_instances_read(tree_of(state, text), TT_STR("uid"), tt_str_c(recorded), &found);
     return found;
+}
+
+static struct aws_instances instances(void **state, const char *items)
+{
+    return instances_of(state, "", items);
+}
+
+static void ownership_follows_the_id_and_the_client_token(void **state)
+{
+    static const char copy[] = LAUNCH("i-1", "running", "01", "");
+    static const char all[] = LAUNCH("i-1", "running", "01", "")
+        LAUNCH("i-3", "running", "03", "uid.i-2") LAUNCH("i-2", "running", "02", "uid");
+    static const struct {
+        const char *recorded, *items, *kept;
+        size_t owned, duplicates;
+    } cases[] = {
+        {"i-3", all, "i-3", 2, 2}, /* restarted after it was copied */
+        {"", all, "i-2", 2, 2},    /* lost response */
+        {"i-0", all, "i-2", 2, 2}, /* status from an older backup */
+        {"i-1", all, "i-1", 3, 2}, /* adopted by ID */
+        {"", copy, "i-1", 1, 0},   /* adopted by tag */
+        {"i-2", copy, "", 0, 1},   /* a copy does not replace a lost instance */
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct aws_instances found = instances_of(state, cases[i].recorded, cases[i].items);
+        assert_true(tt_str_eq_c(found.kept.id, cases[i].kept));
+        assert_int_equal(found.count, cases[i].owned);
+        assert_int_equal(found.duplicate_count, cases[i].duplicates);
+        assert_int_equal(found.surplus.len, 0);
+    }
 }
 
 static void the_oldest_instance_alive_is_kept(void **state)
@@ -148,10 +180,12 @@ static void only_allowlisted_hosts_are_called(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_tree_has_elements_and_their_text),
-                                       cmocka_unit_test(malformed_or_expanding_xml_is_rejected),
-                                       cmocka_unit_test(the_oldest_instance_alive_is_kept),
-                                       cmocka_unit_test(security_group_matches_the_firewall_rules),
-                                       cmocka_unit_test(only_allowlisted_hosts_are_called)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_tree_has_elements_and_their_text),
+        cmocka_unit_test(malformed_or_expanding_xml_is_rejected),
+        cmocka_unit_test(the_oldest_instance_alive_is_kept),
+        cmocka_unit_test(ownership_follows_the_id_and_the_client_token),
+        cmocka_unit_test(security_group_matches_the_firewall_rules),
+        cmocka_unit_test(only_allowlisted_hosts_are_called)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
