@@ -6,6 +6,11 @@
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws_server.h"
 
+#include <arpa/inet.h>
+
+#define STALE_ERRORS "InvalidPermission.Duplicate InvalidPermission.NotFound"
+#define QUOTA_ERROR  "RulesPerSecurityGroupLimitExceeded"
+
 enum {
     FOUND_SIZE_MAX = 8 << 10,      /* for one permission as text */
     PAIRS_MAX = 8 * AWS_RULES_MAX, /* of port and source, counting duplicates */
@@ -16,6 +21,10 @@ struct sync_state {
     void (*then)(struct aws_work *work, struct tt_str id); /* the caller's continuation */
     bool is_refresh;                                       /* read-only */
     struct tt_str id;                                      /* the group's ID; empty until found */
+    size_t batch_max;   /* permissions per request after a quota error; 0: no limit */
+    size_t batch_count; /* permissions in the last request to authorize */
+    bool is_at_quota;   /* EC2 has just rejected a single permission */
+    struct aws_rules missing, surplus, obsolete; /* valid during `compare` */
 };
 
 /* Compares one applied rule with the group. */
@@ -144,6 +153,78 @@ void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed
     rules->count = kept;
 }
 
+static bool is_ipv6(const struct aws_rule *rule)
+{
+    return tt_str_find(rule->source, ':') >= 0;
+}
+
+struct network {
+    uint8_t address[sizeof(struct in6_addr)];
+    uint64_t prefix; /* in bits */
+};
+
+/* Parses a permission's source. Returns false if it is not a CIDR range. */
+static bool parse_source(const struct aws_rule *rule, struct network *ret)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct tt_str prefix = rule->source, address;
+    return tt_str_cut(&prefix, '/', &address) && tt_str_to_u64(prefix, &ret->prefix) &&
+           ret->prefix <= 8 * sizeof ret->address &&
+           snprintf(text, sizeof text, "%.*s", TT_STR_ARG(address)) < (int)sizeof text &&
+           inet_pton(is_ipv6(rule) ? AF_INET6 : AF_INET, text, ret->address) == 1;
+}
+
+static bool networks_overlap(const struct network *a, const struct network *b)
+{
+    size_t bits = a->prefix < b->prefix ? a->prefix : b->prefix, size = bits / 8;
+    return memcmp(a->address, b->address, size) == 0 &&
+           (bits % 8 == 0 || (a->address[size] ^ b->address[size]) >> (8 - bits % 8) == 0);
+}
+
+static bool includes_port(const struct aws_rule *rule, const struct aws_rule *single)
+{
+    uint64_t from, to, port;
+    return tt_str_eq_c(rule->protocol, "-1") ||
+           (tt_str_eq(rule->protocol, single->protocol) && tt_str_to_u64(rule->from, &from) &&
+            tt_str_to_u64(rule->to, &to) && tt_str_to_u64(single->from, &port) && from <= port &&
+            port <= to);
+}
+
+void aws_rules_subtract_overlapping(struct aws_rules *rules, const struct aws_rules *others)
+{
+    struct network networks[AWS_RULES_MAX] = {0}, network = {0};
+    bool is_valid[AWS_RULES_MAX];
+    size_t kept = 0;
+    for (size_t j = 0; j < others->count; j++) {
+        is_valid[j] = parse_source(&others->list[j], &networks[j]);
+    }
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct aws_rule *rule = &rules->list[i];
+        bool is_network = parse_source(rule, &network), overlaps = false;
+        for (size_t j = 0; is_network && !overlaps && j < others->count; j++) {
+            overlaps = is_valid[j] && networks_overlap(&network, &networks[j]) &&
+                       is_ipv6(rule) == is_ipv6(&others->list[j]) &&
+                       includes_port(rule, &others->list[j]);
+        }
+        if (!overlaps) {
+            rules->list[kept++] = *rule;
+        }
+    }
+    rules->count = kept;
+}
+
+/* Keeps the permissions of one address family. EC2 applies its quota to each family separately. */
+static void keep_family(struct aws_rules *rules, bool is_v6)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < rules->count; i++) {
+        if (is_ipv6(&rules->list[i]) == is_v6) {
+            rules->list[kept++] = rules->list[i];
+        }
+    }
+    rules->count = kept;
+}
+
 /* ---- reconciling ---- */
 
 static struct sync_state *state_of(struct aws_work *work)
@@ -230,7 +311,7 @@ static void find_network(struct aws_work *work)
     aws_send(work, "", on_subnet);
 }
 
-static void change(struct aws_work *work, const char *action, const struct aws_rules *rules)
+static void begin_change(struct aws_work *work, const char *action, const struct aws_rules *rules)
 {
     aws_query(work, "ec2", action);
     aws_put(work, state_of(work)->id, "GroupId");
@@ -243,7 +324,59 @@ static void change(struct aws_work *work, const char *action, const struct aws_r
         }
         aws_put(work, rule->source, "IpPermissions.%zu.%s", i + 1, rule->kind);
     }
-    aws_send(work, "InvalidPermission.Duplicate InvalidPermission.NotFound", wait_and_reread);
+}
+
+static void revoke_rules(struct aws_work *work, const struct aws_rules *rules)
+{
+    state_of(work)->is_at_quota = false;
+    begin_change(work, "RevokeSecurityGroupIngress", rules);
+    aws_send(work, STALE_ERRORS, wait_and_reread);
+}
+
+static void on_authorized(struct aws_work *work, const struct aws_response *response)
+{
+    struct sync_state *sync_state = state_of(work);
+    if (!tt_str_eq_c(response->error, QUOTA_ERROR)) {
+        wait_and_reread(work, response);
+        return;
+    }
+    sync_state->is_at_quota = sync_state->batch_count == 1;
+    sync_state->batch_max = (sync_state->batch_count + 1) / 2;
+    read_rules(work);
+}
+
+/* Authorizes the `missing` permissions, which replace `surplus`. EC2 does not report its quota, so
+ * a quota error halves the request until the group is full. The replaced permissions are then
+ * revoked first, but only if that frees enough capacity for all the missing ones. */
+static void authorize_rules(struct aws_work *work, struct aws_rules *missing,
+                            struct aws_rules *surplus)
+{
+    struct sync_state *sync_state = state_of(work);
+    bool may_retry = true;
+    if (sync_state->batch_max > 0) {
+        bool is_v6 = true; /* completes IPv4 first */
+        for (size_t i = 0; i < missing->count; i++) {
+            is_v6 = is_v6 && is_ipv6(&missing->list[i]);
+        }
+        keep_family(missing, is_v6);
+        keep_family(surplus, is_v6);
+        bool fits = missing->count <= surplus->count;
+        if (sync_state->is_at_quota && fits) {
+            sync_state->batch_max = AWS_RULES_MAX;
+            revoke_rules(work, surplus);
+            return;
+        }
+        if (missing->count > sync_state->batch_max) {
+            missing->count = sync_state->batch_max;
+        } else {
+            sync_state->batch_max = AWS_RULES_MAX; /* for the other family */
+        }
+        may_retry = surplus->count > 0 && (fits || missing->count > 1);
+    }
+    sync_state->is_at_quota = false;
+    sync_state->batch_count = missing->count;
+    begin_change(work, "AuthorizeSecurityGroupIngress", missing);
+    aws_send(work, may_retry ? STALE_ERRORS " " QUOTA_ERROR : STALE_ERRORS, on_authorized);
 }
 
 static void resume_caller(struct aws_work *work, struct tt_str result)
@@ -261,33 +394,31 @@ static void fail_too_many(struct aws_work *work)
              AWS_RULES_MAX);
 }
 
-/* Reconciles the permissions, revoking before authorizing. */
+/* Reconciles the permissions. A surplus permission that overlaps a missing one is revoked after
+ * that one is authorized, so a rejected request interrupts no desired traffic. Any other is revoked
+ * first, so a rejected request does not delay the removal of access. */
 static void compare(struct aws_work *work, const struct xml_node *group)
 {
-    struct tt_arena *arena = aws_call(work)->arena;
-    yyjson_val *firewall = yyjson_obj_get(aws_input(work), "firewall");
-    struct aws_rules *actual = tt_arena_alloc(arena, sizeof *actual);
-    struct aws_rules *desired = tt_arena_alloc(arena, sizeof *desired);
-    struct aws_rules *surplus = tt_arena_alloc(arena, sizeof *surplus);
-    if (actual == NULL || desired == NULL || surplus == NULL) {
-        aws_fail(work, TT_ETOOLARGE, "the security group's rules exceed the size limit");
-        return;
-    }
-    aws_rules_read(group, actual);
-    aws_rules_desired(firewall, arena, desired);
-    *surplus = *actual;
-    aws_rules_subtract(surplus, desired);
-    if (desired->is_full) {
+    struct sync_state *sync_state = state_of(work);
+    struct aws_rules *missing = &sync_state->missing, *surplus = &sync_state->surplus;
+    struct aws_rules *obsolete = &sync_state->obsolete;
+    aws_rules_desired(yyjson_obj_get(aws_input(work), "firewall"), aws_call(work)->arena, missing);
+    if (missing->is_full) {
         fail_too_many(work);
         return;
     }
-    aws_rules_subtract(desired, actual);
-    if (surplus->count > 0) {
-        change(work, "RevokeSecurityGroupIngress", surplus);
-    } else if (desired->count > 0) {
-        change(work, "AuthorizeSecurityGroupIngress", desired);
+    aws_rules_read(group, surplus);
+    *obsolete = *surplus;
+    aws_rules_subtract(obsolete, missing);
+    aws_rules_subtract(missing, surplus);
+    *surplus = *obsolete;
+    aws_rules_subtract_overlapping(obsolete, missing);
+    if (obsolete->count > 0) {
+        revoke_rules(work, obsolete);
+    } else if (missing->count > 0) {
+        authorize_rules(work, missing, surplus);
     } else {
-        resume_caller(work, state_of(work)->id);
+        resume_caller(work, sync_state->id);
     }
 }
 
@@ -454,8 +585,10 @@ static void begin(struct aws_work *work, bool is_refresh,
         aws_fail(work, TT_ETOOLARGE, "the security group's state exceeds the size limit");
         return;
     }
-    *sync_state =
-        (struct sync_state){.outer = *aws_state(work), .then = then, .is_refresh = is_refresh};
+    memset(sync_state, 0, sizeof *sync_state);
+    sync_state->outer = *aws_state(work);
+    sync_state->then = then;
+    sync_state->is_refresh = is_refresh;
     *aws_state(work) = sync_state;
     describe_group(work, on_group);
 }

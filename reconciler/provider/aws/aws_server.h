@@ -68,6 +68,9 @@ void aws_rules_read(const struct xml_node *group, struct aws_rules *ret);
 void aws_rules_desired(yyjson_val *firewall, struct tt_arena *arena, struct aws_rules *ret);
 /* Removes the permissions in `removed` from `rules`. */
 void aws_rules_subtract(struct aws_rules *rules, const struct aws_rules *removed);
+/* Removes from `rules` the permissions that allow some traffic that one of `others` also allows.
+ * Each of `others` must have a single port, as those of aws_rules_desired do. */
+void aws_rules_subtract_overlapping(struct aws_rules *rules, const struct aws_rules *others);
 
 /* Starts the AWS requests that create the Server's EC2 security group if it is missing and
  * reconcile its ingress permissions with the input's `firewall` rules. `then` gets the group's ID

@@ -163,6 +163,32 @@ static void security_group_matches_the_firewall_rules(void **state)
     assert_string_equal(actual.list[0].kind, "Groups.1.GroupId");
 }
 
+static struct aws_rule tcp_rule(const char *port, const char *source)
+{
+    return (struct aws_rule){TT_STR("tcp"), tt_str_c(port), tt_str_c(port), "", tt_str_c(source)};
+}
+
+static void only_overlapping_permissions_wait_for_their_replacement(void **state)
+{
+    static const struct {
+        const char *port, *source;
+        size_t revoked;
+    } cases[] = {{"80", "0.0.0.0/0", 0},      {"80", "10.3.0.7/32", 0},
+                 {"80", "10.4.0.0/16", 1},    {"22", "10.2.0.0/15", 1},
+                 {"80", "::/0", 1},           {"80", "sg-1", 1},
+                 {"443", "2001:db8::/32", 0}, {"443", "2001:db8::2/128", 1}};
+    static struct aws_rules surplus, missing = {.count = 2};
+    (void)state;
+    missing.list[0] = tcp_rule("80", "10.2.0.0/15");
+    missing.list[1] = tcp_rule("443", "2001:db8::1/128");
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        surplus.list[0] = tcp_rule(cases[i].port, cases[i].source);
+        surplus.count = 1;
+        aws_rules_subtract_overlapping(&surplus, &missing);
+        assert_int_equal(surplus.count, cases[i].revoked);
+    }
+}
+
 static void only_allowlisted_hosts_are_called(void **state)
 {
     const char *hosts = "api.example.com, *.shop.example:8443";
@@ -186,6 +212,7 @@ int main(void)
         cmocka_unit_test(the_oldest_instance_alive_is_kept),
         cmocka_unit_test(ownership_follows_the_id_and_the_client_token),
         cmocka_unit_test(security_group_matches_the_firewall_rules),
+        cmocka_unit_test(only_overlapping_permissions_wait_for_their_replacement),
         cmocka_unit_test(only_allowlisted_hosts_are_called)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
