@@ -39,7 +39,8 @@ class Ownership(AwsTest):
     def forward(cls, method, path, body, headers):
         """Adds a second account, a key without STS and the rule quota to moto."""
         query = dict(urllib.parse.parse_qsl(body.decode()))
-        if "AKIAOTHER" in headers["Authorization"]:
+        is_shared = "VPCOWNER" in headers["Authorization"] and "Groups" in query["Action"]
+        if "AKIAOTHER" in headers["Authorization"] and not is_shared:
             headers = {**headers, "x-moto-account-id": OTHER_ACCOUNT}
         if "NOSTS" in headers["Authorization"] and query["Action"] == "GetCallerIdentity":
             return rejection("InvalidAction")
@@ -129,7 +130,9 @@ class Ownership(AwsTest):
 
     def test_other_account_blocks_replacement_until_the_account_is_abandoned(self):
         _, machine = self.launch("moved")
-        for key, message in (("AKIAOTHERNOSTS", "cannot verify"), ("AKIAOTHER", OTHER_ACCOUNT)):
+        for key, message in (("AKIAOTHERNOSTS", "cannot verify"),
+                             ("AKIAOTHERVPCOWNER", OTHER_ACCOUNT),
+                             ("AKIAOTHER", OTHER_ACCOUNT)):  # fmt: skip
             self.set_key("moved", key)
             self.assertEqual(self.apply("moved")["machine"], machine)
             self.assertEqual(self.ready(SERVERS, "moved")[0], "Unknown")

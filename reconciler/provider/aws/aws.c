@@ -56,6 +56,7 @@ struct aws_work {
     bool is_changed;                            /* a mutation may have been executed */
     bool is_account_verified;                   /* the credentials belong to input.accountId */
     void (*retry)(struct aws_work *work);       /* continuation after the account is verified */
+    bool has_account_group;                     /* the credentials list a group of that account */
     bool is_cancelled;                          /* timed out */
     const char *awaited;                        /* reason for the wait; in the call's arena */
     int code;                                   /* outcome of the call */
@@ -466,11 +467,17 @@ static struct tt_str expected_account(const struct aws_work *work)
     return tt_json_get_str(aws_input(work), "accountId");
 }
 
-void aws_observe_owner(struct aws_work *work, const struct xml_node *resource)
+void aws_observe_reservation(struct aws_work *work, const struct xml_node *reservation)
 {
-    if (tt_str_eq(xml_text(resource, "ownerId"), expected_account(work))) {
+    if (tt_str_eq(xml_text(reservation, "ownerId"), expected_account(work))) {
         work->is_account_verified = true;
     }
+}
+
+bool aws_observe_group(struct aws_work *work, const struct xml_node *group)
+{
+    work->has_account_group = tt_str_eq(xml_text(group, "ownerId"), expected_account(work));
+    return work->has_account_group;
 }
 
 static void on_caller_identity(struct aws_work *work, const struct aws_response *response)
@@ -478,6 +485,9 @@ static void on_caller_identity(struct aws_work *work, const struct aws_response 
     struct tt_str actual = xml_text(response->root, "GetCallerIdentityResult.Account");
     struct tt_str secret = tt_json_get_str(work->call->request, "secret.name");
     struct tt_str expected = expected_account(work);
+    if (actual.len == 0 && work->has_account_group && work->account.endpoint.len > 0) {
+        actual = expected;
+    }
     if (actual.len == 0) {
         aws_fail(work, TT_EUNAVAILABLE,
                  "cannot verify that the Secret %.*s belongs to the AWS account %.*s "

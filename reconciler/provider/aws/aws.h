@@ -39,9 +39,13 @@ void **aws_state(struct aws_work *work);
  * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
-/* Records the `ownerId` of an EC2 resource in a response, which identifies the account of the
+/* Records the `ownerId` of an EC2 reservation (may be NULL), which identifies the account of the
  * credentials without a request to STS. */
-void aws_observe_owner(struct aws_work *work, const struct xml_node *resource);
+void aws_observe_reservation(struct aws_work *work, const struct xml_node *reservation);
+/* Records and reports whether a security group (may be NULL) belongs to the input's `accountId`.
+ * The owner of a shared VPC can also list that group, so it verifies the credentials only if the
+ * endpoint does not implement STS. */
+bool aws_observe_group(struct aws_work *work, const struct xml_node *group);
 /* Returns true if the input has no `accountId` or the credentials are known to belong to it.
  * Otherwise returns false and queries STS, then calls `retry` or fails the effect. Call it before
  * concluding that a resource does not exist. */

@@ -537,8 +537,7 @@ static void on_group(struct aws_work *work, const struct aws_response *response)
     const struct xml_node *group = find_group(response);
     struct tt_str id = xml_text(group, "groupId");
     struct sync_state *sync_state = state_of(work);
-    aws_observe_owner(work, group);
-    if (!aws_require_account(work, read_rules)) {
+    if (!aws_observe_group(work, group) && !aws_require_account(work, read_rules)) {
         return;
     }
     if (sync_state->is_refresh) {
@@ -619,7 +618,7 @@ static void on_group_for_delete(struct aws_work *work, const struct aws_response
 {
     const struct xml_node *group = find_group(response);
     struct tt_str id = xml_text(group, "groupId");
-    aws_observe_owner(work, group);
+    (void)aws_observe_group(work, group); /* alone, it does not prove that the instance is gone */
     if (!aws_require_account(work, aws_group_remove)) {
         return;
     }

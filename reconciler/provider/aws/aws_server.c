@@ -576,7 +576,7 @@ static void on_described(struct aws_work *work, const struct aws_response *respo
     struct aws_instances observed;
     aws_instances_read(response->root, tt_json_get_str(aws_input(work), "uid"),
                        tt_str_c(machine->recorded), &observed);
-    aws_observe_owner(work, xml_first(response->root, "reservationSet"));
+    aws_observe_reservation(work, xml_first(response->root, "reservationSet"));
     if (!finish_lookup(work, &observed)) {
         return;
     }
