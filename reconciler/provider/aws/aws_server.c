@@ -160,7 +160,7 @@ static void add_duplicate(struct summary *summary, const struct aws_instance *on
     if (!is_alive(one) || tt_str_eq(one->id, found->kept.id)) {
         return;
     }
-    /* An instance of an earlier or later launch may hold data, unlike that of a repeated request. */
+    /* An instance of another launch may hold data, unlike that of a repeated request. */
     if (tt_str_starts(one->token, summary->uid) && tt_str_eq(one->token, found->kept.token)) {
         found->surplus = one->id;
     }
