@@ -16,6 +16,7 @@
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/kinds/site/placed.h"
+#include "model/kinds/site/tenants.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
 #include "model/object/decode.h"
@@ -155,6 +156,21 @@ static void remove_managed_keys(yyjson_mut_val *live, yyjson_mut_val *merged)
     }
 }
 
+/* Sets or removes TT_HUB_TENANTS_ANNOTATION in the object to write, regardless of the manifest. The
+ * last-applied state omits it, because a change of a hashed manifest resets the site's fields. */
+static int mark_tenants(const struct deliver_input *input, yyjson_mut_doc *doc,
+                        yyjson_mut_val *object, struct tt_err *err)
+{
+    if (!input->has_tenants) {
+        (void)tt_json_remove(tt_json_mut_get(object, "metadata.annotations"),
+                             TT_STR(TT_HUB_TENANTS_ANNOTATION)); /* may be absent */
+        return TT_OK;
+    }
+    return mark(doc, object, "metadata.annotations", TT_HUB_TENANTS_ANNOTATION, TT_STR("true"))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the object");
+}
+
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     if (yyjson_arr_size(input->local_fields) > LOCAL_FIELDS_MAX) {
@@ -184,6 +200,9 @@ static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc
                      struct tt_err *err)
 {
     int r = prepare(input, ret_doc, err);
+    if (r == TT_OK) {
+        r = mark_tenants(input, *ret_doc, yyjson_mut_doc_get_root(*ret_doc), err);
+    }
     return r == TT_OK && !set_local_fields(input, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
 }
 
@@ -318,6 +337,9 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     *ret_merged = merged;
     int r = tt_applied_merge(input->kind != NULL ? input->kind->type : NULL, doc, merged, last,
                              desired, err);
+    if (r == TT_OK) {
+        r = mark_tenants(input, doc, merged, err);
+    }
     return r == TT_OK ? keep_autoscaled(input, doc, merged, err) : r;
 }
 

@@ -30,6 +30,7 @@ struct deliver_input {
     yyjson_val *desired;        /* the manifest */
     yyjson_val *local_fields;   /* paths of site-owned fields; NULL = none */
     struct tt_str live;         /* the local object; empty if absent */
+    bool has_tenants;           /* of the namespace on the hub */
     bool is_removal;            /* the object is to be deleted */
 };
 /* Decides whether an object that the hub delivers must be created, replaced, deleted or left

@@ -16,7 +16,9 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/site/placed.h"
+#include "model/kinds/site/tenants.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
 #include "model/object/placeholder.h"
@@ -296,11 +298,13 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
     }
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
+    bool has_tenants = err == NULL && tt_delivery_has_tenants(run->delivery);
     tt_buf_printf(&body, /* `check` has validated the name */
                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
-                  "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s}}}",
+                  "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s},\"annotations\":{%s}}}",
                   TT_STR_ARG(run->ns),
-                  err != NULL ? "\"pod-security.kubernetes.io/enforce\":\"baseline\"" : "");
+                  err != NULL ? "\"pod-security.kubernetes.io/enforce\":\"baseline\"" : "",
+                  has_tenants ? "\"" TT_TENANTS_ANNOTATION "\":\"true\"" : "");
     const struct request request = {.method = "POST",
                                     .resource = &namespaces,
                                     .body = tt_buf_view(&body),
@@ -566,6 +570,7 @@ static void decide(struct run *run, struct tt_str live)
         .desired = tt_json_get(run->delivery, "spec.object"),
         .local_fields = tt_json_get(run->delivery, "spec.local"),
         .live = live,
+        .has_tenants = tt_delivery_has_tenants(run->delivery),
         .is_removal = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))};
     enum deliver_action action = DELIVER_NOTHING;
     yyjson_mut_val *body = NULL;

@@ -167,6 +167,17 @@ static void observe_revocation(const struct placement_controller *self, struct t
     }
 }
 
+/* Handles a site's Namespace, or one with Placements, whose tenants may have changed. */
+static void observe_namespace(const struct placement_controller *self, struct tt_str name,
+                              struct tt_observer *observer)
+{
+    if (tt_str_starts(name, TT_STR(TT_SITE_NAMESPACE))) {
+        tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
+    } else if (tt_index_count(self->placements, name) > 0) {
+        tt_observe_namespace(observer, name, BATCH_MS);
+    }
+}
+
 static void placement_observe(struct tt_controller *base, const struct tt_change *change,
                               const struct tt_object_ref *ref, struct tt_observer *observer)
 {
@@ -180,9 +191,8 @@ static void placement_observe(struct tt_controller *base, const struct tt_change
                has_site_changed(change, observer)) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
         observe_confirmations(change->item, observer);
-    } else if (tt_str_eq_c(ref->resource, "namespaces") &&
-               tt_str_starts(ref->name, TT_STR(TT_SITE_NAMESPACE))) {
-        tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
+    } else if (tt_str_eq_c(ref->resource, "namespaces") && ref->group.len == 0) {
+        observe_namespace(self, ref->name, observer);
     } else if (tt_predicate_revokes(change, ref, observer) ||
                tt_str_eq_c(ref->resource, "customresourcedefinitions")) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, BATCH_MS);

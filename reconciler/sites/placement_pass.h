@@ -56,6 +56,7 @@ struct placement_pass {
     size_t pause_steps;                 /* the work of pause_keeps so far */
     struct orphan *orphans;             /* in the arena */
     const char *held;                   /* message of a held change, or NULL; in the arena */
+    bool has_tenants;                   /* of the namespace */
     bool selects_by_label;              /* some Placement has terms in spec.sites */
     bool holds_mass_change;             /* at any site */
     bool is_over_share;                 /* an Event reports an omitted Delivery */

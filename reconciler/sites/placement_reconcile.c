@@ -12,6 +12,7 @@
  * Delivery is rejected. Unreachable sites are still reported. */
 #include "reconciler/sites/placement_reconcile.h"
 #include "lib/json/build.h"
+#include "model/kinds/site/tenants.h"
 #include "model/object/selector.h"
 #include "model/object/strategy.h"
 #include "model/stack/inventory.h"
@@ -221,6 +222,30 @@ static int find_object(struct placement_pass *run, const struct placement_bindin
     return delivery->object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
+/* Sets the Delivery's annotations. Returns false if the arena is full. */
+static bool annotate(const struct placement_pass *run, const struct placement_binding *binding,
+                     yyjson_mut_doc *doc, yyjson_mut_val *delivery)
+{
+    static const char path[] = "metadata.annotations";
+    const struct tt_str name = TT_STR(TT_HUB_TENANTS_ANNOTATION);
+    yyjson_mut_val *annotations = tt_json_mut_get(delivery, path);
+    bool ok = true;
+    if (run->has_tenants) {
+        ok = (annotations != NULL || tt_json_set(doc, delivery, path, yyjson_mut_obj(doc))) &&
+             tt_json_put_str(doc, tt_json_mut_get(delivery, path), name, TT_STR("true"));
+    } else {
+        (void)tt_json_remove(annotations, name); /* may be absent */
+    }
+    return ok && indirect_set_origin(binding, doc, delivery);
+}
+
+static bool is_annotated(const struct placement_pass *run, const struct placement_binding *binding,
+                         yyjson_val *delivery)
+{
+    return indirect_has_origin(binding, delivery) &&
+           tt_delivery_has_tenants(delivery) == run->has_tenants;
+}
+
 static int create(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
@@ -232,7 +257,7 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, resource: %, local: %?}}",
                       TT_IN(ref->name), TT_IN(copy), TT_IN(binding->plural), TT_IN(binding->local));
-    if (root == NULL || !indirect_set_origin(binding, doc, root)) {
+    if (root == NULL || !annotate(run, binding, doc, root)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     yyjson_mut_doc_set_root(doc, root);
@@ -290,7 +315,7 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
     bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy) &&
-              indirect_set_origin(binding, doc, object.root);
+              annotate(run, binding, doc, object.root);
     yyjson_val *local = binding->local;
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
@@ -371,7 +396,8 @@ static enum settled_state cached_state(const struct placement_pass *run, size_t 
     const struct placement_binding *binding = &run->bindings.items[at];
     const struct tt_object_ref source = source_ref(run, binding);
     return binding->object == NULL && !binding->is_lost
-               ? settled_state(run->settled, run->locations[at].key, &source, run->pass->version)
+               ? settled_state(run->settled, run->locations[at].key, &source, run->has_tenants,
+                               run->pass->version)
                : SETTLED_NOT;
 }
 
@@ -441,10 +467,11 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
     if (binding->primary != NULL) {
         return TT_OK;
     }
-    if (is_same && !indirect_has_origin(binding, view->root)) {
-        run->results[at] = OUT_OF_DATE; /* only an annotation, which the site ignores */
+    if (is_same && !is_annotated(run, binding, view->root)) {
+        run->results[at] = OUT_OF_DATE; /* only annotations, which start no rollout */
     } else if (state != SETTLED_NOT && binding->object == NULL) {
-        settled_record(run->settled, run->locations[at].key, state, run->pass->version);
+        settled_record(run->settled, run->locations[at].key, state, run->has_tenants,
+                       run->pass->version);
     }
     if (has_returned(binding, view)) {
         r = tt_map_set(run->returned, delivery->ref.name, run, err);
@@ -754,6 +781,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
 {
     struct placement_pass run = {.pass = pass,
                                  .ns = key,
+                                 .has_tenants = tt_pass_has_tenants(pass, key),
                                  .clock = {pass->now_ms, cache->since_ms},
                                  .settled = cache->settled,
                                  .rbac = &cache->rbac,

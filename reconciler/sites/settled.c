@@ -8,6 +8,7 @@ enum { SETTLED_MAX = 1 << 18, CURSORS_MAX = 1 << 16 };
 struct found {
     uint64_t revision; /* when the state was observed */
     enum settled_state state;
+    bool has_tenants;
 };
 struct settled {
     struct tt_map *entries; /* owned; struct entry by Delivery key */
@@ -30,7 +31,7 @@ void settled_free(struct settled *settled)
 }
 
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
-                    const struct tt_version *version)
+                    bool has_tenants, const struct tt_version *version)
 {
     struct found *entry = tt_map_get(settled->entries, delivery);
     if (entry == NULL) {
@@ -40,7 +41,7 @@ void settled_record(struct settled *settled, struct tt_str delivery, enum settle
             return;
         }
     }
-    *entry = (struct found){tt_version_revision(version), state};
+    *entry = (struct found){tt_version_revision(version), state, has_tenants};
 }
 
 void settled_remove(struct settled *settled, struct tt_str delivery)
@@ -55,13 +56,14 @@ static bool is_unchanged(const struct tt_version *version, struct tt_str key, ui
 }
 
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
-                                 const struct tt_object_ref *source,
+                                 const struct tt_object_ref *source, bool has_tenants,
                                  const struct tt_version *version)
 {
     const struct found *entry = tt_map_get(settled->entries, delivery);
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return entry != NULL && is_unchanged(version, delivery, entry->revision) &&
+    return entry != NULL && entry->has_tenants == has_tenants &&
+                   is_unchanged(version, delivery, entry->revision) &&
                    tt_key_object(&key, source, NULL) == TT_OK &&
                    is_unchanged(version, tt_buf_view(&key), entry->revision)
                ? entry->state

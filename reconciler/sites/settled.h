@@ -20,16 +20,16 @@ struct settled;
 struct settled *settled_new(void);
 void settled_free(struct settled *settled);
 /* Caches `state`, the progress of delivering an object to a site, as observed in the store snapshot
- * `version`. `delivery` is the Delivery's store key. */
+ * `version`. `delivery` is the Delivery's store key, and `has_tenants` describes the source namespace. */
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
-                    const struct tt_version *version);
+                    bool has_tenants, const struct tt_version *version);
 /* Removes the cached state of a deleted Delivery, given its store key. */
 void settled_remove(struct settled *settled, struct tt_str delivery);
 /* Returns the cached state of the Delivery with this store key, or SETTLED_NOT if there is none or
- * the Delivery or its source object has changed since it was cached. `source` is the hub object
+ * the Delivery, its source object or `has_tenants` has changed since it was cached. `source` is the hub object
  * that the Delivery copies, and `version` the current store snapshot. */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
-                                 const struct tt_object_ref *source,
+                                 const struct tt_object_ref *source, bool has_tenants,
                                  const struct tt_version *version);
 /* Returns the position at which the namespace's last reconciliation stopped because its transaction
  * was full, or 0. */

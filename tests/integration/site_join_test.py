@@ -24,6 +24,8 @@ AGENT = "/namespaces/tutti-site"
 ACCOUNT = "system:serviceaccount:tutti-site:tutti-site"
 ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount"
 MERGE = {"Content-Type": "application/merge-patch+json"}
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+TENANTS = "tutti.dev/tenants"
 DAY_S = 86400
 NUMBERS = itertools.count()
 PLUGIN = ('printf \'{"apiVersion": "client.authentication.k8s.io/v1beta1", '
@@ -225,6 +227,72 @@ class TuttiSite(SiteCase):
         self.assert_delivers("web")
         self.assert_least_privilege("site")
         wait_for("a report without errors", lambda: "message" not in self.status())
+
+    def create_namespace(self, cluster, name, tenants=None):
+        annotations = {TENANTS: tenants} if tenants else {}
+        cluster.call("POST", "/api/v1/namespaces",
+                     {"metadata": {"name": name, "annotations": annotations}}, codes=(201,))
+
+    def tenants_at_site(self, namespace):
+        found = self.site.call("GET", f"/api/v1/namespaces/{namespace}")
+        return found["metadata"].get("annotations", {}).get(TENANTS)
+
+    def grant(self, namespace, role, /, **subject):
+        self.site.call("POST", f"{RBAC}/namespaces/{namespace}/rolebindings", {
+            "metadata": {"name": subject["name"]}, "subjects": [subject],
+            "roleRef": {"kind": "ClusterRole", "name": role}}, codes=(201,))  # fmt: skip
+
+    def test_tenants_of_the_hub_are_tenants_at_the_site(self):
+        cases = (("team", "true", None, "true"), ("own", None, None, None),
+                 ("exempt", "true", "false", "false"))  # fmt: skip
+        for name, on_hub, at_site, _ in cases:
+            self.create_namespace(self.hub, name, on_hub)
+            self.create_namespace(self.site, name, at_site)
+            self.grant(name, "edit", kind="ServiceAccount", name="tutti-site",
+                       namespace="tutti-site")  # fmt: skip
+            wait_for(name, lambda: self.is_allowed(ACCOUNT, "create", "pods", name))
+            self.place("web", name)
+        user = {"token": self.new_token("tenants")}
+        self.start_with(user)
+        for name, _, _, expected in cases:
+            wait_for(name, lambda: self.at_site("web", name))
+            self.assertEqual(self.tenants_at_site(name), expected, name)
+
+        self.stop_agent(self.agent, self.log_path)
+        before = self.at_site("web", "own")["spec"]
+        self.hub.call("PATCH", "/api/v1/namespaces/own",
+                      {"metadata": {"annotations": {TENANTS: "true"}}}, MERGE)  # fmt: skip
+        path = f"/apis/site.tutti.dev/v1/namespaces/site-{self.name}/deliveries/own.deployments.web"
+        wait_for("the Delivery is annotated",
+                 lambda: f"site.{TENANTS}" in json.dumps(self.hub.call("GET", path)))  # fmt: skip
+        self.assertEqual(self.hub.call("GET", path)["metadata"]["generation"], 1)
+        self.start_with(user)
+        wait_for("an existing object marks its namespace", lambda: self.tenants_at_site("own"))
+        self.assertEqual(self.at_site("web", "own")["spec"], before)
+        for name, *_ in cases:  # the other tests use another identity
+            self.hub.call("DELETE", f"/apis/site.tutti.dev/v1/namespaces/{name}/placements/web")
+
+    def test_admission_of_the_first_object_of_a_hub_tenant(self):
+        self.create_namespace(self.site, "first")
+        self.site.call("POST", "/api/v1/nodes", {"metadata": {
+            "name": "vault", "labels": {"tutti.dev/dedicated-namespace": "shop"}}}, codes=(201,))
+        body = {"metadata": {"generateName": "a-", "annotations": {f"site.{TENANTS}": "true"}}}
+        spec = {"nodeName": "vault", "containers": [{"name": "a", "image": "a"}]}
+        denial = self.site.call("POST", "/api/v1/namespaces/first/pods", {**body, "spec": spec},
+                                codes=(403,))  # fmt: skip
+        self.assertIn("dedicated to another namespace", denial["message"])
+
+        self.site.call("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "config"}, "rules": [
+            {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create"]}]}, codes=(201,))
+        self.grant("first", "config", kind="User", name="app")
+        wait_for("the permission", lambda: self.is_allowed("app", "create", "configmaps", "first"))
+        for namespace, query, headers, expected in (
+            ("kube-system", "", None, None), ("first", "?dryRun=All", None, None),
+            ("first", "", {"Impersonate-User": "app"}, None), ("first", "", None, "true"),
+        ):  # fmt: skip
+            self.site.call("POST", f"/api/v1/namespaces/{namespace}/configmaps{query}", body,
+                           headers, codes=(201,))  # fmt: skip
+            self.assertEqual(self.tenants_at_site(namespace), expected)
 
     def test_failed_checks_leave_the_token_valid(self):
         token = self.hub.ctl("site", "invite", self.name)

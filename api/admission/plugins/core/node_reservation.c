@@ -7,6 +7,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/site/hub_tenants.h"
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/kinds/core/quota_usage.h"
 
@@ -61,8 +62,7 @@ static int check_reservation(struct tt_admission *admission, struct tt_object *p
 {
     enum { NODE_NAME_SIZE_MAX = 253 };
     struct tt_str node = tt_json_mut_get_str(pod->root, "spec.nodeName");
-    if (node.len == 0 || node.len > NODE_NAME_SIZE_MAX ||
-        !tt_capacity_has_tenants(admission->version, tt_object_namespace(pod))) {
+    if (node.len == 0 || node.len > NODE_NAME_SIZE_MAX || !admission_has_tenants(admission, pod)) {
         return TT_OK;
     }
     const char *key =

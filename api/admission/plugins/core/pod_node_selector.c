@@ -5,6 +5,7 @@
  * that bypasses the scheduler with spec.nodeName. */
 #include "api/admission/capacity.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/site/hub_tenants.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/selector.h"
@@ -100,7 +101,7 @@ static int pod_node_selector_create(struct tt_admission *admission, struct tt_ob
             return r;
         }
     }
-    return node.len > 0 && (selector.len > 0 || tt_capacity_has_tenants(admission->version, ns))
+    return node.len > 0 && (selector.len > 0 || admission_has_tenants(admission, pod))
                ? check_node(admission, pod, node, selector, err)
                : TT_OK;
 }

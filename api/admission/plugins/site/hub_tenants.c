@@ -1,0 +1,73 @@
+/* The object and the Namespace are written in one transaction, so no controller observes the object
+ * in a trusted namespace. */
+#include "api/admission/plugins/site/hub_tenants.h"
+
+#include "api/admission/capacity.h"
+#include "api/auth/rbac.h"
+#include "api/auth/site_agent.h"
+#include "model/kinds/core/system_namespace.h"
+#include "model/kinds/site/tenants.h"
+
+/* Reports whether the write of `object` marks its namespace. */
+static bool adds_tenants(struct tt_admission *admission, const struct tt_object *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    if (admission->subject == NULL ||
+        !yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, TT_HUB_TENANTS_ANNOTATION),
+                               "true")) {
+        return false;
+    }
+    struct tt_str ns = tt_object_namespace(object);
+    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), ns, TT_STR("")};
+    /* A Delivery's annotation describes the source namespace, not its own. */
+    bool is_delivery = tt_str_eq_c(object->kind->group, "site.tutti.dev") &&
+                       tt_str_eq_c(object->kind->plural, "deliveries");
+    return ns.len > 0 && !is_delivery && !tt_namespace_is_system(ns) &&
+           tt_namespace_annotation(admission->version, ns, TT_STR(TT_TENANTS_ANNOTATION)).len ==
+               0 &&
+           (tt_auth_is_site_agent(admission->subject->user) ||
+            admission_allows_verb(admission, "create", &pods));
+}
+
+int admission_mark_hub_tenants(struct tt_admission *admission, const struct tt_object *object,
+                               struct tt_err *err)
+{
+    if (!adds_tenants(admission, object)) {
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"),
+                                      .name = tt_object_namespace(object)};
+    struct tt_txn_op put = {
+        .kind = TT_OP_PUT, .key = admission_key(admission, &ref), .value.codec = TT_CODEC_JSON};
+    const struct tt_item *item =
+        put.key.len > 0 ? tt_version_get(admission->version, put.key) : NULL;
+    if (item == NULL) {
+        return TT_OK; /* another check rejects a missing namespace */
+    }
+    const struct tt_kind *kind = tt_kinds_kind(admission->kinds, TT_STR("v1"), TT_STR("Namespace"));
+    struct tt_object ns;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_OBJECT_GROWN_MAX);
+    int r = tt_object_stored(kind, admission->arena, item->value.bytes, 0, &ns, err);
+    if (r == TT_OK) {
+        r = tt_object_annotate(&ns, TT_STR(TT_TENANTS_ANNOTATION), TT_STR("true"), err);
+    }
+    if (r == TT_OK) {
+        r = tt_object_encode(&ns, &text, &put.value.splice, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    const char *copy = tt_arena_strndup(admission->arena, text.ptr, text.len);
+    if (copy == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    put.value.bytes = tt_str(copy, text.len);
+    return tt_admission_add_op(admission, &put, err);
+}
+
+bool admission_has_tenants(struct tt_admission *admission, const struct tt_object *object)
+{
+    return tt_capacity_has_tenants(admission->version, tt_object_namespace(object)) ||
+           adds_tenants(admission, object);
+}
