@@ -47,12 +47,16 @@ struct sums {
     uint64_t page_count;                 /* 0 = unknown totals */
     char failure[MESSAGE_SIZE];          /* why the list failed; may be "" */
 };
+/* What the listed pods leave of a node's allocatable resources. */
+struct node_free {
+    struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
+};
 struct report {
     struct report_config config;        /* copy; its pointers are borrowed */
     struct tt_timer tick;               /* every HEARTBEAT_MS */
     enum step step;                     /* the survey's request in flight */
     bool is_full;                       /* the survey also lists the pods */
-    struct tt_map *excluded;            /* owned; names of the nodes that accept no pods */
+    struct tt_map *nodes;               /* owned; struct node_free of the schedulable nodes */
     bool is_sending;                    /* a report is in flight */
     char version[VERSION_SIZE];         /* of the API server */
     char failure[MESSAGE_SIZE];         /* why the API server did not respond; "" if it did */
@@ -74,7 +78,7 @@ static void free_when_done(struct report *report)
         void *closed_ctx = report->closed_ctx;
         TT_ASSERT(closed != NULL); /* only report_close closes the timer */
         tt_buf_fini(&report->last_status);
-        tt_map_free(report->excluded);
+        tt_map_free(report->nodes);
         tt_free(report);
         closed(closed_ctx);
     }
@@ -240,9 +244,11 @@ static void add_node(struct report *report, yyjson_val *node)
     bool is_ready = tt_condition_is_true(node, "Ready");
     sums->nodes += is_ready;
     if (!is_ready || yyjson_is_true(tt_json_get(node, "spec.unschedulable"))) {
-        /* A full map under-reports the free resources. */
-        TT_IGNORE(
-            tt_map_set(report->excluded, tt_json_get_str(node, "metadata.name"), report, NULL));
+        return;
+    }
+    struct node_free *left = TT_NEW(struct node_free);
+    if (tt_map_set(report->nodes, tt_json_get_str(node, "metadata.name"), left, NULL) != TT_OK) {
+        tt_free(left); /* a full map under-reports the capacity */
         return;
     }
     for (size_t i = 0; i < AMOUNTS; i++) {
@@ -250,14 +256,17 @@ static void add_node(struct report *report, yyjson_val *node)
         if (tt_quantity_parse(tt_json_get_str(allocatable, amounts[i]), &amount)) {
             /* under-reports on 128-bit overflow. */
             (void)tt_quantity_add(&sums->amounts[i], &amount);
+            left->amounts[i] = amount;
         }
     }
 }
 
+/* Adds the requests of a pod that is bound to a schedulable node, up to what that node has left. */
 static void add_pod(struct report *report, yyjson_val *pod)
 {
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
-    if (node.len > 0 && tt_map_get(report->excluded, node) != NULL) {
+    struct node_free *left = node.len > 0 ? tt_map_get(report->nodes, node) : NULL;
+    if (left == NULL) {
         return;
     }
     struct tt_str phase = tt_json_get_str(pod, "status.phase");
@@ -265,6 +274,8 @@ static void add_pod(struct report *report, yyjson_val *pod)
     for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
         struct tt_quantity amount;
         if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
+            amount = tt_quantity_cmp(&amount, &left->amounts[i]) < 0 ? amount : left->amounts[i];
+            (void)tt_quantity_sub(&left->amounts[i], &amount); /* cannot underflow */
             tt_quota_add(&report->partial.amounts[i], &amount);
         }
     }
@@ -321,6 +332,8 @@ static void survey_failed(struct report *report, const struct tt_err *err)
 
 static void list_ended(struct report *report, enum step step)
 {
+    /* Requests that were summed without a node list are incomplete. */
+    report->is_full |= report->allocatable.page_count == 0 && report->partial.page_count > 0;
     *(step == STEP_PODS ? &report->requested : &report->allocatable) = report->partial;
     if (step == STEP_NODES && report->is_full) {
         request_page(report, STEP_PODS, TT_STR_NONE);
@@ -341,8 +354,8 @@ static int add_page(struct report *report, enum step step, struct tt_str text, s
         return r;
     }
     if (report->partial.page_count++ == 0 && step == STEP_NODES) {
-        tt_map_free(report->excluded);
-        report->excluded = tt_map_new(NODES_MAX, NULL);
+        tt_map_free(report->nodes);
+        report->nodes = tt_map_new(NODES_MAX, tt_free);
     }
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), index, count, item)
     {
@@ -432,7 +445,7 @@ struct report *report_new(const struct report_config *config)
 {
     struct report *report = TT_NEW(struct report);
     report->config = *config;
-    report->excluded = tt_map_new(NODES_MAX, NULL);
+    report->nodes = tt_map_new(NODES_MAX, tt_free);
     tt_buf_init(&report->last_status, BODY_MAX);
     tt_timer_init(&report->tick, config->loop, tick_fired);
     tt_timer_start(&report->tick, 1, HEARTBEAT_MS);

@@ -294,6 +294,21 @@ class TuttiSite(SiteCase):
                            headers, codes=(201,))  # fmt: skip
             self.assertEqual(self.tenants_at_site(namespace), expected)
 
+    def test_pods_reduce_only_the_free_capacity_of_their_node(self):
+        status = {"allocatable": {"cpu": "4"}, "conditions": [{"type": "Ready", "status": "True"}]}
+        self.create_namespace(self.site, "capacity")
+        for name in ("a", "b"):
+            self.site.call("POST", "/api/v1/nodes", {"metadata": {"name": name}, "status": status},
+                           codes=(201,))  # fmt: skip
+            self.addCleanup(self.site.call, "DELETE", f"/api/v1/nodes/{name}")
+        for node, cpu in (("a", "1"), ("b", "3"), ("b", "3"), ("", "500"), ("missing", "500")):
+            container = {"name": "a", "image": "a", "resources": {"requests": {"cpu": cpu}}}
+            self.site.call("POST", "/api/v1/namespaces/capacity/pods", {
+                "metadata": {"generateName": "a-"},
+                "spec": {"nodeName": node, "containers": [container]}}, codes=(201,))  # fmt: skip
+        self.start_agent("site", "--config", f"{self.out}/site.conf")
+        self.assertEqual(self.status()["free"]["cpu"], "3")
+
     def test_failed_checks_leave_the_token_valid(self):
         token = self.hub.ctl("site", "invite", self.name)
         out = ("--out", self.out)
