@@ -77,13 +77,33 @@ static bool reports_pause(const struct run *run, struct tt_str response)
     return false;
 }
 
+/* Returns the response, without optional escapes if it is too large to parse with them. Kubernetes
+ * encodes each of "<", ">" and "&" in six bytes. The result borrows from an argument. */
+static struct tt_str compact_response(struct tt_str response, struct tt_buf *buf)
+{
+    enum { ESCAPED_SIZE_MAX = 6 * TT_JSON_SIZE_MAX, SCRATCH_MAX = 128 << 20 };
+    if (response.len <= TT_JSON_SIZE_MAX) {
+        return response;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, SCRATCH_MAX);
+    yyjson_doc *doc = NULL;
+    tt_arena_hold_secret(scratch);
+    if (tt_json_read_large(scratch, response, ESCAPED_SIZE_MAX, &doc, NULL) != TT_OK) {
+        return response;
+    }
+    tt_json_write(buf, yyjson_doc_get_root(doc));
+    return tt_buf_ok(buf) ? tt_buf_view(buf) : response;
+}
+
 static void response_received(void *ctx, int status, struct tt_str response,
                               const struct tt_err *err)
 {
     struct run *run = ctx;
+    TT_AUTO_BUF struct tt_buf compact;
+    tt_buf_init(&compact, TT_JSON_SIZE_MAX);
     run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
     run->is_paused = status == 503 && reports_pause(run, response);
-    run->pending.done(run, status, response, err);
+    run->pending.done(run, status, compact_response(response, &compact), err);
 }
 
 static void end(struct run *run, enum deliver_result result)
@@ -641,6 +661,10 @@ static void read_done(void *ctx, int status, struct tt_str response, const struc
 static void read_object(struct run *run)
 {
     struct request request = request_of(run, "GET");
+    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+        /* The size of an object must not prevent its removal. */
+        request.accept = REQUEST_ACCEPT_METADATA ",application/json";
+    }
     request.done = read_done;
     run->is_cached = false;
     send_or_end(run, run->order.config->local, &request);

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import placement_applications_test as applications
-from cluster import HANG_S, SKIP, run_tests
+from cluster import HANG_S, SKIP, run_tests, wait_for
 from kube_peer import find_programs
 from kube_site import MISSING, KubernetesSite
 from link import url
@@ -39,6 +39,19 @@ class Kubernetes(applications.Applications):
     def database(self, is_healthy):
         """The old pod stays ready while the new one cannot pull its image."""
         return applications.deployment("db", 1, image="db:1" if is_healthy else "db:missing")
+
+    def test_escaped_object_is_updated_and_withdrawn(self):
+        """Kubernetes encodes the object in more than 3 MiB."""
+        large = applications.deployment("large")
+        large["spec"]["template"]["spec"]["containers"][0]["args"] = ["<" * 100000] * 6
+        self.create(large, applications.placement())
+        wait_for("the creation", lambda: self.placed("Deployment", "large"))
+        self.patch("Deployment", "large", spec={"minReadySeconds": 1})
+        wait_for("the update",
+                 lambda: self.placed("Deployment", "large")["spec"].get("minReadySeconds"))
+        self.hub.call("DELETE", self.path("Deployment", "large"))
+        wait_for("the withdrawal", lambda: not self.deliveries())
+        self.assertIsNone(self.placed("Deployment", "large"))
 
 
 if __name__ == "__main__":
