@@ -16,7 +16,6 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
-#include "model/kinds/core/system_namespace.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/autoscaled.h"
@@ -318,13 +317,11 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
     }
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, BODY_MAX);
-    bool has_tenants = err == NULL && tt_delivery_has_tenants(run->delivery);
     tt_buf_printf(&body, /* `check` has validated the name */
                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
-                  "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s},\"annotations\":{%s}}}",
+                  "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s}}}",
                   TT_STR_ARG(run->ns),
-                  err != NULL ? "\"pod-security.kubernetes.io/enforce\":\"baseline\"" : "",
-                  has_tenants ? "\"" TT_TENANTS_ANNOTATION "\":\"true\"" : "");
+                  err != NULL ? "\"pod-security.kubernetes.io/enforce\":\"baseline\"" : "");
     const struct request request = {.method = "POST",
                                     .resource = &namespaces,
                                     .body = tt_buf_view(&body),

@@ -26,6 +26,9 @@ int admission_chain_create(struct tt_admission *admission, struct tt_object *obj
 {
     size_t failure_count = tt_arena_failure_count(admission->arena);
     int r = admission_mark_hub_tenants(admission, object, err);
+    if (r == TT_OK) {
+        r = admission_await_default_quota(admission, object, err);
+    }
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
         if (r == TT_OK && plugins[i]->on_create != NULL &&

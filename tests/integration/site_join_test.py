@@ -12,6 +12,7 @@ import pathlib
 import re
 import signal
 import subprocess
+import time
 import unittest
 from unittest import mock
 
@@ -294,12 +295,25 @@ class TuttiSite(SiteCase):
                            headers, codes=(201,))  # fmt: skip
             self.assertEqual(self.tenants_at_site(namespace), expected)
 
+        def create_pod(since_s):
+            """Returns the status code. Without capacity, the site creates no default quota."""
+            since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + since_s))
+            self.site.call("PATCH", "/api/v1/namespaces/first",
+                           {"metadata": {"annotations": {f"site.{TENANTS}-since": since}}}, MERGE)
+            with self.site.client() as client:
+                return client.call("POST", "/api/v1/namespaces/first/pods",
+                                   {**body, "spec": {**spec, "nodeName": ""}}).code  # fmt: skip
+
+        self.assertIn("tenants-since", str(self.site.call("GET", "/api/v1/namespaces/first")))
+        wait_for("a pod waits for the quota", lambda: create_pod(0) == 503)
+        self.assertEqual([create_pod(-60), create_pod(DAY_S)], [201, 201])
+
     def test_pods_reduce_only_the_free_capacity_of_their_node(self):
         status = {"allocatable": {"cpu": "4"}, "conditions": [{"type": "Ready", "status": "True"}]}
         self.create_namespace(self.site, "capacity")
         for name in ("a", "b"):
-            self.site.call("POST", "/api/v1/nodes", {"metadata": {"name": name}, "status": status},
-                           codes=(201,))  # fmt: skip
+            self.site.call("POST", "/api/v1/nodes", {"metadata": {"name": name}}, codes=(201,))
+            self.site.call("PATCH", f"/api/v1/nodes/{name}/status", {"status": status}, MERGE)
             self.addCleanup(self.site.call, "DELETE", f"/api/v1/nodes/{name}")
         for node, cpu in (("a", "1"), ("b", "3"), ("b", "3"), ("", "500"), ("missing", "500")):
             container = {"name": "a", "image": "a", "resources": {"requests": {"cpu": cpu}}}

@@ -5,8 +5,13 @@
 #include "api/admission/capacity.h"
 #include "api/auth/rbac.h"
 #include "api/auth/site_agent.h"
+#include "base/clock.h"
+#include "model/kinds/core/quota_usage.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/kinds/site/tenants.h"
+
+#define TENANTS_SINCE "site.tutti.dev/tenants-since"
+enum { QUOTA_WAIT_MS = 5000 };
 
 /* Reports whether the write of `object` marks its namespace. */
 static bool adds_tenants(struct tt_admission *admission, const struct tt_object *object)
@@ -53,6 +58,11 @@ int admission_mark_hub_tenants(struct tt_admission *admission, const struct tt_o
         r = tt_object_annotate(&ns, TT_STR(TT_TENANTS_ANNOTATION), TT_STR("true"), err);
     }
     if (r == TT_OK) {
+        char now[TT_TIME_TEXT_SIZE];
+        r = tt_object_annotate(&ns, TT_STR(TENANTS_SINCE),
+                               tt_str(now, tt_time_format(admission->now_ms, now)), err);
+    }
+    if (r == TT_OK) {
         r = tt_object_encode(&ns, &text, &put.value.splice, err);
     }
     if (r != TT_OK) {
@@ -64,6 +74,34 @@ int admission_mark_hub_tenants(struct tt_admission *admission, const struct tt_o
     }
     put.value.bytes = tt_str(copy, text.len);
     return tt_admission_add_op(admission, &put, err);
+}
+
+int admission_await_default_quota(const struct tt_admission *admission,
+                                  const struct tt_object *object, struct tt_err *err)
+{
+    if (object->kind->group.len > 0 || !tt_str_eq_c(object->kind->plural, "pods")) {
+        return TT_OK;
+    }
+    const struct tt_object_ref ref = {.resource = TT_STR("resourcequotas"),
+                                      .ns = tt_object_namespace(object),
+                                      .name = TT_STR(TT_DEFAULT_QUOTA_NAME)};
+    struct tt_str since =
+        tt_namespace_annotation(admission->version, ref.ns, TT_STR(TENANTS_SINCE));
+    uint64_t since_ms = 0;
+    if (!tt_time_parse(since, &since_ms) || admission->now_ms > since_ms + QUOTA_WAIT_MS ||
+        since_ms > admission->now_ms + QUOTA_WAIT_MS) {
+        return TT_OK;
+    }
+    struct tt_str key = admission_key(admission, &ref);
+    const struct tt_item *quota = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
+    yyjson_doc *doc = NULL;
+    if (quota != NULL && tt_json_read(admission->arena, quota->value.bytes, &doc, NULL) == TT_OK &&
+        yyjson_obj_size(tt_json_get(yyjson_doc_get_root(doc), "status.used")) > 0) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EUNAVAILABLE,
+                   "the default quota of the namespace %.*s is not ready; retry in a few seconds",
+                   TT_STR_ARG(ref.ns));
 }
 
 bool admission_has_tenants(struct tt_admission *admission, const struct tt_object *object)
