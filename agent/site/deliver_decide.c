@@ -161,14 +161,8 @@ static void remove_managed_keys(yyjson_mut_val *live, yyjson_mut_val *merged)
 static int mark_tenants(const struct deliver_input *input, yyjson_mut_doc *doc,
                         yyjson_mut_val *object, struct tt_err *err)
 {
-    if (!input->has_tenants) {
-        (void)tt_json_remove(tt_json_mut_get(object, "metadata.annotations"),
-                             TT_STR(TT_HUB_TENANTS_ANNOTATION)); /* may be absent */
-        return TT_OK;
-    }
-    return mark(doc, object, "metadata.annotations", TT_HUB_TENANTS_ANNOTATION, TT_STR("true"))
-               ? TT_OK
-               : TT_TOO_LARGE(err, "the object");
+    return tt_hub_tenants_set(doc, object, input->has_tenants) ? TT_OK
+                                                               : TT_TOO_LARGE(err, "the object");
 }
 
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)

@@ -222,23 +222,6 @@ static int find_object(struct placement_pass *run, const struct placement_bindin
     return delivery->object != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
-/* Sets the Delivery's annotations. Returns false if the arena is full. */
-static bool annotate(const struct placement_pass *run, const struct placement_binding *binding,
-                     yyjson_mut_doc *doc, yyjson_mut_val *delivery)
-{
-    static const char path[] = "metadata.annotations";
-    const struct tt_str name = TT_STR(TT_HUB_TENANTS_ANNOTATION);
-    yyjson_mut_val *annotations = tt_json_mut_get(delivery, path);
-    bool ok = true;
-    if (run->has_tenants) {
-        ok = (annotations != NULL || tt_json_set(doc, delivery, path, yyjson_mut_obj(doc))) &&
-             tt_json_put_str(doc, tt_json_mut_get(delivery, path), name, TT_STR("true"));
-    } else {
-        (void)tt_json_remove(annotations, name); /* may be absent */
-    }
-    return ok && indirect_set_origin(binding, doc, delivery);
-}
-
 static bool is_annotated(const struct placement_pass *run, const struct placement_binding *binding,
                          yyjson_val *delivery)
 {
@@ -257,7 +240,8 @@ static int create(struct placement_pass *run, const struct placement_binding *bi
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %}, spec: {object: %, resource: %, local: %?}}",
                       TT_IN(ref->name), TT_IN(copy), TT_IN(binding->plural), TT_IN(binding->local));
-    if (root == NULL || !annotate(run, binding, doc, root)) {
+    if (root == NULL || !indirect_set_origin(binding, doc, root) ||
+        !tt_hub_tenants_set(doc, root, run->has_tenants)) {
         return TT_TOO_LARGE(err, "the namespace's placement data");
     }
     yyjson_mut_doc_set_root(doc, root);
@@ -315,7 +299,8 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.remove");
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
     bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy) &&
-              annotate(run, binding, doc, object.root);
+              indirect_set_origin(binding, doc, object.root) &&
+              tt_hub_tenants_set(doc, object.root, run->has_tenants);
     yyjson_val *local = binding->local;
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||

@@ -19,15 +19,16 @@ enum settled_state {
 struct settled;
 struct settled *settled_new(void);
 void settled_free(struct settled *settled);
-/* Caches `state`, the progress of delivering an object to a site, as observed in the store snapshot
- * `version`. `delivery` is the Delivery's store key, and `has_tenants` describes the source namespace. */
+/* Caches `state`, the progress of delivering an object to a site, as observed in the store
+ * snapshot `version`. `delivery` is the Delivery's store key, and `has_tenants` describes the
+ * source namespace. */
 void settled_record(struct settled *settled, struct tt_str delivery, enum settled_state state,
                     bool has_tenants, const struct tt_version *version);
 /* Removes the cached state of a deleted Delivery, given its store key. */
 void settled_remove(struct settled *settled, struct tt_str delivery);
-/* Returns the cached state of the Delivery with this store key, or SETTLED_NOT if there is none or
- * the Delivery, its source object or `has_tenants` has changed since it was cached. `source` is the hub object
- * that the Delivery copies, and `version` the current store snapshot. */
+/* Returns the cached state of the Delivery with this store key, or SETTLED_NOT if there is none
+ * or the Delivery, its source object or `has_tenants` has changed since it was cached. `source`
+ * is the hub object that the Delivery copies, and `version` the current store snapshot. */
 enum settled_state settled_state(const struct settled *settled, struct tt_str delivery,
                                  const struct tt_object_ref *source, bool has_tenants,
                                  const struct tt_version *version);

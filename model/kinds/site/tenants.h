@@ -18,4 +18,19 @@ static inline bool tt_delivery_has_tenants(yyjson_val *delivery)
     return yyjson_equals_str(yyjson_obj_get(annotations, TT_HUB_TENANTS_ANNOTATION), "true");
 }
 
+/* Sets or removes the annotation of a Delivery or placed object. Returns false if the arena is
+ * full. */
+static inline bool tt_hub_tenants_set(yyjson_mut_doc *doc, yyjson_mut_val *object, bool has_tenants)
+{
+    const char *path = "metadata.annotations";
+    const struct tt_str name = TT_STR(TT_HUB_TENANTS_ANNOTATION);
+    yyjson_mut_val *annotations = tt_json_mut_get(object, path);
+    if (!has_tenants) {
+        (void)tt_json_remove(annotations, name); /* may be absent */
+        return true;
+    }
+    return (annotations != NULL || tt_json_set(doc, object, path, yyjson_mut_obj(doc))) &&
+           tt_json_put_str(doc, tt_json_mut_get(object, path), name, TT_STR("true"));
+}
+
 #endif
