@@ -361,6 +361,28 @@ static bool is_equivalent(const struct deliver_input *input, yyjson_mut_val *a, 
                                : tt_json_equal(a, b);
 }
 
+/* Reports whether `merged` differs from `live` only in the tenants annotation. Modifies that
+ * annotation of `live`. */
+static bool changes_only_tenants(const struct deliver_input *input, yyjson_mut_doc *live,
+                                 yyjson_mut_val *merged)
+{
+    yyjson_mut_val *object = yyjson_mut_doc_get_root(live);
+    yyjson_mut_val *value = yyjson_mut_obj_get(tt_json_mut_get(object, "metadata.annotations"),
+                                               TT_HUB_TENANTS_ANNOTATION);
+    bool is_current = input->has_tenants ? yyjson_mut_equals_str(value, "true") : value == NULL;
+    return !is_current && tt_hub_tenants_set(live, object, input->has_tenants) &&
+           is_equivalent(input, merged, object);
+}
+
+static enum deliver_action update_action(const struct deliver_input *input, yyjson_mut_doc *live,
+                                         yyjson_mut_val *merged)
+{
+    if (is_equivalent(input, merged, yyjson_mut_doc_get_root(live))) {
+        return DELIVER_NOTHING;
+    }
+    return changes_only_tenants(input, live, merged) ? DELIVER_ANNOTATE : DELIVER_REPLACE;
+}
+
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err)
 {
@@ -395,10 +417,9 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     if (r != TT_OK) {
         return r;
     }
-    bool is_same = is_equivalent(input, merged, object);
-    *ret_action = is_same ? DELIVER_NOTHING : DELIVER_REPLACE;
+    *ret_action = update_action(input, live, merged);
     *ret_body = merged;
-    return is_same ? TT_OK : take_over(input, desired, merged, object, err);
+    return *ret_action != DELIVER_REPLACE ? TT_OK : take_over(input, desired, merged, object, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

@@ -19,6 +19,7 @@ enum deliver_action {
     DELIVER_NOTHING, /* already up to date */
     DELIVER_CREATE,
     DELIVER_REPLACE,
+    DELIVER_ANNOTATE, /* a REPLACE that changes only the tenants annotation */
     DELIVER_DELETE,
     DELIVER_REMOVED,   /* removal: no hub-owned object exists, or it is retained */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */

@@ -49,6 +49,7 @@ struct run {
     int64_t replicas, ready;      /* pod counts, for workloads */
     bool is_autoscaled;           /* an autoscaler at the site owns the count */
     bool is_new;                  /* the object is being created */
+    bool is_annotating;           /* the write changes only the tenants annotation */
     bool has_new_namespace;       /* the run has created the namespace */
     bool is_cached;               /* using the cached object */
     bool is_paused;               /* the last response had the cause ClusterPaused */
@@ -220,8 +221,18 @@ static void report_status(struct run *run, const char *state)
     send_or_end(run, run->order.config->hub, &request);
 }
 
+/* Reports a rejection. If only the tenants annotation was rejected, the object remains Applied,
+ * because Refused would start a failover. */
 static void reject(struct run *run, const char *why)
 {
+    if (run->is_annotating) {
+        TT_LOG(TT_LOG_WARN, "site",
+               "failed to update the tenants annotation: set tutti.dev/tenants on the Namespace",
+               TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name),
+               TT_F_STR("reason", tt_str_c(why)));
+        report_status(run, "Applied");
+        return;
+    }
     (void)tt_elide(tt_str_c(why), run->message, sizeof run->message);
     run->is_settled = false;
     run->health[0] = '\0';
@@ -430,8 +441,8 @@ static void written(void *ctx, int status, struct tt_str response, const struct 
         read_object(run);
     } else if (status == 404 && run->is_new) {
         handle_not_found(run, err);
-    } else if (status == 422 && !run->is_new && is_kind(run, "batch", "jobs") &&
-               has_new_template(run)) {
+    } else if (status == 422 && !run->is_new && !run->is_annotating &&
+               is_kind(run, "batch", "jobs") && has_new_template(run)) {
         check_replacement(run);
     } else {
         (void)check_response(run, status, err); /* ends the run */
@@ -508,6 +519,10 @@ static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
         write_object(run, is_new, object);
         return;
     }
+    if (run->is_annotating) {
+        reject(run, "another writer at the site keeps changing the object");
+        return;
+    }
     (void)snprintf(run->message, sizeof run->message,
                    "repairs are backing off: another writer at the site keeps %s the object",
                    is_new ? "deleting" : "changing");
@@ -528,6 +543,8 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         break;
     case DELIVER_CREATE:
     case DELIVER_REPLACE:
+    case DELIVER_ANNOTATE:
+        run->is_annotating = action == DELIVER_ANNOTATE;
         run->live = tt_str_c(live.len > 0 ? tt_arena_strndup(run->arena, live.ptr, live.len) : "");
         restore_object(run, action == DELIVER_CREATE, body);
         break;
@@ -664,6 +681,7 @@ static void read_object(struct run *run)
     }
     request.done = read_done;
     run->is_cached = false;
+    run->is_annotating = false;
     send_or_end(run, run->order.config->local, &request);
 }
 

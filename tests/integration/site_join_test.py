@@ -267,6 +267,23 @@ class TuttiSite(SiteCase):
         wait_for("the Delivery is annotated",
                  lambda: f"site.{TENANTS}" in json.dumps(self.hub.call("GET", path)))  # fmt: skip
         self.assertEqual(self.hub.call("GET", path)["metadata"]["generation"], 1)
+        policy = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+        rule = {"apiGroups": ["apps"], "apiVersions": ["*"], "operations": ["UPDATE"],
+                "resources": ["deployments"]}  # fmt: skip
+        for suffix, spec in (
+            ("ies", {"matchConstraints": {"resourceRules": [rule]},
+                     "validations": [{"expression": "false"}]}),
+            ("ybindings", {"policyName": "deny", "validationActions": ["Deny"]}),
+        ):  # fmt: skip
+            body = {"metadata": {"name": "deny"}, "spec": spec}
+            self.site.call("POST", policy + suffix, body, codes=(201,))
+        self.hub.call("PATCH", f"{path}/status", {"status": {"message": "stale"}}, MERGE)
+        self.start_with(user)
+        wait_for("a report", lambda: self.hub.call("GET", path)["status"].get("message") != "stale")
+        self.assertEqual(self.hub.call("GET", path)["status"]["state"], "Applied")
+        self.assertIsNone(self.tenants_at_site("own"))
+        self.stop_agent(self.agent, self.log_path)
+        self.site.call("DELETE", f"{policy}ybindings/deny")
         self.start_with(user)
         wait_for("an existing object marks its namespace", lambda: self.tenants_at_site("own"))
         self.assertEqual(self.at_site("web", "own")["spec"], before)
