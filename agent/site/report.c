@@ -49,6 +49,7 @@ struct sums {
 };
 /* What the listed pods leave of a node's allocatable resources. */
 struct node_free {
+    struct tt_quantity allocatable[AMOUNTS];
     struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
 };
 struct report {
@@ -257,21 +258,49 @@ static void add_node(struct report *report, yyjson_val *node)
             /* under-reports on 128-bit overflow. */
             (void)tt_quantity_add(&sums->amounts[i], &amount);
             left->amounts[i] = amount;
+            left->allocatable[i] = amount;
         }
     }
 }
 
-/* Adds the requests of a pod that is bound to a schedulable node, up to what that node has left. */
+/* Adds the requests of an unbound pod if they fit the allocatable resources of some node. */
+static void add_pending_pod(struct report *report, yyjson_val *spec)
+{
+    struct tt_quantity requests[REQUESTED];
+    for (size_t i = 0; i < REQUESTED; i++) {
+        if (!tt_pod_amount(spec, "requests", tt_str_c(amounts[i]), &requests[i])) {
+            requests[i] = (struct tt_quantity){0};
+        }
+    }
+    struct tt_str name;
+    void *value;
+    bool fits = false;
+    for (size_t cursor = 0; !fits && tt_map_next(report->nodes, &cursor, &name, &value);) {
+        const struct node_free *node = value;
+        fits = true;
+        for (size_t i = 0; i < REQUESTED; i++) {
+            fits &= tt_quantity_cmp(&requests[i], &node->allocatable[i]) <= 0;
+        }
+    }
+    for (size_t i = 0; i < REQUESTED && fits; i++) {
+        tt_quota_add(&report->partial.amounts[i], &requests[i]);
+    }
+}
+
+/* Adds the requests of a pod. A bound pod counts up to what its schedulable node has left. */
 static void add_pod(struct report *report, yyjson_val *pod)
 {
     struct tt_str node = tt_json_get_str(pod, "spec.nodeName");
-    struct node_free *left = node.len > 0 ? tt_map_get(report->nodes, node) : NULL;
-    if (left == NULL) {
+    struct tt_str phase = tt_json_get_str(pod, "status.phase");
+    if (report->nodes == NULL || tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed")) {
         return;
     }
-    struct tt_str phase = tt_json_get_str(pod, "status.phase");
-    bool is_terminated = tt_str_eq_c(phase, "Succeeded") || tt_str_eq_c(phase, "Failed");
-    for (size_t i = 0; i < REQUESTED && !is_terminated; i++) {
+    if (node.len == 0) {
+        add_pending_pod(report, tt_json_get(pod, "spec"));
+        return;
+    }
+    struct node_free *left = tt_map_get(report->nodes, node);
+    for (size_t i = 0; i < REQUESTED && left != NULL; i++) {
         struct tt_quantity amount;
         if (tt_pod_amount(tt_json_get(pod, "spec"), "requests", tt_str_c(amounts[i]), &amount)) {
             amount = tt_quantity_cmp(&amount, &left->amounts[i]) < 0 ? amount : left->amounts[i];

@@ -332,13 +332,15 @@ class TuttiSite(SiteCase):
             self.site.call("POST", "/api/v1/nodes", {"metadata": {"name": name}}, codes=(201,))
             self.site.call("PATCH", f"/api/v1/nodes/{name}/status", {"status": status}, MERGE)
             self.addCleanup(self.site.call, "DELETE", f"/api/v1/nodes/{name}")
-        for node, cpu in (("a", "1"), ("b", "3"), ("b", "3"), ("", "500"), ("missing", "500")):
+        for node, cpu in (("a", "1"), ("b", "3"), ("b", "3"), ("", "500"), ("missing", "500"),
+                          ("", "2")):  # fmt: skip
             container = {"name": "a", "image": "a", "resources": {"requests": {"cpu": cpu}}}
             self.site.call("POST", "/api/v1/namespaces/capacity/pods", {
                 "metadata": {"generateName": "a-"},
-                "spec": {"nodeName": node, "containers": [container]}}, codes=(201,))  # fmt: skip
+                "spec": {"nodeName": node, "schedulerName": "none",
+                         "containers": [container]}}, codes=(201,))  # fmt: skip
         self.start_agent("site", "--config", f"{self.out}/site.conf")
-        self.assertEqual(self.status()["free"]["cpu"], "3")
+        self.assertEqual(self.status()["free"]["cpu"], "1")
 
     def test_failed_checks_leave_the_token_valid(self):
         token = self.hub.ctl("site", "invite", self.name)
