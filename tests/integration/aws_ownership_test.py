@@ -88,7 +88,12 @@ class Ownership(AwsTest):
         self.assertCountEqual(self.alive(uid), [machine, copy])
         self.assertEqual((status["machine"], status["duplicateInstances"]), (machine, [copy]))
         self.aws.ec2("TerminateInstances", InstanceId_1=machine)
+        self.apply("copied")
+        self.assertEqual(self.alive(uid), [copy])
+        self.assertIn(copy, self.ready(SERVERS, "copied")[2])
+        self.aws.ec2("DeleteTags", ResourceId_1=copy, Tag_1_Key=TAG)
         self.assertNotIn(self.apply("copied")["machine"], (machine, copy))
+        self.aws.ec2("CreateTags", ResourceId_1=copy, Tag_1_Key=TAG, Tag_1_Value=uid)
         self.remove(SERVERS, "copied")
         self.assertEqual(self.alive(uid), [copy])
 
@@ -101,6 +106,27 @@ class Ownership(AwsTest):
         self.assertEqual(self.state(machine), "stopped")
         self.remove(SERVERS, "adopter")
         self.assertEqual({self.state(machine), self.state(copy)}, {"terminated"})
+
+    def test_adoption_resolves_a_blocked_replacement(self):
+        uid, machine = self.launch("blocked")
+        copy = self.copy(uid)
+        self.aws.ec2("TerminateInstances", InstanceId_1=machine)
+        self.apply("blocked")
+        self.patch(f"{SERVERS}/blocked/status", status={"machine": copy})
+        self.assertEqual((self.apply("blocked")["machine"], self.alive(uid)), (copy, [copy]))
+        self.assertEqual(self.ready(SERVERS, "blocked")[0], "True")
+
+    def test_instance_of_another_server_is_not_stopped_started_or_replaced(self):
+        uid, machine = self.launch("former")
+        self.aws.ec2("CreateTags", ResourceId_1=machine, Tag_1_Key=TAG, Tag_1_Value="other")
+        self.apply("former", powerState="Stopped")
+        self.assertEqual(self.state(machine), "running")
+        self.aws.ec2("StopInstances", InstanceId_1=machine)
+        self.apply("former", powerState="Running")
+        self.assertEqual((self.state(machine), self.alive(uid)), ("stopped", []))
+        self.assertIn("another Server", self.ready(SERVERS, "former")[2])
+        self.aws.ec2("DeleteTags", ResourceId_1=machine, Tag_1_Key=TAG)
+        self.assertEqual(self.wait_ready(SERVERS, "former")["machine"], machine)
 
     def test_untagged_instance_and_group_stay_managed(self):
         uid, machine = self.launch("untagged")

@@ -608,7 +608,9 @@ void aws_group_refresh(struct aws_work *work,
 static void on_deleted(struct aws_work *work, const struct aws_response *response)
 {
     if (tt_str_starts(response->error, TT_STR("DependencyViolation"))) {
-        aws_wait(work, aws_group_remove, "the security group is still in use");
+        aws_wait(work, aws_group_remove,
+                 "the security group is still in use: detach it from other instances, "
+                 "such as copies, and remove the rules that reference it");
     } else {
         aws_done(work, TT_STR("{}"));
     }

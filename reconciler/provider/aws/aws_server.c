@@ -425,19 +425,25 @@ static void report_running(struct aws_work *work, const struct aws_instances *ob
     aws_done(work, tt_buf_view(&text));
 }
 
-/* Launches a missing instance, or only reports it during a refresh. */
-static void replace(struct aws_work *work)
+/* Launches a missing instance, or only reports it during a refresh. A tagged instance blocks the
+ * launch, because the Server may have adopted it after the backup that the status comes from. */
+static void replace(struct aws_work *work, const struct aws_instances *observed)
 {
     struct machine *machine = machine_of(work);
     if (machine->is_refresh || machine->is_stopping) {
         report_down(work, tt_str_c(machine->dead), "no longer exists");
+    } else if (observed->duplicate_count > 0) {
+        aws_fail(work, TT_EINVALID,
+                 "the instance %s no longer exists, but %.*s has this Server's tag " AWS_TAG
+                 ": set status.machine to adopt it, or remove its tag to launch a new instance",
+                 machine->dead, TT_STR_ARG(observed->duplicates[0]));
     } else {
         run(work);
     }
 }
 
 /* Handles an empty response. A recently seen or launched instance may not be visible yet. */
-static void handle_missing(struct aws_work *work)
+static void handle_missing(struct aws_work *work, const struct aws_instances *observed)
 {
     struct machine *machine = machine_of(work);
     bool may_be_unseen = machine->is_new || machine->dead[0] != '\0';
@@ -445,7 +451,7 @@ static void handle_missing(struct aws_work *work)
         machine->unseen++;
         aws_wait(work, describe, "the instance is not visible in EC2 yet");
     } else {
-        replace(work);
+        replace(work, observed);
     }
 }
 
@@ -543,15 +549,23 @@ static void handle_live(struct aws_work *work, const struct aws_instances *obser
 
 static void continue_delete(struct aws_work *work, const struct aws_instances *observed);
 
-/* Returns true if `observed` is conclusive. Otherwise sends the next request. */
+/* Returns true if `observed` is conclusive. Otherwise sends the next request or fails the work. */
 static bool finish_lookup(struct aws_work *work, const struct aws_instances *observed)
 {
     struct machine *machine = machine_of(work);
     if (machine->lookup == LOOKUP_ID) {
         struct tt_str uid = observed->kept.uid;
-        /* A deletion skips an instance that another Server has adopted. */
+        /* A deletion skips an instance that another Server has adopted. An apply or a stop
+         * fails instead of treating it as lost, because the tag may be a mistake. */
         bool is_transferred =
             uid.len > 0 && !tt_str_eq(uid, tt_json_get_str(aws_input(work), "uid"));
+        if (is_transferred && !machine->is_deleting && !machine->is_refresh) {
+            aws_fail(work, TT_EINVALID,
+                     "the instance %s has another Server's UID in its tag " AWS_TAG
+                     ": remove the tag to keep the instance, or delete this Server",
+                     machine->recorded);
+            return false;
+        }
         if (machine->is_deleting ? observed->count + observed->terminating > 0 && !is_transferred
                                  : observed->count > 0) {
             return true;
@@ -601,10 +615,10 @@ static void on_described(struct aws_work *work, const struct aws_response *respo
             aws_fail(work, TT_ETIMEOUT, "the instance %s terminated immediately after launch",
                      machine->dead);
         } else {
-            replace(work);
+            replace(work, &observed);
         }
     } else {
-        handle_missing(work);
+        handle_missing(work, &observed);
     }
 }
 
