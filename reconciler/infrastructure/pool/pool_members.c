@@ -10,6 +10,7 @@
 #include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/pool/pool.h"
+#include "reconciler/infrastructure/server_decide.h"
 
 const char *const pool_step_names[] = {
     [POOL_CREATING] = "Creating", [POOL_INSTALLING] = "Installing", [POOL_JOINING] = "Joining",
@@ -132,15 +133,29 @@ static struct tt_str ready_field(const struct tt_view *view, const char *member)
 /* Reports whether it is unknown if the member works. With a load balancer, that is when the load
  * balancer does not respond. Without one, the member passes its health checks, but its provider
  * cannot be reached or its Server or Software has an unreconciled change. */
-static bool is_in_doubt(const struct member *member, bool has_balancer)
+static bool is_in_doubt(const struct member *member, bool has_balancer, bool is_working)
 {
     if (has_balancer) {
         return tt_str_eq_c(ready_field(&member->backend, "status"), "Unknown");
     }
     struct tt_str status = ready_field(&member->server, "status");
     bool is_changed = pool_is_stale(&member->server) || pool_is_stale(&member->software);
-    return member->is_healthy &&
+    return member->is_healthy && !is_working &&
            (tt_str_eq_c(status, "Unknown") || (tt_str_eq_c(status, "True") && is_changed));
+}
+
+/* Reports whether the machine of a member that has served still runs after a rejected update. */
+static bool runs_without_update(const struct member *member)
+{
+    return member->state.has_served && server_update_has_failed(&member->server) &&
+           !pool_is_stale(&member->server);
+}
+
+/* Reports whether the software is ready. Added software is installed only on replacements. */
+static bool has_ready_software(const struct pool *pool, const struct member *member)
+{
+    return yyjson_obj_get(pool->spec, "software") == NULL || is_ready(&member->software) ||
+           (member->state.has_served && member->software.item == NULL);
 }
 
 static struct pool_observation observe_member(const struct pool *pool, const struct member *member,
@@ -149,10 +164,8 @@ static struct pool_observation observe_member(const struct pool *pool, const str
     bool has_balancer = yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
     bool is_server_ready = is_ready(&member->server);
     bool has_served = member->state.has_served;
-    /* Its replacement gets it. */
-    bool is_installed = yyjson_obj_get(pool->spec, "software") == NULL ||
-                        is_ready(&member->software) ||
-                        (has_served && member->software.item == NULL);
+    bool is_installed = has_ready_software(pool, member);
+    bool is_working = is_installed && (is_server_ready || runs_without_update(member));
     bool should_stop = tt_server_should_stop(member->server.root, pool->view.root);
     bool was_starting = was_at(known, POOL_STARTING);
     return (struct pool_observation){
@@ -163,9 +176,8 @@ static struct pool_observation observe_member(const struct pool *pool, const str
         .is_leaving = was_at(known, POOL_LEAVING) || tt_view_is_deleting(&member->server),
         .is_server_ready = is_server_ready,
         .is_installed = is_installed,
-        .is_joined = member->is_healthy &&
-                     (has_balancer ? is_ready(&member->backend) : is_server_ready && is_installed),
-        .is_known = member->is_health_known && !is_in_doubt(member, has_balancer),
+        .is_joined = member->is_healthy && (has_balancer ? is_ready(&member->backend) : is_working),
+        .is_known = member->is_health_known && !is_in_doubt(member, has_balancer, is_working),
         .was_failing = was_at(known, POOL_FAILING),
         .had_failed = was_at(known, POOL_FAILED),
         .has_served = has_served};

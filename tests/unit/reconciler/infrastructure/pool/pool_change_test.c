@@ -424,6 +424,33 @@ static void name_too_long_for_a_label_is_rejected(void **state)
     assert_int_equal(count(*state, "servers"), 3);
 }
 
+static void reject_update(struct tt_object *server)
+{
+    const struct tt_condition ready = {"Ready", "Unknown", "UpdateFailed", TT_STR("")};
+    assert_true(tt_object_set_condition(server, &ready, 0, false));
+}
+
+static void shrink(struct tt_object *pool)
+{
+    set_number(pool, "spec.replicas", 1);
+}
+
+static void pool_shrinks_after_a_rejected_update(void **state)
+{
+    struct world *world = *state;
+    update(world, drop_balancer);
+    bring_up(world);
+    const struct found servers = find(world, INFRA, "servers");
+    for (size_t i = 0; i < servers.count; i++) {
+        world_edit(world, world_ref(INFRA, "servers", "default", servers.names[i]), reject_update);
+    }
+    update(world, shrink);
+    report_status(world, "dnsrecordsets", "True", "");
+    world->now_ms += 30000;
+    world_settle(world);
+    assert_string_equal(steps(world), "Serving");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +465,7 @@ int main(void)
         TEST(ports_that_change_alone_change_in_place),
         TEST(a_pool_is_ready_only_when_its_records_are),
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
+        TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
         TEST(server_changed_in_place_keeps_serving),
         TEST(machine_can_fail_during_a_software_check),
