@@ -46,6 +46,7 @@ enum {
 #define INTERRUPTION "status.interruptionTime"
 #define REFRESHES    "refreshes"
 #define STOPS        "stops"
+#define RETRY        "retry" /* in a request: see record_retry */
 #define POWER        "status.powerState"
 #define MACHINE      "machine" /* drift field of a machine that is not running */
 
@@ -222,6 +223,16 @@ static bool record_firewall(const struct server_pass *server, yyjson_mut_val *re
     return has_none || tt_json_put(doc, request, TT_STR("firewall"), applied);
 }
 
+/* Marks the refresh after a failed update, and the apply that follows if that refresh succeeds. */
+static bool record_retry(const struct server_pass *server, yyjson_mut_val *request, bool is_refresh)
+{
+    const struct server_state *state = &server->state;
+    bool is_retry = state->has_failed_update && !state->is_down && !is_shutting_down(server) &&
+                    (is_refresh ? !state->has_succeeded
+                                : state->last == SERVER_RUN_REFRESH && state->has_succeeded);
+    return !is_retry || yyjson_mut_obj_add_true(server->object.doc, request, RETRY);
+}
+
 static uint32_t timeout_ms(const struct server_pass *server, bool is_refresh)
 {
     uint32_t all_ms = (uint32_t)tt_view_i64(&server->view, "spec.timeoutSeconds", TIMEOUT_S) * 1000;
@@ -240,7 +251,8 @@ static int run(struct server_pass *server, const char *verb, struct tt_err *err)
     bool is_refresh = strcmp(verb, "look") == 0;
     yyjson_mut_val *request = request_of(server, verb);
     if (request == NULL || !set_provisioned(server) ||
-        !record_firewall(server, request, is_refresh)) {
+        !record_firewall(server, request, is_refresh) ||
+        !record_retry(server, request, is_refresh)) {
         return TT_TOO_LARGE(err, "the server status");
     }
     const struct tt_effect effect = {.name = RUN,
@@ -254,15 +266,32 @@ static int run(struct server_pass *server, const char *verb, struct tt_err *err)
 
 /* ---- observed state ---- */
 
+static bool was_retry(const struct server_pass *server)
+{
+    return yyjson_is_true(yyjson_obj_get(server->run.request, RETRY));
+}
+
+/* Reports whether an update of the running machine was rejected or has an unknown result. */
+static bool has_failed_update(const struct server_pass *server)
+{
+    struct tt_str ready = tt_json_get_str(tt_view_condition(&server->view, "Ready"), "status");
+    bool is_in_doubt = server->state.last == SERVER_RUN_APPLY && !server->state.has_succeeded &&
+                       tt_str_eq_c(ready, "Unknown") &&
+                       (aws_of(server) != NULL || knows_refresh(server));
+    return server_update_has_failed(&server->view) || is_in_doubt ||
+           (server->state.last == SERVER_RUN_REFRESH && was_retry(server));
+}
+
 /* Returns the milliseconds until the latest run becomes stale. */
 static uint64_t left_ms(const struct server_pass *server)
 {
     uint64_t now = server->pass->now_ms;
     uint64_t period_ms =
         tt_server_is_spot(tt_json_get(server->view.root, "spec")) ? SPOT_REFRESH_MS : REFRESH_MS;
-    uint64_t keep_ms = server->run.code == TT_OK || server_update_has_failed(&server->view)
-                           ? period_ms
-                           : tt_effect_backoff_ms(&server->run, RETRY_MS);
+    uint64_t keep_ms =
+        server->run.code == TT_OK || server_update_has_failed(&server->view) || was_retry(server)
+            ? period_ms
+            : tt_effect_backoff_ms(&server->run, RETRY_MS);
     uint64_t age_ms = now >= server->run.ended_ms ? now - server->run.ended_ms : keep_ms;
     return server->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
@@ -355,8 +384,8 @@ static int evaluate(struct server_pass *server, struct tt_err *err)
         .should_stop = tt_server_should_stop(server->view.root, server->pool.root),
         .can_stop = knows_stop(server) && (may_exist(server) || is_confirmed(server)),
         .has_succeeded = server->run.state == TT_EFFECT_DONE && server->run.code == TT_OK,
-        .has_failed_update = server_update_has_failed(&server->view),
         .is_recent = left_ms(server) > 0};
+    server->state.has_failed_update = has_failed_update(server);
     if (!is_shutting_down(server)) {
         r = firewall_desired_rules(server->pass, &server->view, server->object.doc,
                                    &server->firewall.desired, err);
@@ -575,9 +604,10 @@ static bool report_failure(struct server_pass *server)
     /* Without a refresh, a failed apply is the only evidence of a lost machine. */
     bool is_update = server->state.last == SERVER_RUN_APPLY && was_running &&
                      !server->state.is_down && (aws_of(server) != NULL || knows_refresh(server));
-    bool is_in_doubt = is_refresh ? was_running
-                                  : !server->state.is_deleting && was_running &&
-                                        server_is_in_doubt(server->run.code, is_certain);
+    bool is_in_doubt = is_refresh
+                           ? was_running
+                           : !server->state.is_deleting && was_running && !server->state.is_down &&
+                                 server_is_in_doubt(server->run.code, is_certain);
     const struct tt_condition ready = {
         "Ready", is_in_doubt || is_update ? "Unknown" : "False",
         server_failure_reason(&server->state, is_in_doubt, is_update), server->run.message};

@@ -24,7 +24,7 @@ struct server_state {
     bool has_succeeded;         /* the last run succeeded */
     bool is_recent;             /* the last run is not stale yet */
     bool is_applied;            /* the desired state was applied, or attempted */
-    bool has_failed_update;     /* see server_update_has_failed */
+    bool has_failed_update;     /* an apply of the running machine failed */
     bool can_refresh;           /* the provider has a read-only refresh */
     bool is_down;               /* found deleted or stopped after it had run */
     bool needs_repair;          /* some drift has the policy Repair */

@@ -301,6 +301,34 @@ static void rejected_update_does_not_hide_a_lost_machine(void **state)
     assert_reason(world, server_ref(), "CreateFailed");
 }
 
+static void denied_update_does_not_hide_a_lost_machine(void **state)
+{
+    struct world *world = *state;
+    end_run(world, TT_OK, REFRESHABLE);
+    world_edit(world, rule_ref("a"), set_two_ports);
+    world_settle(world);
+    for (int i = 0; i < 3; i++) {
+        assert_runs(world, "apply", NULL);
+        end_run(world, TT_EFORBIDDEN, "");
+        assert_reason(world, server_ref(), "Unreachable");
+        start_refresh(world);
+        const char *const results[] = {"", "{\"address\":\"10.0.0.1\"}", TERMINATED};
+        end_run(world, i == 0 ? TT_EFORBIDDEN : TT_OK, results[i]);
+    }
+    assert_reason(world, server_ref(), "Drifted");
+}
+
+static void denied_repair_fails_a_lost_machine(void **state)
+{
+    struct world *world = *state;
+    reject_update(world);
+    world_edit(world, server_ref(), set_repair);
+    start_refresh(world);
+    end_run(world, TT_OK, TERMINATED);
+    end_run(world, TT_EFORBIDDEN, "");
+    assert_reason(world, server_ref(), "CreateFailed");
+}
+
 static void provider_without_refresh_is_not_polled(void **state)
 {
     struct world *world = *state;
@@ -610,6 +638,8 @@ int main(void)
                                        TEST(timed_out_run_does_not_fail_a_running_machine),
                                        TEST(rejected_update_does_not_fail_a_running_machine),
                                        TEST(rejected_update_does_not_hide_a_lost_machine),
+                                       TEST(denied_update_does_not_hide_a_lost_machine),
+                                       TEST(denied_repair_fails_a_lost_machine),
                                        TEST(provider_without_refresh_is_not_polled),
                                        TEST(change_during_creation_does_not_hide_the_machine),
                                        TEST(oversized_request_does_not_hide_the_machine),
