@@ -92,7 +92,7 @@ class Drift(DeputyTest):
         def generation():
             metadata = self.send("GET", self.db).json.get("metadata", {})
             mark = metadata.get("annotations", {}).get(AUTOSCALER, "")
-            return mark.split("/")[0] == name and metadata["generation"]
+            return mark.split("/")[0] == name and metadata.get("generation")
 
         return wait_for(f"the owner {name!r}", generation)
 
