@@ -6,6 +6,7 @@
 #
 # TT_FULL=1 (./dev test --full) selects the long variant of each stage and of each test.
 # TT_STALL=1 (./dev test --stall) injects stalls into the integration tests.
+# TT_STALL=controllers (./dev test --lag) delays only the controllers.
 # TT_SANITIZED=1 (./dev test --sanitize) runs the integration tests against the asan preset.
 
 TEST_STAGES=(lint unit simulator fuzz integration delivery)
@@ -360,6 +361,7 @@ dev_test() {
         case $word in
         --full) export TT_FULL=1 ;;
         --stall) export TT_STALL=1 ;;
+        --lag) export TT_STALL=controllers ;;
         --sanitize) export TT_SANITIZED=1 ;;
         -*) usage_error "test has no option '$word'" ;;
         *) words+=("$word") ;;

@@ -3,14 +3,19 @@
  *
  * A thread can stall when it wakes up from epoll or poll, and before it syncs a file. Short stalls
  * reorder events. Long stalls exceed the election timeout, so they also cause leader elections.
- * Only tutti's programs and the Python tests are affected. */
+ * Only tutti's programs and the Python tests are affected.
+ *
+ * With TT_STALL=controllers (./dev test --lag), only the controllers' threads stall, after every
+ * idle period. A test that does not wait for a controller then fails in most runs. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
@@ -20,6 +25,7 @@ enum {
     SHORT_INTERVAL_MS_MAX = 1200,
     LONG_MS_MAX = 1500,
     LONG_INTERVAL_MS_MAX = 30000,
+    LAG_MS = 40,
 };
 
 static uint64_t now_ms(void)
@@ -42,12 +48,41 @@ static bool is_affected(void)
            strcmp(name, "api_testd") == 0;
 }
 
+static bool is_lag_mode(void)
+{
+    const char *mode = getenv("TT_STALL");
+    return mode != NULL && strcmp(mode, "controllers") == 0;
+}
+
+static bool is_controller_thread(void)
+{
+    /* The names of the engines in server/reconcilers.c. */
+    static const char *const engines[] = {"reconcile", "infrastructure", "workflows", "sites",
+                                          "events"};
+    char name[16] = "";
+    (void)prctl(PR_GET_NAME, name); /* an empty name matches no engine */
+    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
+        if (strcmp(name, engines[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sleeps if a controller's thread has received events after an idle period. */
+static void lag(int event_count, int timeout_ms)
+{
+    if (event_count > 0 && timeout_ms != 0 && is_lag_mode() && is_controller_thread()) {
+        (void)usleep(LAG_MS * 1000); /* a signal only shortens the lag */
+    }
+}
+
 /* Sleeps if one of the calling thread's stalls is due. Preserves errno. */
 static void stall(void)
 {
     static _Thread_local uint64_t short_due_ms, long_due_ms;
     uint64_t now = now_ms(), sleep_ms = 0;
-    if (now < short_due_ms || !is_affected()) {
+    if (now < short_due_ms || !is_affected() || is_lag_mode()) {
         return;
     }
     int saved = errno;
@@ -73,6 +108,7 @@ int epoll_wait(int fd, struct epoll_event *events, int count, int timeout_ms)
 {
     DECLARE_REAL(epoll_wait)
     int r = real(fd, events, count, timeout_ms);
+    lag(r, timeout_ms);
     stall();
     return r;
 }
@@ -81,6 +117,7 @@ int epoll_pwait(int fd, struct epoll_event *events, int count, int timeout_ms, c
 {
     DECLARE_REAL(epoll_pwait)
     int r = real(fd, events, count, timeout_ms, mask);
+    lag(r, timeout_ms);
     stall();
     return r;
 }
