@@ -81,7 +81,7 @@ struct tt_graph_source {
  * duplicate name, unsupported kind or bad reference, and returns TT_EINVALID if there are any.
  * Reports a cycle only if there is no other issue. Exceeding a limit on resources, parameters,
  * outputs, dependencies or cost may be TT_EINVALID without an issue. Does not validate the objects'
- * fields; tt_graph_check does. */
+ * fields; tt_graph_check does. Leaves *ret_graph unchanged if the result is TT_ETOOLARGE. */
 int tt_graph_read(const struct tt_graph_source *source, struct tt_issues *issues,
                   struct tt_graph *ret_graph, struct tt_err *err) TT_MUST_USE;
 /* Validates the objects and outputs of a Stack, adds each error to `issues`, and returns

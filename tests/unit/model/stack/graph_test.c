@@ -341,6 +341,29 @@ static void sensitive_attributes_count_toward_the_cost(void **state)
     assert_true(read_size > 100000);
 }
 
+static void exhausted_arena_yields_no_partial_graph(void **state)
+{
+    struct fixture *fixture = *state;
+    yyjson_val *spec = parse(
+        fixture,
+        "{\"resources\":[{\"name\":\"a\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}},"
+        "{\"name\":\"b\",\"dependsOn\":[\"a\"],"
+        "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}}]}");
+    int r = TT_ETOOLARGE;
+    for (size_t limit = 64; limit < 1 << 20 && r == TT_ETOOLARGE; limit += 16) {
+        struct tt_arena *arena = tt_arena_new(64, limit);
+        const struct tt_graph_source source = {
+            .arena = arena, .kinds = fixture->kinds, .ns = TT_STR("default"), .spec = spec};
+        struct tt_issues issues;
+        struct tt_graph graph = {0};
+        tt_issues_init(&issues, fixture->arena);
+        r = tt_graph_read(&source, &issues, &graph, NULL);
+        tt_arena_free(arena);
+        assert_ptr_equal(graph.spec, r == TT_OK ? spec : NULL);
+    }
+    assert_int_equal(r, TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +376,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(sensitive_attributes_count_toward_the_cost, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(exhausted_arena_yields_no_partial_graph, setup, teardown),
         cmocka_unit_test_setup_teardown(paths_resolve_to_values, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
