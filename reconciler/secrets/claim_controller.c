@@ -27,15 +27,15 @@ struct claim_pass {
     struct tt_controller *controller; /* borrowed */
     struct tt_pass *pass;             /* borrowed */
     struct tt_view view, source, secret;
-    struct tt_object object;    /* mutable copy */
-    struct tt_view newest;      /* the newest lease; item NULL: none */
-    struct tt_view current;     /* the lease in status.leaseName; item NULL: none */
-    uint64_t revision;          /* pods created before it may use a previous credential */
-    const char *awaited;        /* the first consumer that is not healthy yet; NULL: none */
-    size_t lease_count;         /* of leases that are not being deleted */
-    uint64_t retained_until_ms; /* the end of the last lease that is kept for sites; 0: none */
-    uint64_t settled_revision;  /* creation of the newest lease issued at least OVERLAP_MS ago */
-    uint64_t next_settle_ms;    /* time until the next lease reaches that age; 0: none */
+    struct tt_object object;       /* mutable copy */
+    struct tt_view newest;         /* the newest lease; item NULL: none */
+    struct tt_view current;        /* the lease in status.leaseName; item NULL: none */
+    uint64_t revision;             /* pods created before it may use a previous credential */
+    const char *awaited;           /* the first consumer that is not healthy yet; NULL: none */
+    size_t lease_count;            /* of leases that are not being deleted */
+    uint64_t retained_until_ms;    /* the end of the last lease that is kept for sites; 0: none */
+    uint64_t overlap_min_revision; /* leases created before it have no overlap left */
+    uint64_t overlap_remaining_ms; /* time until the next overlap ends; 0: none */
     bool has_live_pods, has_running_pods; /* that use the Secret; set by note_pod */
     bool outlives_consumer;               /* spec.consumerRef has ended, but pods use the Secret */
     bool is_delivered;                    /* a Placement delivers the Secret to a site */
@@ -122,14 +122,15 @@ static bool is_issued(const struct tt_view *lease)
 }
 
 /* Records when an issued lease ends the overlap of the leases that were created before it. */
-static void note_overlap(struct claim_pass *rec, const struct tt_view *lease)
+static void record_overlap_end(struct claim_pass *rec, const struct tt_view *lease)
 {
     uint64_t now_ms = rec->pass->now_ms;
     uint64_t end_ms = credential_time_ms(lease, "status.issueTime") + OVERLAP_MS;
     if (end_ms <= now_ms) {
-        rec->settled_revision = tt_u64_max(rec->settled_revision, lease->item->create_revision);
-    } else if (rec->next_settle_ms == 0 || end_ms - now_ms < rec->next_settle_ms) {
-        rec->next_settle_ms = end_ms - now_ms;
+        rec->overlap_min_revision =
+            tt_u64_max(rec->overlap_min_revision, lease->item->create_revision);
+    } else if (rec->overlap_remaining_ms == 0 || end_ms - now_ms < rec->overlap_remaining_ms) {
+        rec->overlap_remaining_ms = end_ms - now_ms;
     }
 }
 
@@ -142,7 +143,7 @@ static int note_lease(void *ctx, const struct tt_view *lease, struct tt_err *err
     }
     rec->lease_count++;
     if (is_issued(lease)) {
-        note_overlap(rec, lease);
+        record_overlap_end(rec, lease);
     }
     if (tt_str_eq(lease->ref.name, tt_view_str(&rec->view, "status.leaseName"))) {
         r = tt_pass_view(rec->pass, lease->item, &rec->current, err);
@@ -171,7 +172,7 @@ static uint64_t rotate_ms(const struct tt_view *lease)
 static bool is_in_overlap(const struct claim_pass *rec, const struct tt_view *lease)
 {
     if (rec->current.item == NULL || tt_view_is_deleting(lease) || !is_issued(lease) ||
-        lease->item->create_revision < rec->settled_revision) {
+        lease->item->create_revision < rec->overlap_min_revision) {
         return false;
     }
     bool is_scheduled = rec->pass->now_ms >= rotate_ms(lease) &&
@@ -199,7 +200,7 @@ static int delete_other_lease(void *ctx, const struct tt_view *lease, struct tt_
             rec->is_derived
                 ? "previous credentials stay valid for 5 minutes, because a Stack uses the Secret"
                 : "previous credentials stay valid for 5 minutes after a scheduled rotation";
-        tt_pass_requeue_after(rec->pass, rec->next_settle_ms);
+        tt_pass_requeue_after(rec->pass, rec->overlap_remaining_ms);
         return TT_OK;
     }
     rec->is_revoking = true;
