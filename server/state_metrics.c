@@ -1,6 +1,7 @@
 /* A count scans the keys of one store version, but parses only the objects that changed since the
  * previous count, so finished executions stay on disk. It remembers the other objects by their
- * revision, which is unique, and only if they are not STATE_READY or have a flag.
+ * revision, which is unique, and only if they are not STATE_READY or have a flag. It also parses
+ * the objects of failing CredentialSources, and unbound claims after a StorageClass has changed.
  *
  * The pause between counts keeps their cost near 1% of a core. */
 #include "server/state_metrics.h"
@@ -25,7 +26,9 @@
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 enum { FAILING_SOURCES_MAX = 10000 };
 
-#define CLAIM "PersistentVolumeClaim"
+#define CLAIM       "PersistentVolumeClaim"
+#define CLASS_GROUP "storage.k8s.io"
+#define CLASSES     "storageclasses"
 
 enum state {
     STATE_READY, /* or not expected to be ready; for an Execution: it has succeeded */
@@ -102,6 +105,7 @@ struct count {
     struct counts counts;
     struct object_states found;
     struct tt_map *failing_sources; /* a set of names */
+    bool has_changed_classes;       /* a StorageClass was written since the last count */
 };
 
 /* ---- counting ---- */
@@ -162,8 +166,7 @@ static bool lacks_pods(struct tt_str label, yyjson_val *root)
 /* Reports whether the StorageClass exists and binds a claim only when a pod uses it. */
 static bool delays_binding(const struct count *count, struct tt_str class)
 {
-    const struct tt_object_ref ref = {TT_STR("storage.k8s.io"), TT_STR("storageclasses"),
-                                      TT_STR(""), class};
+    const struct tt_object_ref ref = {TT_STR(CLASS_GROUP), TT_STR(CLASSES), TT_STR(""), class};
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     const struct tt_item *item = class.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
@@ -280,7 +283,8 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
                     : bsearch(&object, collector->known.items, collector->known.count,
                               sizeof object, by_revision);
         /* A failing source's name is needed again, and a claim's StorageClass may exist now. */
-        if (known == NULL || !(has_failing_source(known->state) || is_claim)) {
+        if (known == NULL ||
+            !(has_failing_source(known->state) || (is_claim && count->has_changed_classes))) {
             return known != NULL ? *known : object;
         }
     }
@@ -339,23 +343,46 @@ static struct kind_count *row_of(struct counts *counts, struct tt_str label)
     return row;
 }
 
-static void count_kind(struct count *count, const struct tt_kind *kind)
+/* Returns a new scan of all objects of a resource, or NULL if its name is invalid. */
+static struct tt_scan *scan_objects(struct tt_version *version, struct tt_str group,
+                                    struct tt_str resource)
 {
-    const struct tt_object_ref ref = {.group = kind->group, .resource = kind->plural};
-    struct tt_str label = label_of(kind);
+    const struct tt_object_ref ref = {.group = group, .resource = resource};
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
-    TT_AUTO(tt_scan) scan = NULL;
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
-    if (label.len == 0 || tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
-        return;
+    if (tt_key_list_prefix(&from, &ref, NULL) != TT_OK) {
+        return NULL;
     }
     tt_key_prefix_end(tt_buf_view(&from), &to);
+    struct tt_scan *scan;
+    int r = tt_scan_new(version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
+    return r == TT_OK ? scan : NULL;
+}
+
+static bool has_class_newer_than(struct tt_version *version, uint64_t revision)
+{
+    TT_AUTO(tt_scan) scan = scan_objects(version, TT_STR(CLASS_GROUP), TT_STR(CLASSES));
+    const struct tt_item *item;
+    while (scan != NULL && (item = tt_scan_next(scan)) != NULL) {
+        if (item->mod_revision > revision) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void count_kind(struct count *count, const struct tt_kind *kind)
+{
+    struct tt_str label = label_of(kind);
+    if (label.len == 0) {
+        return;
+    }
+    TT_AUTO(tt_scan) scan = scan_objects(count->version, kind->group, kind->plural);
     struct kind_count *row = row_of(&count->counts, label);
     const struct tt_item *item;
-    int r = tt_scan_new(count->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, NULL);
-    while (r == TT_OK && !count->collector->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
+    while (scan != NULL && !count->collector->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
         add_object(count, row, read_state(count, kind, label, item));
     }
 }
@@ -371,6 +398,7 @@ static void count_all(struct tt_work *work)
                           .version = version,
                           .arena = tt_arena_new(16 << 10, ARENA_MAX),
                           .failing_sources = tt_map_new(FAILING_SOURCES_MAX, NULL),
+                          .has_changed_classes = has_class_newer_than(version, collector->revision),
                           .counts.term = collector->term};
     if (collector->kinds_generation != tt_kinds_generation(kinds)) {
         collector->kinds_generation = tt_kinds_generation(kinds);
