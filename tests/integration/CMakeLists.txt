@@ -113,7 +113,7 @@ tt_integration_test(volumes 40)
 
 # Infrastructure
 tt_integration_test(aws 60 NEEDS moto)
-tt_integration_test(aws_ownership 60 FULL NEEDS moto)
+tt_integration_test(aws_ownership 20 NEEDS moto)
 tt_integration_test(aws_schedule 80 NEEDS moto)
 tt_integration_test(aws_services 60 NEEDS moto)
 tt_integration_test(credentials 30 NEEDS moto postgres)

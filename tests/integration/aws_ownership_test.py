@@ -3,7 +3,9 @@
 
 Usage: aws_ownership_test.py [--seed N] [unittest arguments]
 """
+import os
 import types
+import unittest
 import urllib.parse
 from email.message import Message
 
@@ -16,6 +18,8 @@ SECRETS = "/api/v1/namespaces/default/secrets"
 TAG = "infra.tutti.dev/uid"
 OTHER_ACCOUNT = "222222222222"
 QUOTA = 6  # rules per security group and address family
+
+full = unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
 
 
 def rejection(code):
@@ -97,6 +101,7 @@ class Ownership(AwsTest):
         self.remove(SERVERS, "copied")
         self.assertEqual(self.alive(uid), [copy])
 
+    @full
     def test_stopped_server_adopts_an_instance(self):
         uid, machine = self.launch("adopter")
         copy = self.copy(uid)
@@ -107,6 +112,7 @@ class Ownership(AwsTest):
         self.remove(SERVERS, "adopter")
         self.assertEqual({self.state(machine), self.state(copy)}, {"terminated"})
 
+    @full
     def test_adoption_resolves_a_blocked_replacement(self):
         uid, machine = self.launch("blocked")
         copy = self.copy(uid)
@@ -116,6 +122,7 @@ class Ownership(AwsTest):
         self.assertEqual((self.apply("blocked")["machine"], self.alive(uid)), (copy, [copy]))
         self.assertEqual(self.ready(SERVERS, "blocked")[0], "True")
 
+    @full
     def test_instance_of_another_server_is_not_stopped_started_or_replaced(self):
         uid, machine = self.launch("former")
         self.aws.ec2("CreateTags", ResourceId_1=machine, Tag_1_Key=TAG, Tag_1_Value="other")
@@ -128,6 +135,7 @@ class Ownership(AwsTest):
         self.aws.ec2("DeleteTags", ResourceId_1=machine, Tag_1_Key=TAG)
         self.assertEqual(self.wait_ready(SERVERS, "former")["machine"], machine)
 
+    @full
     def test_untagged_instance_and_group_stay_managed(self):
         uid, machine = self.launch("untagged")
         group = self.aws.ec2("DescribeInstances", InstanceId_1=machine).findtext(
@@ -140,12 +148,14 @@ class Ownership(AwsTest):
         self.assertEqual(self.state(machine), "terminated")
         self.assertNotIn(f"tutti-{uid}", self.groups())
 
+    @full
     def test_deletion_skips_an_instance_of_another_server(self):
         _, machine = self.launch("donor")
         self.aws.ec2("CreateTags", ResourceId_1=machine, Tag_1_Key=TAG, Tag_1_Value="other")
         self.remove(SERVERS, "donor")
         self.assertEqual(self.state(machine), "running")
 
+    @full
     def test_older_status_finds_the_successor(self):
         uid, machine = self.launch("restored")
         self.apply("restored", powerState="Stopped")
@@ -166,6 +176,7 @@ class Ownership(AwsTest):
         self.patch(f"{SERVERS}/moved/status", status={"accountId": None})
         self.assertEqual(self.apply("moved")["accountId"], OTHER_ACCOUNT)
 
+    @full
     def test_other_account_blocks_stop_and_deletion(self):
         group = self.aws.ec2("CreateSecurityGroup", GroupName="own", GroupDescription="own")
         uid, _ = self.launch("kept", securityGroupIds=[group.findtext("groupId")])
@@ -178,6 +189,7 @@ class Ownership(AwsTest):
         self.remove(SERVERS, "kept")
         self.assertEqual(self.alive(uid), [])
 
+    @full
     def test_rotated_key_replaces_a_lost_instance(self):
         uid, machine = self.launch("rotated")
         self.set_key("rotated", "AKIAROTATED")
@@ -190,6 +202,7 @@ class Ownership(AwsTest):
         self.assertEqual([self.apply("rotated")["machine"]], self.alive(uid))
         self.remove(SERVERS, "rotated")
 
+    @full
     def test_rules_at_the_quota(self):
         rule = self.rule("quota", [22, 443])
         rule["spec"]["from"] = ["10.0.0.0/8"]
