@@ -67,6 +67,7 @@ struct vpa_pass {
     uint64_t phase_ms;      /* wall time at which the phase began */
     const char *regression; /* what went wrong with a decreased pod, or NULL */
     bool is_canary_measured;
+    bool has_unmeasured_pod;   /* a ready pod has no current sample */
     bool is_restart_postponed; /* the rollback of a ready pod waits for the other pods */
 };
 

@@ -1,5 +1,5 @@
 /* Collects what a VerticalPodAutoscaler's decisions depend on. A pod without metrics is unknown: it
- * neither lowers a recommendation nor passes as a canary. */
+ * prevents a decrease, and does not pass as a canary. */
 #include "reconciler/autoscaling/vpa.h"
 
 enum {
@@ -173,10 +173,11 @@ static bool get_metrics(struct vpa_pass *vpa, const struct tt_view *pod, uint32_
     return tt_metric_store_get(vpa->metrics, &target, window_ms, ret_metrics);
 }
 
-static void read_usage(struct vpa_pass *vpa, const struct tt_view *pod)
+static void read_usage(struct vpa_pass *vpa, const struct tt_view *pod, bool is_ready)
 {
     struct tt_metrics metrics;
     bool is_known = get_metrics(vpa, pod, TT_METRICS_WINDOW_MAX_MS, &metrics);
+    vpa->has_unmeasured_pod |= is_ready && !is_known;
     for (size_t i = 0; is_known && i < metrics.container_count; i++) {
         struct vpa_container *container = vpa_container(vpa, tt_str_c(metrics.containers[i].name));
         const struct tt_resource_usage *usage = &metrics.containers[i].usage;
@@ -306,7 +307,7 @@ static int read_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
     {
         read_container(vpa, pod, spec, &info);
     }
-    read_usage(vpa, pod);
+    read_usage(vpa, pod, info.is_ready);
     if (info.has[VPA_NEW] && (vpa->phase == VPA_CANARY || vpa->phase == VPA_APPLIED)) {
         find_regression(vpa, pod, info.is_canary);
     }

@@ -233,7 +233,7 @@ static int64_t next_request(const struct vpa_pass *vpa, const struct vpa_contain
         tt_view_i64(vpa->view, "spec.updatePolicy.minHistorySeconds", VPA_HISTORY_S);
     bool may_decrease =
         (int64_t)container->estimate.history_s >= history_s && vpa->ready_count == vpa->pod_count &&
-        (container->has_live || vpa->pod_count == 0) &&
+        (container->has_live || vpa->pod_count == 0) && !vpa->has_unmeasured_pod &&
         (resource != TT_CPU || container->live.throttled_permille <= THROTTLED_PERMILLE);
     if (is_stopped(vpa)) { /* a lower maximum applies, because the pods may need it to start */
         return VPA_MIN(current, vpa_clamp(container, resource, current));

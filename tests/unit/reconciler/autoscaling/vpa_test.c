@@ -207,6 +207,18 @@ static void off_and_short_history_only_recommend(void **state)
     assert_int_equal(size_of(f, 0).requests[TT_CPU] + size_of(f, 1).requests[TT_CPU], 600);
 }
 
+static void unmeasured_pod_prevents_a_decrease(void **state)
+{
+    struct fixture *f = *state;
+    f->pod_count = 1; /* the second pod gets no samples */
+    add_vpa(f, "StatefulSet", "\"minHistorySeconds\":0");
+    run_for(f, 80);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "");
+    f->pod_count = 2;
+    run_for(f, 80);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "Canary");
+}
+
 /* Starts a decrease and returns the canary. */
 static size_t start_canary(struct fixture *f)
 {
@@ -527,6 +539,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(stopped_target_keeps_its_requests, setup, teardown),
         cmocka_unit_test_setup_teardown(resource_of_an_hpa_is_not_changed, setup, teardown),
+        cmocka_unit_test_setup_teardown(unmeasured_pod_prevents_a_decrease, setup, teardown),
         cmocka_unit_test_setup_teardown(server_changes_type_only_while_stopped, setup, teardown),
         cmocka_unit_test_setup_teardown(other_provider_is_resized_only_if_it_can, setup, teardown),
         cmocka_unit_test_setup_teardown(failed_start_reverts_only_a_type_that_has_never_run, setup,

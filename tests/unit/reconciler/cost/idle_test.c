@@ -58,11 +58,11 @@ static void store_summary(struct world *world, const char *name, uint64_t nanoco
 
 static struct tt_metric_store *metrics; /* of the current test */
 
-/* Adds a sample of the Deployment "web" to the unfinished hour. */
-static void put_sample(uint32_t minutes, uint64_t nanocores)
+/* Adds a sample of a pod of the Deployment "web" to the unfinished hour. */
+static void put_sample(const char *name, uint32_t minutes, uint64_t nanocores)
 {
     const struct tt_workload_ref workload = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
-    const struct tt_metrics_target pod = {TT_STR("dev"), TT_STR("web-1"), TT_STR("uid")};
+    const struct tt_metrics_target pod = {TT_STR("dev"), tt_str_c(name), TT_STR("uid")};
     const struct tt_metrics sample = {
         .window_ms = minutes * 60000, .usage.cpu_nanocores = nanocores, .has_network = true};
     tt_metric_store_tick(metrics);
@@ -77,7 +77,7 @@ static void pass_hours(struct world *world, size_t count, uint64_t nanocores)
         world->now_ms += TT_USAGE_HOUR_MS;
         if (nanocores > 0) {
             store_summary(world, "web", nanocores);
-            put_sample(5, nanocores);
+            put_sample("web-1", 5, nanocores);
         }
         world_settle(world);
     }
@@ -257,18 +257,40 @@ static void a_stop_requires_low_current_usage(void **state)
     for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
         world->now_ms += TT_USAGE_HOUR_MS;
         store_summary(world, "web", QUIET);
-        put_sample(samples[i].minutes, samples[i].nanocores);
+        put_sample("web-1", samples[i].minutes, samples[i].nanocores);
         world->now_ms += samples[i].age_ms;
         world_settle(world);
         assert_step(world, "Reported", 0, 0);
         assert_non_null(strstr(finding(world, "message"), "current usage"));
     }
     world->now_ms += TT_USAGE_HOUR_MS;
-    put_sample(5, QUIET);
+    put_sample("web-1", 5, QUIET);
     world_settle(world);
     assert_step(world, "Reported", 0, 0); /* the previous hour is not stored */
     store_summary(world, "web", QUIET);
     pass_hours(world, 1, QUIET);
+    assert_step(world, "Stopped", 1, 0);
+}
+
+static void set_two_ready(struct tt_object *object)
+{
+    const int64_t count = 2;
+    assert_true(tt_json_set(
+        object->doc, object->root, "status",
+        TT_JSON_BUILD(object->doc, "{replicas: %, readyReplicas: %}", TT_IN(count), TT_IN(count))));
+}
+
+static void a_stop_requires_samples_of_all_ready_replicas(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, web(), set_two_ready);
+    pass_hours(world, IDLE_HOURS + 6, QUIET);
+    assert_step(world, "Reported", 0, 0);
+    world->now_ms += TT_USAGE_HOUR_MS;
+    store_summary(world, "web", QUIET);
+    put_sample("web-1", 5, QUIET);
+    put_sample("web-2", 5, QUIET);
+    world_settle(world);
     assert_step(world, "Stopped", 1, 0);
 }
 
@@ -425,6 +447,7 @@ int main(void)
         WORLD_TEST(a_gap_in_the_metrics_prevents_the_stop_and_load_ends_the_finding),
         WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
         WORLD_TEST(a_stop_requires_low_current_usage),
+        WORLD_TEST(a_stop_requires_samples_of_all_ready_replicas),
         WORLD_TEST(an_instance_is_measured_again_before_its_stop),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
