@@ -141,6 +141,13 @@ bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
                            tt_drift_desired_hash(pass, view, with));
 }
 
+bool tt_drift_invalidate_applied(struct tt_object *object)
+{
+    /* Removing the hash would enable the comparison of generations. */
+    return tt_json_mut_get(object->root, APPLIED_HASH) == NULL ||
+           tt_json_set_str(object->doc, object->root, APPLIED_HASH, TT_STR("unknown"));
+}
+
 void tt_drift_clear_applied(struct tt_object *object)
 {
     (void)tt_json_remove_path(object->root, APPLIED_GENERATION); /* may be absent */

@@ -38,6 +38,10 @@ bool tt_drift_is_applied(struct tt_pass *pass, const struct tt_view *view, yyjso
  * further inputs `with`) has been applied. Returns false if the arena is full. */
 bool tt_drift_set_applied(struct tt_pass *pass, const struct tt_view *view,
                           struct tt_object *object, yyjson_val *with) TT_MUST_USE;
+/* Records in the status of `object` that a change of the resource begins, so that no desired state
+ * counts as applied. Otherwise, a revert of the spec would make an unconfirmed or partial change
+ * look like drift. Returns false if the arena is full. */
+bool tt_drift_invalidate_applied(struct tt_object *object) TT_MUST_USE;
 /* Removes status.appliedHash and status.appliedGeneration from `object`. */
 void tt_drift_clear_applied(struct tt_object *object);
 

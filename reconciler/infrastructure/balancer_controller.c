@@ -312,6 +312,7 @@ static bool write_drift(struct balancer_pass *rec, struct server *server, struct
         return false;
     }
     return (!is_drift || list_differences(rec, server, &drift)) &&
+           (action != TT_DRIFT_ACTION_APPLY || tt_drift_invalidate_applied(object)) &&
            (action != TT_DRIFT_ACTION_REPAIR || acquire_slot(rec, server, object)) &&
            tt_drift_write(rec->pass, server->view, object, &drift);
 }

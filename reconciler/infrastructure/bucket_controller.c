@@ -223,7 +223,8 @@ static int sync_bucket(struct bucket_pass *rec, struct tt_err *err)
         rec->state.is_owned = true;
         return run(rec, "apply bucket", err);
     case BUCKET_APPLY:
-        return run(rec, "apply bucket", err);
+        return tt_drift_invalidate_applied(&rec->object) ? run(rec, "apply bucket", err)
+                                                         : TT_TOO_LARGE(err, "the bucket status");
     case BUCKET_REFRESH:
         return run(rec, "look bucket", err);
     case BUCKET_REPAIR:

@@ -298,6 +298,7 @@ static int write(struct record_pass *record, const char *verb, struct tt_err *er
     bool was_there =
         !may_replace && tt_json_iequal(desired_values(record), observed(record, "values"));
     if (request == NULL || !tt_json_set(doc, request, "expected", expected) ||
+        (record->state.is_changed && !tt_drift_invalidate_applied(&record->object)) ||
         !tt_json_set(doc, request, "wasThere", yyjson_mut_bool(doc, was_there)) ||
         !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, desired_values(record))) ||
         !tt_json_set(doc, request, "unanswered", writes_in_doubt(record)) ||

@@ -575,6 +575,9 @@ static int change(struct resource_pass *res, const char *verb, struct tt_err *er
     if (r != TT_OK) {
         return r;
     }
+    if (may_change && !res->state.is_applied && !tt_drift_invalidate_applied(&res->object)) {
+        return TT_TOO_LARGE(err, "the resource status");
+    }
     return may_change || res->state.is_deleting ? run(res, verb, err) : update_status(res, err);
 }
 

@@ -73,6 +73,18 @@ class Services(AwsTest):
         self.assertNotIn("AES256", self.s3("GET", "/tutti-report?encryption")[1])
         self.remove(BUCKETS, "report")
 
+    def test_revert_of_a_partial_update_is_not_drift(self):
+        tags = {"team": "a & b"}
+        self.create(BUCKETS, self.bucket("revert", tags=tags, driftPolicy="Ignore"))
+        self.wait_ready(BUCKETS, "revert")
+        self.aws.inject((403, {}), "PUT /tutti-revert?versioning=", 100)
+        self.change(BUCKETS, "revert", allowPublic=True, versioning=True)
+        wait_for("the update fails", lambda: self.ready(BUCKETS, "revert")[1] == "SyncFailed")
+        self.assertFalse(self.is_safe("revert"))
+        self.change(BUCKETS, "revert", allowPublic=None, versioning=None)
+        wait_for("public access is blocked again", lambda: self.is_safe("revert"))
+        self.remove(BUCKETS, "revert")
+
     def test_too_many_tags_are_rejected_before_they_are_compared(self):
         self.create(BUCKETS, self.bucket("tags", tags={f"t{i}": "" for i in range(50)}))
         wait_for("the tags are rejected", lambda: "more than 49" in self.ready(BUCKETS, "tags")[2])

@@ -208,6 +208,28 @@ static void create_records(struct world *world)
     world_end_effect(world, www(), "look", TT_OK, DESIRED);
 }
 
+static void revert_ttl(struct tt_object *object)
+{
+    assert_true(
+        tt_json_set(object->doc, object->root, "spec.ttl", yyjson_mut_sint(object->doc, 300)) &&
+        tt_json_set(object->doc, object->root, "metadata.generation",
+                    yyjson_mut_sint(object->doc, 4)));
+}
+
+static void revert_during_a_write_is_not_drift(void **state)
+{
+    struct world *world = *state;
+    create_records(world);
+    world_edit(world, www(), set_policy);
+    world_edit(world, www(), set_ttl);
+    world_settle(world);
+    world_end_effect(world, www(), "look", TT_OK, FORMER);
+    world_edit(world, www(), revert_ttl);
+    world_end_effect(world, www(), "write", TT_OK, "");
+    world_end_effect(world, www(), "look", TT_OK, FORMER);
+    assert_true(is_open(world, "write"));
+}
+
 static void foreign_records_are_not_deleted_with_the_object(void **state)
 {
     struct world *world = *state;
@@ -380,6 +402,7 @@ static void full_namespace_stores_only_responses_of_the_expected_size(void **sta
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(revert_during_a_write_is_not_drift, setup, teardown),
         TEST(lost_response_does_not_claim_existing_records),
         TEST(records_that_appear_after_a_lost_response_are_owned),
         TEST(server_that_ignores_updates_is_reported),
