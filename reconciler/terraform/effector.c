@@ -557,6 +557,8 @@ static int start_operation(struct work *work, struct tt_err *err)
         .import = tt_json_get_str(request, "import"),
         .plans_values = work->is_preview || yyjson_obj_get(request, "proposal") != NULL,
         .is_tainted = tt_json_get_str(request, "flaw").len > 0,
+        .verifies_identity = resource_needs_verification(work->call),
+        .ignores_drift = yyjson_is_true(tt_json_get(request, "verify.ignoreDrift")),
         .done = done,
         .ctx = work};
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {

@@ -3,6 +3,8 @@
  * provider unchanged. */
 #include "reconciler/terraform/operation.h"
 
+#include "reconciler/terraform/identity.h"
+
 enum step {
     IMPORT,
     UPGRADE,
@@ -279,10 +281,22 @@ static int handle_upgrade(struct tf_operation *op, enum step *ret_next, struct t
                       : r;
 }
 
+/* Fails if the read may have found another resource. `planned` is NULL before the plan. */
+static int verify_identity(const struct tf_operation *op, yyjson_mut_val *planned,
+                           struct tt_err *err)
+{
+    struct tt_str name =
+        tf_identity_mismatch(op->prior, op->state, op->ignores_drift ? NULL : planned);
+    return name.len == 0
+               ? TT_OK
+               : TT_FAIL(err, TF_EMISMATCH, "the attribute %.*s differs", TT_STR_ARG(name));
+}
+
 static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_err *err)
 {
     const Tutti__Tfplugin__ReadResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
+    op->prior = op->verifies_identity ? op->state : NULL;
     if (r == TT_OK) {
         r = read_value(op, reply->new_state, &op->state_bytes, &op->state, err);
     }
@@ -296,7 +310,7 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
         return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s", TT_STR_ARG(op->import));
     }
     *ret_next = after_read(op);
-    return r;
+    return r == TT_OK ? verify_identity(op, NULL, err) : r;
 }
 
 /* Reports whether the diagnostics reject derived arguments, and a corrected guess is ready. */
@@ -409,7 +423,7 @@ static int handle_plan(struct tf_operation *op, enum step *ret_next, struct tt_e
     }
     op->planned_values = planned;
     *ret_next = after_plan(op);
-    return TT_OK;
+    return verify_identity(op, planned, err);
 }
 
 /* Handles a plan, unless it shows that the derived arguments need a correction. */

@@ -32,6 +32,8 @@ struct tf_operation {
     bool derives_arguments;      /* derive missing arguments from the state */
     bool plans_values;           /* TF_REFRESH: plan a replacement's new resource too */
     bool is_tainted;             /* with plans_values: replace it regardless of the changes */
+    bool verifies_identity;      /* fail with TF_EMISMATCH at another resource (identity.h) */
+    bool ignores_drift;          /* with verifies_identity: drift is no sign of a mismatch */
     struct tt_str import;        /* ID to import, or empty */
     struct tt_str state_json;    /* the prior state, or empty */
     int64_t state_version;       /* schema version of state_json */
@@ -52,6 +54,7 @@ struct tf_operation {
     yyjson_mut_doc *doc;             /* owns all values */
     int step;                        /* enum step in operation.c */
     struct tt_unary call;            /* the current step's RPC */
+    yyjson_mut_val *prior;           /* the state before the read, if verifies_identity */
     yyjson_mut_val *settings;        /* the complete configuration value */
     struct tt_str config;            /* settings as MessagePack */
     struct tt_str state_bytes;       /* MessagePack, as returned by the provider */

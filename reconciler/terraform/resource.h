@@ -68,12 +68,20 @@ yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val
  * one, and the one with which a run last found the resource. Requires res->pass. Returns false if
  * the arena is full. */
 bool resource_record_provider(struct resource_pass *res) TT_MUST_USE;
+/* Reports whether the call must verify the resource's identity, because the Provider has changed
+ * since the resource was last found, or its Secrets have changed since the request. */
+bool resource_needs_verification(const struct tt_effect_call *call);
+/* Reports whether the last run failed that verification. */
+bool resource_is_mismatched(const struct resource_pass *res);
+/* Reports a failed verification as drift, so that a repair can be requested. Does nothing after
+ * other failures. Returns false if the arena is full. */
+bool resource_record_mismatch(struct resource_pass *res) TT_MUST_USE;
 /* Reports whether the last run used the Provider's current settings and Secrets. Requires
  * res->pass. */
 bool resource_has_same_provider(const struct resource_pass *res);
 /* Sets res->is_provider_changed, and adjusts res->state to block the next action, if the resource
- * is missing or would be replaced, or a data source has another result, since its Provider
- * changed. Requires res->pass. */
+ * is missing, may be another one or would be replaced, or a data source has another result, since
+ * its Provider changed. Requires res->pass. */
 void resource_check_provider(struct resource_pass *res);
 /* Reports whether the object represents a data source. */
 bool resource_is_data(const struct resource_pass *res);

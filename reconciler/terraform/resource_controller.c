@@ -101,8 +101,9 @@ static uint64_t left_ms(const struct resource_pass *res)
 {
     uint64_t now = res->pass->now_ms;
     uint64_t check_ms = (uint64_t)tt_view_i64(&res->provider, "spec.checkSeconds", CHECK_S) * 1000;
-    uint64_t keep_ms =
-        res->run.code == TT_OK ? check_ms : tt_effect_backoff_ms(&res->run, RETRY_MS);
+    uint64_t keep_ms = res->run.code == TT_OK || resource_is_mismatched(res)
+                           ? check_ms
+                           : tt_effect_backoff_ms(&res->run, RETRY_MS);
     uint64_t age_ms = now >= res->run.ended_ms ? now - res->run.ended_ms : keep_ms;
     return res->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
@@ -412,7 +413,7 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
                 "does, set spec.import to its ID, otherwise set spec.unconfirmedCreatePolicy to "
                 "Create")};
     }
-    if (!res->state.has_succeeded) {
+    if (!res->state.has_succeeded && !resource_is_mismatched(res)) {
         return (struct tt_condition){.type = "Ready",
                                      .status = "False",
                                      .reason = res->state.is_deleting ? "DeleteFailed" : "Failed",
@@ -463,8 +464,7 @@ static int write_arguments(struct resource_pass *res, yyjson_val *derived, struc
                : TT_TOO_LARGE(err, "the resource status");
 }
 
-/* Writes status.drift with attribute names only, because values may be secret. A failed run changes
- * nothing. */
+/* Writes status.drift with attribute names only, because values may be secret. */
 static bool write_drift(struct resource_pass *res)
 {
     enum tt_drift_action action = resource_drift_action(&res->state);
@@ -473,7 +473,7 @@ static bool write_drift(struct resource_pass *res)
     yyjson_val *name, *changes = yyjson_obj_get(res->run.result, "changes");
     bool is_drift = action != TT_DRIFT_ACTION_NONE && action != TT_DRIFT_ACTION_APPLY, ok = true;
     if (!res->state.has_succeeded || resource_is_data(res)) {
-        return !res->state.has_succeeded || resource_record_read(res);
+        return res->state.has_succeeded ? resource_record_read(res) : resource_record_mismatch(res);
     }
     if (action == TT_DRIFT_ACTION_NONE) {
         ok = tt_drift_set_applied(res->pass, &res->view, &res->object, configuration_of(res));

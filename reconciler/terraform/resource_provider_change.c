@@ -1,13 +1,17 @@
-/* Keeps an edit of a Provider from recreating, replacing or orphaning its resources (ADRs 0600 and
- * 0613). Each request records:
+/* Keeps an edit of a Provider from recreating, replacing or orphaning its resources, and from
+ * taking over others (ADRs 0600, 0613 and 0763). Each request records:
  *
  *   providerHash        the hash of the Provider for this run
  *   foundProviderHash   that of the last run that found the resource and planned no replacement
  *   missing             the last successful refresh did not find the resource
+ *   verify              when and how the effector verifies the identity of the resource
  *
  * A data source records the hash for its published attributes in status.appliedHash (ADR 0641). */
 #include "base/hash.h"
+#include "lib/json/build.h"
 #include "model/object/repair.h"
+#include "reconciler/engine/effects/effects.h"
+#include "reconciler/terraform/identity.h"
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/schema.h"
 
@@ -16,7 +20,7 @@ bool resource_is_data(const struct resource_pass *res)
     return tt_str_starts(tt_view_str(&res->view, "spec.type"), TT_STR(TF_DATA_PREFIX));
 }
 
-static uint64_t secret_revision(const struct resource_pass *res, yyjson_val *entry)
+static uint64_t secret_revision(const struct tt_version *version, yyjson_val *entry)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
                                       tt_json_get_str(entry, "namespace"),
@@ -24,9 +28,27 @@ static uint64_t secret_revision(const struct resource_pass *res, yyjson_val *ent
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(res->pass->version, tt_buf_view(&key))
+                                     ? tt_version_get(version, tt_buf_view(&key))
                                      : NULL;
     return item != NULL ? item->mod_revision : 0;
+}
+
+/* Sums the revisions of a Provider's Secrets. */
+static uint64_t secret_revisions(const struct tt_version *version, yyjson_val *secrets)
+{
+    uint64_t sum = 0;
+    size_t i, count;
+    yyjson_val *entry;
+    yyjson_arr_foreach(secrets, i, count, entry)
+    {
+        sum += secret_revision(version, entry);
+    }
+    return sum;
+}
+
+static uint64_t current_revisions(const struct resource_pass *res)
+{
+    return secret_revisions(res->pass->version, tt_json_get(res->provider.root, "spec.secrets"));
 }
 
 /* Hashes the parts of the Provider that can select an account, a region or a version. For a
@@ -37,20 +59,15 @@ static int64_t provider_hash(const struct resource_pass *res)
         "spec.configuration", "spec.secrets", "spec.workloadIdentity", "spec.hostIdentity",
         "spec.source",        "spec.sha256",  "spec.version",          "status.lock.version"};
     uint64_t hash = TT_FNV_OFFSET_BASIS;
-    size_t i, count;
-    yyjson_val *entry;
     if (res->provider.item == NULL) {
         return tt_json_get_i64(res->run.request, "providerHash", 0);
     }
-    for (i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_val *value = tt_json_get(res->provider.root, fields[i]);
         hash = tt_fnv1a_str(hash, tt_drift_text(res->pass, value));
     }
-    yyjson_arr_foreach(tt_json_get(res->provider.root, "spec.secrets"), i, count, entry)
-    {
-        /* Some results, such as the caller's identity, change with each rotation. */
-        hash += resource_is_data(res) ? 0 : secret_revision(res, entry);
-    }
+    /* Some results, such as the caller's identity, change with each rotation. */
+    hash += resource_is_data(res) ? 0 : current_revisions(res);
     return (int64_t)(hash % INT64_MAX) + 1;
 }
 
@@ -69,10 +86,16 @@ static int64_t found_hash(const struct resource_pass *res)
     return tt_json_get_i64(res->run.request, is_found ? "providerHash" : "foundProviderHash", 0);
 }
 
+bool resource_is_mismatched(const struct resource_pass *res)
+{
+    return res->run.state == TT_EFFECT_DONE && res->run.code == TF_EMISMATCH;
+}
+
 static bool is_missing(const struct resource_pass *res)
 {
-    return res->state.existed || (res->state.exists && !res->state.has_succeeded &&
-                                  yyjson_is_true(yyjson_obj_get(res->run.request, "missing")));
+    return res->state.existed || resource_is_mismatched(res) ||
+           (res->state.exists && !res->state.has_succeeded &&
+            yyjson_is_true(yyjson_obj_get(res->run.request, "missing")));
 }
 
 bool resource_has_same_provider(const struct resource_pass *res)
@@ -87,6 +110,49 @@ static bool has_changed(const struct resource_pass *res)
     return found != 0 && (found != provider_hash(res) || !resource_has_same_provider(res));
 }
 
+/* Reports whether a repair request accepts the resource that failed the verification. */
+static bool is_accepted(const struct resource_pass *res)
+{
+    return resource_is_mismatched(res) && resource_has_same_provider(res) &&
+           yyjson_obj_get(res->run.request, "verify") != NULL &&
+           tt_repair_is_requested(res->view.root);
+}
+
+static bool record_verification(struct resource_pass *res)
+{
+    yyjson_mut_doc *doc = res->object.doc;
+    if (found_hash(res) == 0 || yyjson_mut_obj_get(res->request, "state") == NULL ||
+        is_accepted(res)) {
+        return true;
+    }
+    bool is_changed = found_hash(res) != provider_hash(res);
+    bool ignores_drift = res->state.drift == TT_DRIFT_IGNORE && res->state.is_applied;
+    return tt_json_set(doc, res->request, "verify",
+                       TT_JSON_BUILD(doc, "{changed: %?, ignoreDrift: %?, secretRevisions: %}",
+                                     TT_IN(is_changed), TT_IN(ignores_drift),
+                                     TT_IN((int64_t)current_revisions(res))));
+}
+
+bool resource_needs_verification(const struct tt_effect_call *call)
+{
+    yyjson_val *verify = yyjson_obj_get(call->request, "verify");
+    if (verify == NULL) {
+        return false;
+    }
+    TT_AUTO(tt_version) version = tt_store_version(call->config->store);
+    return yyjson_is_true(yyjson_obj_get(verify, "changed")) ||
+           (uint64_t)tt_json_get_i64(verify, "secretRevisions", 0) !=
+               secret_revisions(version, tt_json_get(call->request, "provider.secrets"));
+}
+
+bool resource_record_mismatch(struct resource_pass *res)
+{
+    struct tt_drift drift = {.doc = res->object.doc};
+    return !resource_is_mismatched(res) ||
+           (tt_drift_add(&drift, TT_STR("identity"), TT_STR("unchanged"), res->run.message) &&
+            tt_drift_write(res->pass, &res->view, &res->object, &drift));
+}
+
 bool resource_record_provider(struct resource_pass *res)
 {
     yyjson_mut_doc *doc = res->object.doc;
@@ -95,6 +161,7 @@ bool resource_record_provider(struct resource_pass *res)
     return tt_json_put_i64(doc, res->request, TT_STR("providerHash"), provider_hash(res)) &&
            tt_json_put_i64(doc, res->request, TT_STR("foundProviderHash"),
                            is_deleted ? 0 : found_hash(res)) &&
+           record_verification(res) &&
            (!is_missing(res) || tt_json_set(doc, res->request, "missing", yyjson_mut_true(doc)));
 }
 
@@ -171,6 +238,10 @@ void resource_check_provider(struct resource_pass *res)
         state->may_replace || yyjson_is_true(yyjson_obj_get(res->run.request, "mayReplace"));
     if (resource_is_data(res)) {
         res->is_provider_changed = is_read_held(res);
+    } else if (resource_is_mismatched(res)) {
+        res->is_provider_changed = true;
+        state->must_find = state->is_deleting && res->provider.item != NULL;
+        state->is_recent = state->is_recent && !is_accepted(res);
     } else if (state->is_deleting) {
         state->must_find = has_changed(res) && must_find(res);
         res->is_provider_changed = state->must_find;
@@ -188,6 +259,14 @@ struct tt_str resource_provider_message(const struct resource_pass *res)
         return TT_STR("the data source has another result after its Provider changed: revert that "
                       "change, or run \"tuttictl drift --repair\" to accept the result, which may "
                       "replace the resources that use it");
+    }
+    if (resource_is_mismatched(res)) {
+        return tt_str_c(tt_arena_printf(
+            res->pass->arena,
+            "%.*s since the Provider changed, so this may be another resource with the same name: "
+            "revert that change, or run \"tuttictl drift --repair\" to %s this resource",
+            TT_STR_ARG(res->run.message),
+            res->state.is_deleting ? "delete" : "manage and overwrite"));
     }
     if (res->state.is_deleting) {
         return TT_STR("the resource was not found after its Provider changed, and may still exist: "

@@ -71,24 +71,27 @@ class OperatorErrors(ProvidersTest):
     def test_a_changed_provider_replaces_resources_only_on_request(self):
         def manifest(content):
             spec = {"provider": "west", "replace": "WhenNeeded",
-                    "arguments": {"name": "member", "content": content}}  # fmt: skip
+                    "arguments": {"name": "projects/member", "content": content}}  # fmt: skip
             return stack("db", {"name": "member", "object": {
                 "apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile", "spec": spec}})
 
         def is_held(name, generation):
             self.assertEqual(self.read(f"west/{name}"), "data")
-            path = f"fixturefiles/{name}"
+            path = f"fixturefiles/{os.path.basename(name)}"
             is_observed = self.status(path)["observedGeneration"] == generation
             return is_observed and self.ready(path) == CHANGED
 
-        names = ("single", "member")
+        names = ("projects/single", "projects/member")  # these IDs pass the identity verification
         self.provide_account("west")
+        for folder in "projects", "west/projects":
+            os.mkdir(f"{self.files}/{folder}")
+            os.chmod(f"{self.files}/{folder}", 0o777)
         self.cluster.call("POST", STACKS, manifest("data"), codes=(201,))
-        self.make("FixtureFile", "single", {"name": "single", "content": "data"}, provider="west",
+        self.make("FixtureFile", "single", {"name": names[0], "content": "data"}, provider="west",
                   replace="WhenNeeded")
-        wait_for("the Stack's resource", lambda: self.read("member"))
+        wait_for("the Stack's resource", lambda: self.read(names[1]))
         for name in names:
-            self.wait_ready(f"fixturefiles/{name}")
+            self.wait_ready(f"fixturefiles/{os.path.basename(name)}")
             self.write(f"west/{name}", "data")
             self.write(f"west/{name}.outdated", "")
         self.select_folder("west", "west")
@@ -144,6 +147,40 @@ class OperatorErrors(ProvidersTest):
         for path in paths:
             self.remove(path)
         self.assertEqual([name for name in ("early", "late", "kept") if self.read(name)], ["kept"])
+
+    def test_a_changed_provider_takes_over_other_resources_only_on_request(self):
+        def wait_held(*held):
+            def is_held(name):
+                self.assertEqual(self.read(f"north/{name}"), "theirs")
+                return self.ready(paths[name]) == CHANGED
+
+            wait_for("the report", lambda: all(is_held(name) for name in held))
+
+        self.provide_account("north")
+        paths = {name: self.make("FixtureFile", name, {"name": name, "content": "ours"},
+                                 provider="north") for name in ("role", "old", "last")}  # fmt: skip
+        for name, path in paths.items():
+            self.wait_ready(path)
+            self.write(f"north/{name}", "theirs")
+        self.select_folder("north", "north")
+        self.call("DELETE", paths["old"])
+        self.change(paths["role"], arguments={"content": "edited"})
+        wait_held(*paths)
+        self.assertEqual(self.status(paths["role"])["attributes"]["content"], "ours")
+        self.select_folder("north", "")
+        self.remove(paths.pop("old"))
+        for path in paths.values():
+            self.wait_ready(path)
+        self.assertEqual([self.read(name) for name in ("role", "old", "north/old")],
+                         ["edited", None, "theirs"])
+        self.select_folder("north", "north")
+        self.call("DELETE", paths["last"])
+        wait_held(*paths)
+        self.cluster.ctl("drift", "--repair")
+        self.wait_ready(paths["role"])
+        self.remove(paths["last"])
+        self.assertEqual([self.read(name) for name in ("north/role", "north/last", "last")],
+                         ["edited", None, "ours"])
 
     def test_reverting_a_move_to_a_wrong_provider_finds_the_resource(self):
         def provide(name, folder):
