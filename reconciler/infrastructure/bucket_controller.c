@@ -15,6 +15,7 @@ enum { REFRESH_MS = 60000, RETRY_MS = 10000, TIMEOUT_MS = 300000 };
 #define FINALIZER "infra.tutti.dev/s3bucket"
 #define RUN       "run"
 #define OWNED     "status.owned"
+#define ENDPOINT  "status.endpoint"
 
 struct bucket_pass {
     struct tt_pass *pass; /* borrowed */
@@ -83,6 +84,21 @@ static void read_state(struct bucket_pass *rec)
 
 /* ---- actions ---- */
 
+/* Returns the endpoint at which the bucket was last found, or "". */
+static struct tt_str endpoint_of(const struct bucket_pass *rec)
+{
+    struct tt_str found = tt_json_get_str(rec->run.result, "endpoint");
+    return found.len > 0 && tt_str_eq_c(state_of(rec), "kept") ? found
+                                                               : tt_view_str(&rec->view, ENDPOINT);
+}
+
+static bool set_endpoint(struct bucket_pass *rec)
+{
+    struct tt_str endpoint = endpoint_of(rec);
+    return endpoint.len == 0 ||
+           tt_json_set_str(rec->object.doc, rec->object.root, ENDPOINT, endpoint);
+}
+
 static int run(struct bucket_pass *rec, const char *what, struct tt_err *err)
 {
     yyjson_val *spec = yyjson_obj_get(rec->view.root, "spec");
@@ -90,12 +106,12 @@ static int run(struct bucket_pass *rec, const char *what, struct tt_err *err)
     yyjson_mut_val *request = TT_JSON_BUILD(
         doc,
         "{do: %, region: %, secret: {namespace: %, name: %},"
-        " input: {uid: %, generation: %, owned: %?, spec: %}}",
+        " input: {uid: %, generation: %, owned: %?, endpoint: %?, spec: %}}",
         TT_IN(what), TT_IN(yyjson_obj_get(spec, "region")), TT_IN(rec->view.ref.ns),
         TT_IN(tt_json_get(spec, "credentialsSecretRef.name")), TT_IN(tt_view_uid(&rec->view)),
         TT_IN(tt_view_i64(&rec->view, "metadata.generation", 0)), TT_IN(rec->state.is_owned),
-        TT_IN(spec));
-    if (request == NULL || !set_owned(rec)) {
+        TT_IN(endpoint_of(rec)), TT_IN(spec));
+    if (request == NULL || !set_owned(rec) || !set_endpoint(rec)) {
         return TT_TOO_LARGE(err, "the bucket status");
     }
     const struct tt_effect effect = {
@@ -184,7 +200,7 @@ static int write_status(struct bucket_pass *rec, struct tt_err *err)
     yyjson_mut_doc *doc = rec->object.doc;
     int64_t generation = tt_view_i64(&rec->view, "metadata.generation", 0);
     const struct tt_condition ready = condition_of(rec);
-    bool ok = report_changes(rec) && write_drift(rec) && set_owned(rec) &&
+    bool ok = report_changes(rec) && write_drift(rec) && set_owned(rec) && set_endpoint(rec) &&
               tt_pass_set_condition(rec->pass, &rec->view, &rec->object, &ready) &&
               tt_json_set(doc, rec->object.root, "status.observedGeneration",
                           yyjson_mut_sint(doc, generation));

@@ -66,8 +66,8 @@ struct tt_effector *tt_credentials_effector_new(const char *class, const struct 
  *   `accountId` (its owner). The result adds `accountId` and `duplicates` (instance IDs).
  * - "stop server": stops that instance.
  * - "power instances": lists, starts and stops the EC2 and RDS instances that have `tags`.
- * - "apply bucket", "look bucket", "delete bucket": an S3 bucket. The input has uid, spec and
- *   owned. The bucket is created only if owned is set.
+ * - "apply bucket", "look bucket", "delete bucket": an S3 bucket. The input has uid, spec,
+ *   endpoint and owned. The bucket is created only if owned is set.
  * - "look records", "write records", "remove records": as for class "dns", with hostedZoneId
  *   instead of server.
  * - "find waste": the unattached volumes and addresses, instances and (with `rds`) databases with

@@ -130,7 +130,7 @@ class Aws:
         subprocess.run(
             ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
              "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2", "-subj", "/CN=aws", "-addext",
-             "subjectAltName=IP:127.0.0.1", "-keyout", f"{self.dir}/key", "-out",
+             "subjectAltName=IP:127.0.0.1,DNS:localhost", "-keyout", f"{self.dir}/key", "-out",
              f"{self.dir}/ca.crt"], check=True, capture_output=True)  # fmt: skip
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(f"{self.dir}/ca.crt", f"{self.dir}/key")
@@ -234,7 +234,7 @@ class AwsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.aws = cls.enterClassContext(Aws())
-        options = ["--egress", f"127.0.0.1:{cls.aws.port}", *cls.options]
+        options = ["--egress", f"127.0.0.1:{cls.aws.port},localhost:{cls.aws.port}", *cls.options]
         cls.cluster = cls.enterClassContext(Cluster(cls.server_count, options=options))
         cls.call("POST", "/api/v1/namespaces/default/secrets", cls.aws.secret(), (201,))
 

@@ -10,6 +10,7 @@ import re
 
 from aws import AwsTest
 from cluster import run_tests, wait_for
+from deputy import MERGE
 
 API = "/apis/infra.tutti.dev/v1/namespaces/default"
 BUCKETS = f"{API}/s3buckets"
@@ -105,6 +106,36 @@ class Services(AwsTest):
         self.assertTrue(self.is_safe("old"))
         self.remove(BUCKETS, "old")
         self.assertTrue(self.is_safe("old"))
+
+    def test_bucket_is_bound_to_its_endpoint(self):
+        def use(secret):
+            generation = self.change(BUCKETS, "bound", credentialsSecretRef={"name": secret},
+                                     tags={"run": str(self.rng.random())})["metadata"]["generation"]
+            wait_for("the result", lambda: self.get(BUCKETS, "bound")["status"][
+                "observedGeneration"] == generation)  # fmt: skip
+            return self.ready(BUCKETS, "bound")[1]
+
+        alias = self.aws.secret("alias")
+        alias["stringData"]["endpoint"] = f"https://localhost:{self.aws.port}"
+        self.create("/api/v1/namespaces/default/secrets", alias)
+        self.create(BUCKETS, self.bucket("bound", deletionPolicy="Delete"))
+        self.wait_ready(BUCKETS, "bound")
+        self.assertEqual(use("alias"), "Synced")
+        self.s3("DELETE", "/tutti-bound?tagging")  # resembles another bucket with this name
+        self.assertEqual(use("aws"), "SyncFailed")
+        self.assertEqual(use("alias"), "Synced")
+        self.s3("DELETE", "/tutti-bound")  # resembles another service
+        self.assertEqual(use("aws"), "SyncFailed")
+        self.assertEqual(self.s3("HEAD", "/tutti-bound")[0], 404)
+        self.cluster.call("PATCH", f"{BUCKETS}/bound/status", {"status": {"endpoint": None}}, MERGE)
+        self.assertEqual(use("aws"), "Synced")
+        self.s3("DELETE", "/tutti-bound?tagging")
+        self.assertEqual(use("alias"), "SyncFailed")
+        self.call("DELETE", f"{BUCKETS}/bound")
+        wait_for("the report", lambda: self.ready(BUCKETS, "bound")[1] == "DeleteFailed")
+        self.change(BUCKETS, "bound", deletionPolicy="Retain")
+        self.remove(BUCKETS, "bound")
+        self.assertEqual(self.s3("HEAD", "/tutti-bound")[0], 200)
 
     def elb(self, action, **fields):
         return self.aws.query("elasticloadbalancing", action, **fields)

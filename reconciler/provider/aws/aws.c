@@ -10,6 +10,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/egress.h"
 #include "base/elide.h"
 #include "base/sm.h"
 #include "lib/curl/client.h"
@@ -461,6 +462,12 @@ void aws_send_rest(struct aws_work *work, const struct aws_rest *rest, const cha
 }
 
 /* ---- account verification ---- */
+
+struct tt_str aws_endpoint_host(const struct aws_work *work)
+{
+    struct tt_str endpoint = work->account.endpoint;
+    return endpoint.len > 0 ? tt_egress_host(endpoint) : TT_STR("amazonaws.com");
+}
 
 static struct tt_str expected_account(const struct aws_work *work)
 {

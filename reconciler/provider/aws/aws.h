@@ -39,6 +39,8 @@ void **aws_state(struct aws_work *work);
  * AWS. */
 bool aws_has_changed(const struct aws_work *work);
 
+/* Returns the host and port of the Secret's endpoint, or "amazonaws.com" if it has none. */
+struct tt_str aws_endpoint_host(const struct aws_work *work);
 /* Records the `ownerId` of an EC2 reservation (may be NULL), which identifies the account of the
  * credentials without a request to STS. */
 void aws_observe_reservation(struct aws_work *work, const struct xml_node *reservation);

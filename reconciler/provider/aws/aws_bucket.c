@@ -204,6 +204,7 @@ static void report(struct aws_work *work, const char *state)
     tt_json_begin(&w, &text);
     tt_json_object(&w, NULL);
     tt_json_c(&w, "state", state);
+    tt_json_str(&w, "endpoint", aws_endpoint_host(work));
     tt_json_bool(&w, "created", bucket->is_created);
     tt_json_array(&w, bucket->is_refresh ? "differs" : "mended");
     for (size_t i = 0; i < ASPECTS && !bucket->is_created; i++) {
@@ -301,10 +302,30 @@ static bool may_manage(struct aws_work *work, const struct xml_node *tags)
            (!has_other_owner(work, tags) && (is_owned || tag_of(tags, TT_STR(AWS_TAG)).len > 0));
 }
 
+/* Fails the effect and returns false if the Secret names another endpoint than before, unless the
+ * bucket's tag shows that it is another address of the same service (ADR 0764). */
+static bool require_endpoint(struct aws_work *work, const struct xml_node *tags)
+{
+    struct tt_str previous = tt_json_get_str(aws_input(work), "endpoint");
+    struct tt_str current = aws_endpoint_host(work);
+    if (previous.len == 0 || tt_str_eq(previous, current) ||
+        tt_str_eq(tag_of(tags, TT_STR(AWS_TAG)), tt_json_get_str(aws_input(work), "uid"))) {
+        return true;
+    }
+    aws_fail(work, TT_EINVALID,
+             "the Secret's endpoint is %.*s, but the bucket is at %.*s: correct the Secret, or "
+             "remove status.endpoint to abandon the bucket",
+             TT_STR_ARG(current), TT_STR_ARG(previous));
+    return false;
+}
+
 static void on_setting(struct aws_work *work, const struct aws_response *response)
 {
     const struct setting *setting = &settings[bucket_of(work)->at];
     const struct xml_node *observed = response->error.len == 0 ? response->root : NULL;
+    if (bucket_of(work)->at == 0 && !require_endpoint(work, observed)) {
+        return;
+    }
     if (tt_str_eq_c(response->error, "NoSuchBucket")) {
         if (bucket_of(work)->exists) {
             wait_until_visible(work);
@@ -373,7 +394,11 @@ static void on_deleted(struct aws_work *work, const struct aws_response *respons
 static void on_tags_for_delete(struct aws_work *work, const struct aws_response *response)
 {
     struct aws_rest rest = {.method = "DELETE", .action = "DeleteBucket"};
-    if (response->error.len == 0 && has_other_owner(work, response->root)) {
+    const struct xml_node *tags = response->error.len == 0 ? response->root : NULL;
+    if (!require_endpoint(work, tags)) {
+        return;
+    }
+    if (has_other_owner(work, tags)) {
         aws_done(work, TT_STR("{}"));
     } else {
         send_s3(work, &rest, "", "NoSuchBucket BucketNotEmpty", on_deleted);
