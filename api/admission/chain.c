@@ -1,7 +1,6 @@
 #include "api/admission/chain.h"
 
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/site/hub_tenants.h"
 
 #define ADDRESS_OF(symbol) &(symbol),
 static const struct tt_admission_plugin *const plugins[] = {ADMISSION_PLUGINS(ADDRESS_OF)};
@@ -25,10 +24,7 @@ int admission_chain_create(struct tt_admission *admission, struct tt_object *obj
                            struct tt_err *err)
 {
     size_t failure_count = tt_arena_failure_count(admission->arena);
-    int r = admission_mark_hub_tenants(admission, object, err);
-    if (r == TT_OK) {
-        r = admission_await_default_quota(admission, object, err);
-    }
+    int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
         if (r == TT_OK && plugins[i]->on_create != NULL &&
@@ -43,7 +39,7 @@ int admission_chain_update(struct tt_admission *admission, struct tt_object *obj
                            const struct tt_object *old, struct tt_err *err)
 {
     size_t failure_count = tt_arena_failure_count(admission->arena);
-    int r = admission_mark_hub_tenants(admission, object, err);
+    int r = TT_OK;
     UNROLLED
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
         if (r == TT_OK && plugins[i]->on_update != NULL &&

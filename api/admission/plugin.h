@@ -25,6 +25,7 @@ struct tt_admission_resource {
 struct tt_admission_plugin {
     const char *name;
     struct tt_admission_resource resources[ADMISSION_PLUGIN_RESOURCES_MAX];
+    bool is_global; /* applies to every resource, and lists none */
     /* Mutates or rejects a new object, after mutating webhooks and before schema validation. */
     int (*on_create)(struct tt_admission *admission, struct tt_object *object, struct tt_err *err);
     /* Mutates or rejects an update of anything but the status. */
@@ -48,6 +49,7 @@ struct tt_admission_plugin {
 
 /* All plugins. Those that apply to the same resource run in this order. */
 #define ADMISSION_PLUGINS(X)                                                                       \
+    X(admission_hub_tenants_plugin)                                                                \
     X(admission_namespace_plugin)                                                                  \
     X(admission_node_plugin)                                                                       \
     X(admission_service_account_plugin)                                                            \
@@ -108,7 +110,7 @@ struct tt_admission_plugin {
 ADMISSION_PLUGINS(ADMISSION_PLUGIN_DECLARE)
 #undef ADMISSION_PLUGIN_DECLARE
 
-/* Reports whether plugin->resources lists the resource `plural` of the API group `group`. Inline,
+/* Reports whether the plugin applies to the resource `plural` of the API group `group`. Inline,
  * because every write calls it for each plugin. */
 static inline bool admission_plugin_matches(const struct tt_admission_plugin *plugin,
                                             struct tt_str group, struct tt_str plural)
@@ -126,7 +128,7 @@ static inline bool admission_plugin_matches(const struct tt_admission_plugin *pl
             return true;
         }
     }
-    return false;
+    return plugin->is_global;
 }
 
 static inline bool admission_plugin_applies(const struct tt_admission_plugin *plugin,

@@ -3,6 +3,7 @@
 #include "api/admission/plugins/site/hub_tenants.h"
 
 #include "api/admission/capacity.h"
+#include "api/admission/plugin.h"
 #include "api/auth/rbac.h"
 #include "api/auth/site_agent.h"
 #include "base/clock.h"
@@ -34,8 +35,11 @@ static bool adds_tenants(struct tt_admission *admission, const struct tt_object 
             admission_allows_verb(admission, "create", &pods));
 }
 
-int admission_mark_hub_tenants(struct tt_admission *admission, const struct tt_object *object,
-                               struct tt_err *err)
+/* Adds the annotation of the Namespace to the write of `object`, if that has
+ * TT_HUB_TENANTS_ANNOTATION and the caller is the site agent or may create pods there. Never
+ * changes a system namespace or an existing value. */
+static int mark_for_object(struct tt_admission *admission, const struct tt_object *object,
+                           struct tt_err *err)
 {
     if (!adds_tenants(admission, object)) {
         return TT_OK;
@@ -76,7 +80,9 @@ int admission_mark_hub_tenants(struct tt_admission *admission, const struct tt_o
     return tt_admission_add_op(admission, &put, err);
 }
 
-int admission_await_default_quota(const struct tt_admission *admission,
+/* Returns TT_EUNAVAILABLE for a new pod whose namespace was just marked, until the default quota is
+ * enforced. The delay is limited to a few seconds, because the namespace may get no such quota. */
+static int await_default_quota(const struct tt_admission *admission,
                                   const struct tt_object *object, struct tt_err *err)
 {
     if (object->kind->group.len > 0 || !tt_str_eq_c(object->kind->plural, "pods")) {
@@ -109,3 +115,24 @@ bool admission_has_tenants(struct tt_admission *admission, const struct tt_objec
     return tt_capacity_has_tenants(admission->version, tt_object_namespace(object)) ||
            adds_tenants(admission, object);
 }
+
+static int hub_tenants_create(struct tt_admission *admission, struct tt_object *object,
+                              struct tt_err *err)
+{
+    int r = mark_for_object(admission, object, err);
+    return r != TT_OK ? r : await_default_quota(admission, object, err);
+}
+
+static int hub_tenants_update(struct tt_admission *admission, struct tt_object *object,
+                              const struct tt_object *old, struct tt_err *err)
+{
+    (void)old; /* an unchanged annotation also marks the namespace */
+    return mark_for_object(admission, object, err);
+}
+
+const struct tt_admission_plugin admission_hub_tenants_plugin = {
+    .name = "HubTenants",
+    .is_global = true,
+    .on_create = hub_tenants_create,
+    .on_update = hub_tenants_update,
+};

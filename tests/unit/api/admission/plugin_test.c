@@ -34,14 +34,15 @@ static void plugins_of_a_resource_run_in_order(void **state)
 {
     (void)state;
     assert_chain("", "pods",
+                 "HubTenants "
                  "ServiceAccount RuntimeClass PodNodeSelector Priority CrossNamespacePodAffinity "
                  "LimitRanger VerticalPodAutoscalerPods PodResize NodeReservation PodSecurity");
     assert_chain("", "persistentvolumeclaims",
-                 "LimitRanger StorageObjectInUseProtection DefaultStorageClass");
-    assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "RoleEscalation");
-    assert_chain("terraform.tutti.dev", "awsvpcs", "Infrastructure");
-    assert_chain("", "configmaps", "");
-    assert_chain("example.com", "pods", "");
+                 "HubTenants LimitRanger StorageObjectInUseProtection DefaultStorageClass");
+    assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "HubTenants RoleEscalation");
+    assert_chain("terraform.tutti.dev", "awsvpcs", "HubTenants Infrastructure");
+    assert_chain("", "configmaps", "HubTenants");
+    assert_chain("example.com", "pods", "HubTenants");
 }
 
 /* A misspelled resource would silently disable a plugin. */
@@ -65,7 +66,7 @@ static void every_declared_resource_exists(void **state)
                 }
             }
         }
-        if (declared == 0 || found != declared) {
+        if ((declared == 0) != plugins[i]->is_global || found != declared) {
             fail_msg("%s: %zu of %zu resources exist", plugins[i]->name, found, declared);
         }
     }
@@ -154,7 +155,7 @@ static void check_preserved_fields(const struct tt_kind *kind)
         }
     }
     for (size_t i = 0; i < PLUGIN_COUNT; i++) {
-        has_plugin |= admission_plugin_applies(plugins[i], kind);
+        has_plugin |= !plugins[i]->is_global && admission_plugin_applies(plugins[i], kind);
     }
     bool needs_rule = tt_path_type(kind->type, TT_STR("status.author")) != NULL ||
                       (has_plugin && tt_str_ends(kind->group, TT_STR(".tutti.dev")));
