@@ -524,7 +524,7 @@ static void watch_kind(void *ctx, const struct tt_api_resource *resource, struct
 
 /* ---- lifecycle ---- */
 
-static int open_informers(struct deliver *deliver, struct tt_err *err)
+int deliver_start(struct deliver *deliver, struct tt_err *err)
 {
     TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%s", deliver->config.name);
     const struct tt_informer_config deliveries = {.loop = deliver->config.loop,
@@ -541,8 +541,7 @@ static int open_informers(struct deliver *deliver, struct tt_err *err)
     return tt_informer_new(&deliveries, &deliver->deliveries, err);
 }
 
-int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
-                struct tt_err *err)
+struct deliver *deliver_new(const struct deliver_config *config)
 {
     struct deliver *deliver = TT_NEW(struct deliver);
     deliver->config = *config;
@@ -555,8 +554,7 @@ int deliver_new(const struct deliver_config *config, struct deliver **ret_delive
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);
-    *ret_deliver = deliver; /* even on failure, since the timer must be closed */
-    return open_informers(deliver, err);
+    return deliver;
 }
 
 static void part_closed(void *ctx)

@@ -24,10 +24,9 @@ struct deliver_config {
     const char *name;             /* site name */
     const char *owner;            /* the site's identity at the hub; marks ownership */
 };
-/* Starts applying the hub's Delivery objects for this site to the local cluster. *ret_deliver is
- * set even on failure and must be closed. */
-int deliver_new(const struct deliver_config *config, struct deliver **ret_deliver,
-                struct tt_err *err) TT_MUST_USE;
+struct deliver *deliver_new(const struct deliver_config *config);
+/* Starts applying the hub's Delivery objects for this site to the local cluster. */
+int deliver_start(struct deliver *deliver, struct tt_err *err) TT_MUST_USE;
 /* Writes a message to the empty `text` if a pause of the site blocks Deliveries, or if placed
  * objects have no Delivery. Finds such objects only in the kinds and namespaces of the delivered
  * workloads. Accepts NULL. */

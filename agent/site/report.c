@@ -4,6 +4,9 @@
  * heartbeat. A list that fails is reported in status.message. If the API server cannot serve the
  * agent at all, only the message is sent, and no heartbeat.
  *
+ * A full survey also reads the cluster's ID. After a start, the survey continues only if the Site
+ * belongs to no other cluster. Otherwise the reporter sends only the pending ID (ADR 0761).
+ *
  * Because a site may have a metered connection, a report contains only the heartbeat unless
  * something changed. A full report is sent once a minute, in case the hub lost state. */
 #include "agent/site/report.h"
@@ -11,6 +14,7 @@
 #include "agent/request.h"
 #include "agent/site/deliver.h"
 #include "base/elide.h"
+#include "base/intmath.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -20,10 +24,13 @@
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/site/site_status.h"
 #include "model/object/condition.h"
+#include "model/schema/format.h"
 
 enum {
     HEARTBEAT_MS = 12000, /* the hub times out after 30 s, so one may be lost */
     FULL_MS = 60000,
+    RETRY_MS_MIN = 100, /* doubles until the cluster is accepted */
+    CLUSTER_ID_SIZE = 64,
     PAGE_COUNT = 250,
     NODES_MAX = 100000,
     PAGE_SIZE_MAX = 64 << 20,
@@ -39,7 +46,8 @@ static const struct tt_api_resource sites = {"site.tutti.dev", "v1", "sites"};
 static const char *const amounts[] = {"cpu", "memory", "pods"};
 enum { AMOUNTS = sizeof amounts / sizeof amounts[0], REQUESTED = 2 };
 
-enum step { STEP_NONE, STEP_VERSION, STEP_NODES, STEP_PODS };
+enum step { STEP_NONE, STEP_VERSION, STEP_CLUSTER_ID, STEP_SITE, STEP_NODES, STEP_PODS };
+enum acceptance { CLUSTER_UNCHECKED, CLUSTER_PENDING, CLUSTER_ACCEPTED };
 /* The totals of one list. */
 struct sums {
     uint64_t nodes;                      /* ready nodes */
@@ -67,6 +75,9 @@ struct report {
     uint64_t sent_ms;                   /* monotonic start of the last report */
     uint64_t round_trip_ms;             /* of the last report, rounded up; 0 = unknown */
     struct tt_buf last_status;          /* last status sent; empty = send it in full */
+    char cluster_id[CLUSTER_ID_SIZE];   /* UID of kube-system; "" if unknown */
+    enum acceptance acceptance;         /* CLUSTER_ACCEPTED is final */
+    uint64_t retry_ms;                  /* last interval between ticks before the acceptance */
     bool is_timer_closed;
     void (*closed)(void *ctx); /* NULL until report_close */
     void *closed_ctx;
@@ -146,6 +157,9 @@ static void write_state(const struct report *report, struct tt_json_writer *json
     if (report->failure[0] != '\0') {
         return;
     }
+    if (report->cluster_id[0] != '\0') {
+        tt_json_c(json, "clusterId", report->cluster_id);
+    }
     tt_json_c(json, "kubernetesVersion", report->version);
     if (report->requested.page_count > 0 || report->requested.failure[0] != '\0') {
         write_free(report, json);
@@ -215,24 +229,31 @@ static void heartbeat_done(void *ctx, int status, struct tt_str response, const 
     free_when_done(report);
 }
 
-static void send_report(struct report *report)
+static void patch_status(struct report *report, struct tt_str body)
 {
-    TT_AUTO_BUF struct tt_buf body;
-    tt_buf_init(&body, BODY_MAX);
-    if (report->is_sending || !write_status(report, &body)) {
-        return;
-    }
     const struct request request = {.method = "PATCH",
                                     .resource = &sites,
                                     .name = tt_str_c(report->config.name),
                                     .subresource = TT_STR("status"),
-                                    .body = tt_buf_view(&body),
+                                    .body = body,
                                     .content_type = REQUEST_MERGE_PATCH,
                                     .accept = REQUEST_ACCEPT_METADATA,
                                     .done = heartbeat_done,
                                     .ctx = report};
     report->sent_ms = tt_clock_ms(report->config.clock);
     report->is_sending = send_request(report->config.hub, &request);
+}
+
+/* Sends the status. Before the acceptance, sends only a failure that prevents the check. */
+static void send_report(struct report *report)
+{
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&body, BODY_MAX);
+    bool may_report = report->acceptance == CLUSTER_ACCEPTED ||
+                      (report->acceptance == CLUSTER_UNCHECKED && report->failure[0] != '\0');
+    if (may_report && !report->is_sending && write_status(report, &body)) {
+        patch_status(report, tt_buf_view(&body));
+    }
 }
 
 /* ---- surveying ---- */
@@ -424,6 +445,94 @@ static void page_received(void *ctx, int status, struct tt_str response, const s
     }
 }
 
+/* Returns the root of a response, or NULL if it is not JSON. */
+static yyjson_val *parse(struct tt_arena *arena, struct tt_str response)
+{
+    yyjson_doc *doc = NULL;
+    return tt_json_read(arena, response, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+}
+
+/* Marks the cluster as accepted, and continues the survey. */
+static void accept_cluster(struct report *report)
+{
+    if (report->acceptance != CLUSTER_ACCEPTED) {
+        report->acceptance = CLUSTER_ACCEPTED;
+        tt_timer_start(&report->tick, HEARTBEAT_MS, HEARTBEAT_MS);
+        report->config.accepted(report->config.ctx);
+    }
+    request_page(report, STEP_NODES, TT_STR_NONE);
+}
+
+/* Compares the cluster's ID with that of the Site. A pending cluster needs a match, so that
+ * deleting or recreating the Site does not accept it. */
+static void site_received(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct report *report = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    if (end_step(report) == STEP_NONE) {
+        return;
+    }
+    if (err != NULL && status != 404) {
+        TT_LOG(TT_LOG_WARN, "site", "failed to read the Site on the hub", TT_F_ERR(err));
+        return;
+    }
+    yyjson_val *site = parse(arena, response);
+    struct tt_str recorded = tt_json_get_str(site, "status.clusterId");
+    if (tt_str_eq_c(recorded, report->cluster_id) ||
+        (recorded.len == 0 && report->acceptance == CLUSTER_UNCHECKED)) {
+        accept_cluster(report);
+        return;
+    }
+    report->acceptance = CLUSTER_PENDING;
+    TT_LOG(
+        TT_LOG_WARN, "site",
+        "the Site belongs to another cluster: to replace it, run tuttictl site accept on the hub",
+        TT_F_C("cluster_id", report->cluster_id));
+    if (!report->is_sending &&
+        !tt_str_eq_c(tt_json_get_str(site, "status.pendingClusterId"), report->cluster_id)) {
+        TT_AUTO_FREE char *body =
+            tt_xasprintf("{\"status\":{\"pendingClusterId\":\"%s\"}}", report->cluster_id);
+        patch_status(report, tt_str_c(body));
+    }
+}
+
+/* Stores the cluster's ID. A cluster that denies access to it is accepted without a check. */
+static void cluster_id_received(void *ctx, int status, struct tt_str response,
+                                const struct tt_err *err)
+{
+    struct report *report = ctx;
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    if (end_step(report) == STEP_NONE) {
+        return;
+    }
+    struct tt_str id = tt_json_get_str(err == NULL ? parse(arena, response) : NULL, "metadata.uid");
+    if (format_dns1123_label(id) == NULL) {
+        (void)tt_elide(id, report->cluster_id, sizeof report->cluster_id); /* fits */
+    }
+    bool is_accepted = report->acceptance == CLUSTER_ACCEPTED;
+    if (!is_accepted && err != NULL && status != 403 && status != 404) {
+        survey_failed(report, err);
+    } else if (is_accepted || report->cluster_id[0] == '\0') {
+        accept_cluster(report);
+    } else {
+        const struct request request = {.method = "GET",
+                                        .resource = &sites,
+                                        .name = tt_str_c(report->config.name),
+                                        .done = site_received,
+                                        .ctx = report};
+        report->step = send_request(report->config.hub, &request) ? STEP_SITE : STEP_NONE;
+    }
+}
+
+static void request_cluster_id(struct report *report)
+{
+    const struct request request = {.method = "GET",
+                                    .path = TT_STR("/api/v1/namespaces/kube-system"),
+                                    .done = cluster_id_received,
+                                    .ctx = report};
+    report->step = send_request(report->config.local, &request) ? STEP_CLUSTER_ID : STEP_NONE;
+}
+
 static void version_received(void *ctx, int status, struct tt_str response,
                              const struct tt_err *err)
 {
@@ -442,14 +551,16 @@ static void version_received(void *ctx, int status, struct tt_str response,
                        sizeof report->version);
     }
     uint64_t now_ms = tt_clock_ms(report->config.clock);
-    report->is_full = now_ms >= report->full_ms;
+    report->is_full = now_ms >= report->full_ms || report->acceptance != CLUSTER_ACCEPTED;
     if (report->is_full) {
         report->full_ms = now_ms + FULL_MS;
     }
     if (report->is_full && report->failure[0] == '\0') {
         tt_buf_reset(&report->last_status);
     }
-    if (report->is_full || report->allocatable.page_count <= 1) {
+    if (report->is_full) {
+        request_cluster_id(report);
+    } else if (report->allocatable.page_count <= 1) {
         request_page(report, STEP_NODES, TT_STR_NONE);
     } else {
         send_report(report);
@@ -461,6 +572,10 @@ static void tick_fired(struct tt_timer *timer)
     struct report *report = TT_CONTAINER_OF(timer, struct report, tick);
     const struct request request = {
         .method = "GET", .path = TT_STR("/version"), .done = version_received, .ctx = report};
+    if (report->acceptance != CLUSTER_ACCEPTED) {
+        report->retry_ms = tt_u64_min(tt_u64_max(2 * report->retry_ms, RETRY_MS_MIN), HEARTBEAT_MS);
+        tt_timer_start(timer, report->retry_ms, HEARTBEAT_MS);
+    }
     if (report->step == STEP_NONE) {
         report->step = send_request(report->config.local, &request) ? STEP_VERSION : STEP_NONE;
     } else if (report->step != STEP_VERSION) {

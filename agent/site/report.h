@@ -20,6 +20,9 @@ struct report_config {
     const struct tt_clock *clock;  /* wall time makes each heartbeat distinct */
     const struct deliver *deliver; /* source of the orphaned objects */
     const char *name;              /* site name */
+    /* Called once, when the agent may act for the Site: the hub has recorded no other cluster. */
+    void (*accepted)(void *ctx);
+    void *ctx;
 };
 struct report *report_new(const struct report_config *config);
 /* Stops sending the site's heartbeats to the hub. Frees `report` and calls `closed` once any

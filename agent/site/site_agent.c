@@ -1,7 +1,7 @@
 /* Wires up the site agent's components, which all run on one loop.
  *
  * Startup order: the kubeconfig, certificates, TLS contexts, a client for each cluster, then the
- * heartbeat, deliveries and proxy. Shutdown closes those three and then the clients, which cancels
+ * heartbeat and, once the cluster is accepted, deliveries and proxy. Shutdown closes those three and then the clients, which cancels
  * all requests. */
 #include "agent/site/site_agent.h"
 
@@ -130,6 +130,22 @@ static int open_client(struct site_agent *agent, struct side *side, struct tt_er
     return r;
 }
 
+static void cluster_accepted(void *ctx)
+{
+    struct site_agent *agent = ctx;
+    const struct proxy_config proxy = {.loop = agent->loop,
+                                       .hub = agent->hub.options,
+                                       .hub_tls = agent->hub.tls,
+                                       .local = agent->local.client,
+                                       .local_config = agent->local.config,
+                                       .local_tls = agent->local.tls,
+                                       .hub_name = agent->hub_name};
+    if (deliver_start(agent->deliver, &agent->failure) != TT_OK ||
+        proxy_new(&proxy, &agent->proxy, &agent->failure) != TT_OK) {
+        tt_loop_stop(agent->loop);
+    }
+}
+
 static int open_components(struct site_agent *agent, struct tt_err *err)
 {
     int r = open_client(agent, &agent->hub, err);
@@ -146,22 +162,17 @@ static int open_components(struct site_agent *agent, struct tt_err *err)
                                            .clock = tt_clock_real(),
                                            .name = agent->name,
                                            .owner = agent->owner};
-    r = deliver_new(&deliver, &agent->deliver, err);
+    agent->deliver = deliver_new(&deliver);
     const struct report_config report = {.loop = agent->loop,
                                          .hub = agent->hub.client,
                                          .local = agent->local.client,
                                          .clock = tt_clock_real(),
                                          .deliver = agent->deliver,
-                                         .name = agent->name};
+                                         .name = agent->name,
+                                         .accepted = cluster_accepted,
+                                         .ctx = agent};
     agent->report = report_new(&report);
-    const struct proxy_config proxy = {.loop = agent->loop,
-                                       .hub = agent->hub.options,
-                                       .hub_tls = agent->hub.tls,
-                                       .local = agent->local.client,
-                                       .local_config = agent->local.config,
-                                       .local_tls = agent->local.tls,
-                                       .hub_name = agent->hub_name};
-    return r == TT_OK ? proxy_new(&proxy, &agent->proxy, err) : r;
+    return TT_OK;
 }
 
 static void loop_started(void *ctx)

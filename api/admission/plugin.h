@@ -103,6 +103,7 @@ struct tt_admission_plugin {
     X(admission_workflow_schedule_plugin)                                                          \
     X(admission_put_events_plugin)                                                                 \
     X(admission_subscription_plugin)                                                               \
+    X(admission_site_plugin)                                                                       \
     X(admission_placement_plugin)                                                                  \
     X(admission_delivery_plugin)
 

@@ -1,5 +1,6 @@
 /* tuttictl site invite lets another cluster report to this hub and receive work from it. tuttictl
  * site confirm approves a change that would replace or delete many of a site's workloads.
+ * tuttictl site accept lets another cluster replace that of a site.
  *
  * `site invite` creates the Site if it does not exist, and a token that is valid for one
  * certificate with that name. The site uses the token with `tuttictl site join` (ctl/site/). */
@@ -12,6 +13,7 @@
 #include "ctl/site/site_join.h"
 #include "lib/http/uri.h"
 #include "lib/json/json.h"
+#include "model/schema/format.h"
 
 enum { BODY_SIZE_MAX = 64 << 10, TTL_S_DEFAULT = 3600 };
 
@@ -119,6 +121,41 @@ static int run_invite(const struct ctl_args *args, struct tt_err *err)
     return r == TT_OK ? create_token(session, args->words[0], options->ttl_s, err) : r;
 }
 
+/* Sends a merge patch for the Site that the first argument names. `suffix` extends its path. */
+static int patch_site(const struct ctl_args *args, const char *suffix, struct tt_str body,
+                      struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    TT_AUTO_BUF struct tt_buf path;
+    tt_buf_init(&path, BODY_SIZE_MAX);
+    tt_buf_c(&path, "/apis/site.tutti.dev/v1/sites/");
+    tt_uri_encode(&path, tt_str_c(args->words[0]));
+    tt_buf_c(&path, suffix);
+    const struct ctl_request request = {.method = "PATCH",
+                                        .path = tt_buf_view(&path),
+                                        .body = body,
+                                        .content_type = "application/merge-patch+json"};
+    return ctl_send_json(args->session, &request, &response, err);
+}
+
+static int run_accept(const struct ctl_args *args, struct tt_err *err)
+{
+    const char *id = args->words[1];
+    if (format_dns1123_label(tt_str_c(id)) != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "CLUSTER_ID must be the UID of the cluster's namespace kube-system");
+    }
+    TT_AUTO_FREE char *body =
+        tt_xasprintf("{\"status\":{\"clusterId\":\"%s\",\"pendingClusterId\":null}}", id);
+    int r = patch_site(args, "/status?fieldValidation=Strict", tt_str_c(body), err);
+    if (r == TT_OK) {
+        ctl_print("accepted the cluster %s for the Site %s\n"
+                  "a running agent of another cluster keeps its access until it is stopped\n",
+                  id, args->words[0]);
+    }
+    return r;
+}
+
 static int run_confirm(const struct ctl_args *args, struct tt_err *err)
 {
     struct tt_str hash = tt_str_c(args->words[1]);
@@ -127,16 +164,10 @@ static int run_confirm(const struct ctl_args *args, struct tt_err *err)
         return TT_FAIL(err, TT_EBADREQUEST,
                        "expected NAMESPACE=HASH, as shown in the Placement's Ready condition");
     }
-    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
-
-    TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
     TT_AUTO_FREE char *annotation = tt_xasprintf("confirm.site.tutti.dev/%.*s", TT_STR_ARG(ns));
     struct tt_json_writer w;
-    tt_buf_init(&path, BODY_SIZE_MAX);
     tt_buf_init(&body, BODY_SIZE_MAX);
-    tt_buf_c(&path, "/apis/site.tutti.dev/v1/sites/");
-    tt_uri_encode(&path, tt_str_c(args->words[0]));
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
     tt_json_object(&w, "metadata");
@@ -145,11 +176,7 @@ static int run_confirm(const struct ctl_args *args, struct tt_err *err)
     tt_json_object_end(&w);
     tt_json_object_end(&w);
     tt_json_object_end(&w);
-    const struct ctl_request request = {.method = "PATCH",
-                                        .path = tt_buf_view(&path),
-                                        .body = tt_buf_view(&body),
-                                        .content_type = "application/merge-patch+json"};
-    return ctl_send_json(args->session, &request, &response, err);
+    return patch_site(args, "", tt_buf_view(&body), err);
 }
 
 static const struct ctl_option invite_options[] = {
@@ -175,6 +202,21 @@ const struct ctl_command ctl_site_commands[] = {
         .args_max = 1,
         .needs_session = true,
         .run = run_invite,
+    },
+    {
+        .name = "site accept",
+        .usage = "NAME CLUSTER_ID",
+        .summary = "Accept another cluster as the replacement of a site.",
+        .help = "The hub records which cluster a Site represents, and rejects any other.\n"
+                "The accepted cluster receives all objects of the site, including Secrets.\n\n"
+                "CLUSTER_ID is the UID of the cluster's namespace kube-system. The error of\n"
+                "\"site join\" or the Site's ClusterAccepted condition shows it.\n\n"
+                "Examples:\n"
+                "  tuttictl site accept shop-7 3f0c5a1e-7b52-4d0e-9a43-6c1d2e8f9b70",
+        .args_min = 2,
+        .args_max = 2,
+        .needs_session = true,
+        .run = run_accept,
     },
     {
         .name = "site confirm",

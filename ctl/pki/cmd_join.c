@@ -70,6 +70,10 @@ static void write_body(const struct ctl_joining *joining, struct tt_buf *buf)
     tt_json_str(&w, "token", tt_str_trim(tt_buf_view(&joining->token_text)));
     tt_json_c(&w, "name", joining->name);
     tt_json_str(&w, "csr", tt_buf_view(&joining->csr_pem));
+    if (joining->cluster_id != NULL) {
+        tt_json_c(&w, "clusterId", joining->cluster_id);
+        tt_json_bool(&w, "firstJoin", joining->is_first_join);
+    }
     if (joining->hosts != NULL) {
         tt_json_c(&w, "hosts", joining->hosts);
     }

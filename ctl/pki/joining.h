@@ -14,6 +14,8 @@ struct ctl_joining {
      * out is a directory. */
     const char *server, *token_file, *name, *hosts, *out;
     const char *group;              /* the command's first word: "pki", "site" or "user" */
+    const char *cluster_id;         /* of a joining site; borrowed; may be NULL */
+    bool is_first_join;             /* that cluster has no record of an earlier join */
     struct tt_buf token_text;       /* file contents */
     struct tt_join_token token;     /* parsed from token_text */
     struct tt_buf csr_pem, key_pem; /* the new pair */

@@ -79,6 +79,19 @@ static int prepare_join(const struct ctl_args *args, struct tt_err *err)
 
 /* ---- preflight checks ---- */
 
+static int read_cluster_id(struct site_join *join, struct tt_err *err)
+{
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    int r = ctl_get(join->session, TT_STR("/api/v1/namespaces/kube-system"), &response, err);
+    if (r != TT_OK && response.status != 403 && response.status != 404) {
+        return TT_WRAP(err, r, "identify the cluster");
+    }
+    join->cluster_id =
+        tt_str_xdup(tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.uid"));
+    join->hub.cluster_id = join->cluster_id;
+    return TT_OK;
+}
+
 /* Rejects the hub itself, a cluster that has joined under another name, and a cluster other than
  * that of the installed agent. */
 static int check_cluster(struct site_join *join, struct tt_err *err)
@@ -112,7 +125,9 @@ static int check_cluster(struct site_join *join, struct tt_err *err)
             err, TT_EBADREQUEST,
             "specify where the hub may place objects: --namespaces NAME,… or --all-namespaces");
     }
-    return join->image == NULL ? site_host_check_cluster(join, name.len > 0, err) : TT_OK;
+    join->hub.is_first_join = name.len == 0;
+    r = read_cluster_id(join, err);
+    return r == TT_OK && join->image == NULL ? site_host_check_cluster(join, err) : r;
 }
 
 static int check_role(struct site_join *join, struct tt_err *err)

@@ -201,7 +201,7 @@ static char *config_path(const struct site_join *join, const char *dir)
 }
 
 /* Compares the cluster IDs, or the site names if either ID is unknown. */
-static bool is_same_cluster(const struct site_join *join, const char *dir, bool has_joined)
+static bool is_same_cluster(const struct site_join *join, const char *dir)
 {
     TT_AUTO_FREE char *path = tt_xasprintf("%s/" CLUSTER_ID, dir);
     TT_AUTO_FREE char *certificate = tt_xasprintf("%s/hub/%s.crt", dir, join->hub.name);
@@ -210,21 +210,14 @@ static bool is_same_cluster(const struct site_join *join, const char *dir, bool 
         id.len > 0) {
         return tt_str_eq_c(tt_buf_view(&id), join->cluster_id);
     }
-    return has_joined && tt_path_exists(certificate);
+    return !join->hub.is_first_join && tt_path_exists(certificate);
 }
 
-int site_host_check_cluster(struct site_join *join, bool has_joined, struct tt_err *err)
+int site_host_check_cluster(struct site_join *join, struct tt_err *err)
 {
     const char *dir = join->out != NULL ? join->out : SERVICE_DIR;
     TT_AUTO_FREE char *config = config_path(join, dir);
-    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
-    int r = ctl_get(join->session, TT_STR("/api/v1/namespaces/kube-system"), &response, err);
-    if (r != TT_OK && response.status != 403 && response.status != 404) {
-        return TT_WRAP(err, r, "identify the cluster");
-    }
-    join->cluster_id =
-        tt_str_xdup(tt_json_get_str(yyjson_doc_get_root(response.doc), "metadata.uid"));
-    if (!tt_path_exists(config) || is_same_cluster(join, dir, has_joined)) {
+    if (!tt_path_exists(config) || is_same_cluster(join, dir)) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EEXISTS,

@@ -150,6 +150,18 @@ static int grant_namespaces(struct site_join *join, struct tt_err *err)
     return r;
 }
 
+/* Lets the agent read the cluster's ID. An administrator who cannot read it cannot grant that. */
+static int grant_cluster_id(struct site_join *join, struct tt_err *err)
+{
+    static const struct object role = {.kind = &cluster_roles,
+                                       .name = SITE_AGENT "-cluster-id",
+                                       .rest =
+                                           "rules:\n- {apiGroups: [\"\"], resources: [namespaces], "
+                                           "resourceNames: [kube-system], verbs: [get]}\n"};
+    return join->session == NULL || join->cluster_id[0] != '\0' ? apply_role(join, &role, err)
+                                                                : TT_OK;
+}
+
 int site_apply_permissions(struct site_join *join, struct tt_err *err)
 {
     static const struct object namespace =
@@ -169,6 +181,9 @@ int site_apply_permissions(struct site_join *join, struct tt_err *err)
     }
     if (r == TT_OK) {
         r = apply_role(join, &reporter, err);
+    }
+    if (r == TT_OK) {
+        r = grant_cluster_id(join, err);
     }
     return r != TT_OK ? r : grant_namespaces(join, err);
 }

@@ -24,12 +24,12 @@ struct site_join {
     struct ctl_session *session; /* of the site's administrator; NULL with `manifest` */
     struct tt_buf objects;       /* the YAML for `manifest` */
     bool has_user;               /* the agent authenticates as SITE_USER */
-    char *cluster_id;            /* set by site_host_check_cluster; "" if unknown */
+    char *cluster_id;            /* UID of kube-system; "" if unknown; NULL with `manifest` */
 };
 
 /* Each function applies its objects to the site, or appends them to join->objects (objects.c). */
 /* Applies the agent's namespace (omitted with `manifest`) and ServiceAccount, and permits it to
- * list all Nodes and Pods. Binds the ClusterRole join->role in each of join->namespaces, which it
+ * list all Nodes and Pods and to get the Namespace kube-system. Binds the ClusterRole join->role in each of join->namespaces, which it
  * creates if necessary. With all_namespaces, binds that role cluster-wide and also permits getting
  * and creating Namespaces. With has_user, the bindings include SITE_USER. */
 int site_apply_permissions(struct site_join *join, struct tt_err *err) TT_MUST_USE;
@@ -47,9 +47,8 @@ void site_write_base64(struct tt_buf *buf, struct tt_str bytes);
  * the agent as a service of this machine requires (host.c). */
 int site_host_check_service(struct tt_err *err) TT_MUST_USE;
 /* Returns TT_EEXISTS if site_host_install would replace the configuration of another cluster's
- * agent. `has_joined` means that the cluster has already joined under this name. */
-int site_host_check_cluster(struct site_join *join, bool has_joined,
-                            struct tt_err *err) TT_MUST_USE;
+ * agent. */
+int site_host_check_cluster(struct site_join *join, struct tt_err *err) TT_MUST_USE;
 /* Installs the agent on this machine: obtains credentials for the site and, with the join token,
  * for the hub, writes them and the agent's configuration, and calls site_apply_name. Writes to the
  * directory join->out if it is set; otherwise uses the system paths, and enables and restarts the

@@ -64,6 +64,27 @@ static bool check_timeout(struct tt_pass *pass, const struct tt_view *site,
                          : tt_object_set_condition(object, &not_joined, pass->now_ms, false);
 }
 
+/* Sets the condition ClusterAccepted, which exists only after another cluster has connected. */
+static bool check_cluster(struct tt_pass *pass, const struct tt_view *site,
+                          struct tt_object *object)
+{
+    struct tt_condition condition = {"ClusterAccepted", "True", "Accepted",
+                                     TT_STR("no other cluster is pending")};
+    struct tt_str pending = tt_view_str(site, "status.pendingClusterId");
+    if (pending.len > 0) {
+        condition.status = "False";
+        condition.reason = "ClusterMismatch";
+        condition.message = tt_str_c(tt_arena_printf(
+            pass->arena,
+            "an agent of another cluster has connected: stop that agent or, if its cluster "
+            "replaces the site, run \"tuttictl site accept %.*s %.*s\"",
+            TT_STR_ARG(site->ref.name), TT_STR_ARG(pending)));
+    } else if (tt_view_condition(site, condition.type) == NULL) {
+        return true;
+    }
+    return condition.message.len > 0 && tt_pass_set_condition(pass, site, object, &condition);
+}
+
 /* Creates the namespace for the site's Deliveries. Deleting it removes them without notifying the
  * site. */
 static int ensure_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
@@ -101,7 +122,8 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
     }
     int64_t heartbeat = tt_view_i64(view, "status.heartbeat", 0);
     bool is_new = heartbeat != 0 && heartbeat != tt_view_i64(view, "status.observedHeartbeat", 0);
-    if (!(is_new ? record_heartbeat(pass, view, &object) : check_timeout(pass, view, &object))) {
+    if (!(is_new ? record_heartbeat(pass, view, &object) : check_timeout(pass, view, &object)) ||
+        !check_cluster(pass, view, &object)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the Site status exceeds the size limit");
     }
     return tt_pass_update_status(pass, view, &object, err);

@@ -40,6 +40,10 @@ def write(path, text):
     os.rename(file.name, path)
 
 
+def cluster_id(cluster):
+    return cluster.call("GET", "/api/v1/namespaces/kube-system")["metadata"]["uid"]
+
+
 def read(path):
     with open(path, encoding="utf-8") as file:
         return file.read()
@@ -67,18 +71,18 @@ class SiteCase(unittest.TestCase):
         done = self.join(*words, **options)
         self.assertEqual(done.returncode, 0, done.stderr)
 
-    def start_agent(self, *words, enter=()):
-        """Starts `tuttid WORDS` until the end of the test, and waits for its first heartbeat."""
+    def start_agent(self, *words, enter=(), field="kubernetesVersion"):
+        """Starts `tuttid WORDS` until the end of the test, and waits until it reports `field`."""
         self.log_path = f"{self.hub.dir}/agent-{next(NUMBERS)}.log"
         self.hub.call("PATCH", f"{SITES}/{self.name}/status",
-                      {"status": {"kubernetesVersion": None}}, MERGE)  # fmt: skip
+                      {"status": {field: None}}, MERGE)  # fmt: skip
         with open(self.log_path, "wb") as log:
             self.agent = subprocess.Popen(
                 [*enter, "setpriv", "--pdeathsig", "KILL", f"{self.hub.build}/tuttid", *words,
                  "--log-level=debug"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.addCleanup(self.stop_agent, self.agent, self.log_path)
-        wait_for("a heartbeat", lambda: self.assertIsNone(self.agent.poll(), read(self.log_path))
-                 or self.status().get("kubernetesVersion"))  # fmt: skip
+        wait_for("a report", lambda: self.assertIsNone(self.agent.poll(), read(self.log_path))
+                 or self.status().get(field))  # fmt: skip
 
     def stop_agent(self, agent, log_path):
         if agent.poll() is None:
@@ -385,8 +389,54 @@ class TuttiSite(SiteCase):
             self.must_join("--out", self.out)
         other.call("GET", f"/api/v1{AGENT}", codes=(404,))
         os.remove(f"{self.out}/site.conf")  # the site was rebuilt
+        self.accept(other)
+        self.addCleanup(self.accept, self.site)
         self.must_join(*words, token=token)
         self.assertIn("another cluster", self.join("--out", self.out).stderr)
+
+    def accept(self, cluster):
+        self.hub.ctl("site", "accept", self.name, cluster_id(cluster))
+
+    def condition(self, kind):
+        return next((c for c in self.status()["conditions"] if c["type"] == kind), {})
+
+    def test_another_cluster_receives_nothing_until_it_is_accepted(self):
+        other = self.enterContext(Cluster(count=1))
+        path, command = f"{SITES}/{self.name}", f"site accept {self.name} {cluster_id(other)}"
+        wrong = ("--kubeconfig", f"{other.dir}/admin.kubeconfig")
+        token, out = self.hub.ctl("site", "invite", self.name), f"{other.dir}/agent"
+
+        def assert_rejected(*words):
+            self.assertIn(command,
+                          self.join("--namespaces", "shop", *wrong, *words, token=token).stderr)
+
+        self.hub.call("PATCH", f"{path}/status", {"status": {"clusterId": None, "version": "0.1"}},
+                      MERGE)  # an agent that reports no ID
+        assert_rejected("--out", out)
+        self.must_join("--out", self.out)
+        self.start_agent("site", "--config", f"{self.out}/site.conf")
+        self.apply(path, {"apiVersion": "site.tutti.dev/v1", "kind": "Site", "spec": {"price": "1"},
+                          "metadata": {"name": self.name}})  # fmt: skip
+        self.assertEqual(self.status()["clusterId"], cluster_id(self.site))
+        assert_rejected("--image", "tutti.local/tutti:1")
+
+        # As with --manifest, the command cannot identify the cluster, so the agent does.
+        self.must_join("--certificate-only", "--out", out, token=token)
+        self.start_agent("site", "--name", self.name, "--hub", url(self.hub), "--hub-pki", out,
+                         *wrong, field="pendingClusterId")  # fmt: skip
+        self.assert_delivers("bound")
+        wait_for("the condition", lambda: command in str(self.condition("ClusterAccepted")))
+        placed = "/apis/apps/v1/namespaces/shop/deployments"
+        self.assertEqual(other.call("GET", placed)["items"], [])
+        self.hub.call("PATCH", f"{path}/status", {"status": {"clusterId": "third"}},
+                      {**MERGE, "Impersonate-User": f"system:site:{self.name}",
+                       "Impersonate-Group": "system:sites"})  # fmt: skip
+        self.assertEqual(self.status()["clusterId"], cluster_id(self.site))
+
+        self.accept(other)
+        self.addCleanup(self.accept, self.site)
+        wait_for("the delivery", lambda: other.call("GET", placed)["items"])
+        self.assertIn("belongs to another cluster", self.join("--out", self.out).stderr)
 
     def test_credential_plugin(self):
         self.check_plugin()

@@ -20,6 +20,7 @@
  *
  * Failure: every invalid token gets the same message. A name conflict is reported only to the
  * holder of a valid token. */
+#include "api/admission/context.h"
 #include "api/routes/auth/reissue.h"
 #include "api/routes/auth/signer.h"
 #include "api/routes/features.h"
@@ -53,6 +54,8 @@ struct join_op {
     char name[NAME_SIZE];       /* requested, or the invited user's */
     char hosts[HOSTS_SIZE];     /* requested; granted only to servers */
     struct tt_str certificate;  /* PEM, in the arena */
+    struct tt_str cluster_id;   /* of a joining site, in the arena; "" if unknown */
+    bool is_first_join;         /* that cluster has no record of an earlier join */
 };
 
 static int parse_body(struct api_request *rq, yyjson_mut_val **ret_root, struct tt_err *err)
@@ -503,6 +506,33 @@ static int propose_join(struct api_request *rq, struct join_op *op, uint64_t tok
     return r;
 }
 
+/* Rejects a cluster that joins under the name of another cluster's Site (ADR 0761). A Site without
+ * a recorded ID belongs to another cluster if an agent has reported and this is a first join. */
+static int check_site_cluster(struct api_request *rq, struct tt_version *version,
+                              struct tt_err *err)
+{
+    const struct join_op *op = rq->op;
+    const struct tt_object_ref ref = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
+                                      tt_str_c(op->name)};
+    struct tt_admission lookup = {.version = version, .arena = rq->arena};
+    yyjson_val *site = NULL;
+    if (op->token.role != TT_IDENTITY_SITE || format_dns1123_label(op->cluster_id) != NULL) {
+        return TT_OK;
+    }
+    int r = admission_find(&lookup, &ref, &site, err);
+    struct tt_str recorded = tt_json_get_str(site, "status.clusterId");
+    bool is_other = recorded.len > 0
+                        ? !tt_str_eq(recorded, op->cluster_id)
+                        : op->is_first_join && tt_json_get(site, "status.version") != NULL;
+    if (r != TT_OK || !is_other) {
+        return r;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "the Site belongs to another cluster: check --context; to replace that "
+                   "cluster, run \"tuttictl site accept %s %.*s\" on the hub",
+                   op->name, TT_STR_ARG(op->cluster_id));
+}
+
 static int join_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct join_op *op = rq->op;
@@ -523,8 +553,8 @@ static int join_with(struct api_request *rq, struct tt_version *version, struct 
     }
     op->is_any_name = stored.name[0] == '\0';
     op->with_keys = stored.with_keys;
-    int r =
-        op->is_any_name ? api_name_check_free(rq, version, op->token.role, op->name, err) : TT_OK;
+    int r = op->is_any_name ? api_name_check_free(rq, version, op->token.role, op->name, err)
+                            : check_site_cluster(rq, version, err);
     if (r) {
         return r;
     }
@@ -559,6 +589,8 @@ static int handle_join(struct api_request *rq, struct tt_err *err)
     rq->op = op;
     rq->cleanup = join_cleanup;
     op->csr = tt_json_mut_get_str(root, "csr");
+    op->cluster_id = tt_json_mut_get_str(root, "clusterId");
+    op->is_first_join = yyjson_mut_is_true(yyjson_mut_obj_get(root, "firstJoin"));
     struct tt_str name = tt_json_mut_get_str(root, "name");
     if (op->csr.len == 0 || (name.len == 0 && op->token.role != TT_IDENTITY_USER) ||
         !copy_text(name, op->name, sizeof op->name) ||

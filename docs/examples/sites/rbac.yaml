@@ -1,10 +1,11 @@
 # Permissions for a site agent that is set up without `tuttictl site join` creating them: list nodes
-# and pods, and run workloads in one namespace.
+# and pods, read the cluster's ID, and run workloads in one namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: site-report}
 rules:
 - {apiGroups: [""], resources: [nodes, pods], verbs: [list]}
+- {apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get]}
 - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -82,8 +82,8 @@ static int mark_for_object(struct tt_admission *admission, const struct tt_objec
 
 /* Returns TT_EUNAVAILABLE for a new pod whose namespace was just marked, until the default quota is
  * enforced. The delay is limited to a few seconds, because the namespace may get no such quota. */
-static int await_default_quota(const struct tt_admission *admission,
-                                  const struct tt_object *object, struct tt_err *err)
+static int await_default_quota(const struct tt_admission *admission, const struct tt_object *object,
+                               struct tt_err *err)
 {
     if (object->kind->group.len > 0 || !tt_str_eq_c(object->kind->plural, "pods")) {
         return TT_OK;

@@ -114,6 +114,7 @@ static const struct {
     {"Delivery", NULL},
     {"PolicyException", NULL},
     {"PriceBook", NULL},
+    {"Site", NULL},
     {"VirtualHost", NULL},
     {"StateMachineAlias", NULL},
 };
