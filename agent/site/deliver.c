@@ -49,6 +49,7 @@ struct task {
     struct tt_buf live;              /* owned; see deliver_order.live */
     uint64_t reported;               /* see deliver_order.reported */
     struct tt_contention contention; /* see deliver_order.contention */
+    char *annotation_rejection;      /* owned; why the site rejects the tenants annotation */
     bool is_config;                  /* it delivers a Secret or ConfigMap */
     bool is_running;
     bool is_updating; /* the current run applies a new desired state */
@@ -75,6 +76,7 @@ struct deliver {
     struct tt_map *tasks;           /* owned; by Delivery name */
     struct tt_share_pool *slots;    /* owned; divides the runs among namespaces */
     struct tt_cpu_share *cpu;       /* owned; divides the loop's time among namespaces */
+    struct tenants *tenants;        /* owned reference */
     size_t running;                 /* running tasks, including deleted ones */
     struct tt_timer timer;          /* fires when the next task is due */
     uint64_t timer_ms;              /* monotonic deadline; UINT64_MAX = not armed */
@@ -101,6 +103,7 @@ static void arm_timer(struct deliver *deliver, uint64_t at_ms)
 static void task_free(struct task *task)
 {
     tt_buf_fini(&task->live);
+    tt_free(task->annotation_rejection);
     tt_free(task->name);
     tt_free(task);
 }
@@ -123,6 +126,7 @@ static void free_when_done(struct deliver *deliver)
     tt_map_free(deliver->watches);
     tt_share_pool_free(deliver->slots);
     tt_cpu_share_free(deliver->cpu);
+    tenants_unref(deliver->tenants);
     tt_kinds_unref(deliver->kinds);
     tt_free(deliver);
     closed(closed_ctx);
@@ -186,6 +190,8 @@ static void run(struct deliver *deliver, struct task *task)
                                         .report_done = &task->reported,
                                         .contention = &task->contention,
                                         .cpu = deliver->cpu,
+                                        .tenants = deliver->tenants,
+                                        .annotation_rejection = &task->annotation_rejection,
                                         .account = tt_cpu_account(namespace_of(task)),
                                         .watch = watch_kind,
                                         .done = run_done,
@@ -432,6 +438,23 @@ static void describe_pause(const struct deliver *deliver, struct tt_buf *text)
     }
 }
 
+static void describe_annotation_rejection(const struct deliver *deliver, struct tt_buf *text)
+{
+    struct tt_str name;
+    void *value;
+    for (size_t i = 0; tt_map_next(deliver->tasks, &i, &name, &value);) {
+        const struct task *task = value;
+        if (task->annotation_rejection != NULL) {
+            /* The reason may end in the middle of a character. */
+            struct tt_str why =
+                tt_utf8_head(tt_str_c(task->annotation_rejection), TT_ERR_MSG_SIZE - 5);
+            tt_buf_printf(text, "%sthe site rejects the tenants annotation of %s: %.*s",
+                          text->len > 0 ? "; " : "", task->name, TT_STR_ARG(why));
+            return;
+        }
+    }
+}
+
 void deliver_describe_problems(const struct deliver *deliver, struct tt_buf *text)
 {
     struct tt_str key, name;
@@ -442,6 +465,8 @@ void deliver_describe_problems(const struct deliver *deliver, struct tt_buf *tex
         return;
     }
     describe_pause(deliver, text);
+    tenants_describe_failure(deliver->tenants, text);
+    describe_annotation_rejection(deliver, text);
     for (size_t i = 0; tt_map_next(deliver->watches, &i, &key, &value);) {
         const struct kind_watch *watch = value;
         for (size_t j = 0; tt_map_next(watch->orphans, &j, &name, &unused);) {
@@ -551,6 +576,7 @@ struct deliver *deliver_new(const struct deliver_config *config)
     deliver->slots = tt_share_pool_new(RUNNING_MAX);
     /* Heartbeats and proxied requests need the loop too. */
     deliver->cpu = tt_cpu_share_new(config->clock, TT_CPU_ALWAYS_CONTENDED);
+    deliver->tenants = tenants_new(config->local, config->clock);
     deliver->kinds = tt_registry_get(config->registry);
     deliver->timer_ms = UINT64_MAX;
     tt_timer_init(&deliver->timer, config->loop, timer_fired);

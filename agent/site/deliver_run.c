@@ -221,13 +221,30 @@ static void report_status(struct run *run, const char *state)
     send_or_end(run, run->order.config->hub, &request);
 }
 
+static void set_annotation_rejection(const struct run *run, const char *why)
+{
+    tt_free(*run->order.annotation_rejection);
+    *run->order.annotation_rejection = why != NULL ? tt_xstrdup(why) : NULL;
+}
+
+/* Marks the namespace of an existing object that the run has not written. */
+static void mark_tenants(const struct run *run)
+{
+    if (tt_delivery_has_tenants(run->delivery)) {
+        tenants_mark(run->order.tenants, &run->resource, run->ns, run->name);
+    }
+}
+
 /* Reports a rejection. If only the tenants annotation was rejected, the object remains Applied,
  * because Refused would start a failover. */
 static void reject(struct run *run, const char *why)
 {
+    if (run->live.len > 0) { /* the site rejected an update */
+        mark_tenants(run);
+    }
     if (run->is_annotating) {
-        TT_LOG(TT_LOG_WARN, "site",
-               "failed to update the tenants annotation: set tutti.dev/tenants on the Namespace",
+        set_annotation_rejection(run, why);
+        TT_LOG(TT_LOG_WARN, "site", "failed to update the tenants annotation",
                TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name),
                TT_F_STR("reason", tt_str_c(why)));
         report_status(run, "Applied");
@@ -381,6 +398,7 @@ static void handle_written(struct run *run, struct tt_str response)
 {
     static const char version[] = "metadata.resourceVersion";
     cache_object(run, response);
+    set_annotation_rejection(run, NULL);
     if (run->is_new || !tt_str_eq(tt_json_get_str(parse(run, response), version),
                                   tt_json_get_str(parse(run, run->live), version))) {
         tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
@@ -539,6 +557,8 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
     }
     switch (action) {
     case DELIVER_NOTHING:
+        set_annotation_rejection(run, NULL);
+        mark_tenants(run);
         report_status(run, "Applied");
         break;
     case DELIVER_CREATE:

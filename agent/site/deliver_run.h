@@ -9,6 +9,7 @@
 #define AGENT_SITE_DELIVER_RUN_H
 
 #include "agent/site/deliver.h"
+#include "agent/site/tenants.h"
 #include "base/contention.h"
 #include "base/cpu_share.h"
 #include "model/schema/registry.h"
@@ -30,6 +31,8 @@ struct deliver_order {
     uint64_t *report_done;               /* borrowed; hash of the last report; 0 = use status */
     struct tt_contention *contention;    /* borrowed; counts the writes of this generation */
     struct tt_cpu_share *cpu;            /* borrowed; is charged for each step of the run */
+    struct tenants *tenants;             /* borrowed */
+    char **annotation_rejection;         /* borrowed; the run replaces the owned reason, or NULL */
     uint64_t account;                    /* of the object's namespace, in `cpu` */
     /* Called when an object whose status changes over time exists. Borrows its arguments. */
     void (*watch)(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);

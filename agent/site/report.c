@@ -596,6 +596,13 @@ struct report *report_new(const struct report_config *config)
     return report;
 }
 
+void report_refresh(struct report *report)
+{
+    if (report->step == STEP_NONE) {
+        tick_fired(&report->tick);
+    }
+}
+
 static void tick_closed(struct tt_timer *timer)
 {
     struct report *report = TT_CONTAINER_OF(timer, struct report, tick);

@@ -25,6 +25,8 @@ struct report_config {
     void *ctx;
 };
 struct report *report_new(const struct report_config *config);
+/* Starts the next report now, unless one is being prepared. */
+void report_refresh(struct report *report);
 /* Stops sending the site's heartbeats to the hub. Frees `report` and calls `closed` once any
  * in-flight request has finished. */
 void report_close(struct report *report, void (*closed)(void *ctx), void *ctx);

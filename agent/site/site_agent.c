@@ -92,6 +92,9 @@ static void on_signal(uv_signal_t *handle, int signum)
     if (signum == SIGHUP) {
         agent->tick_count = 0;
         tick_fired(&agent->tick);
+        if (agent->report != NULL) {
+            report_refresh(agent->report);
+        }
         return;
     }
     TT_LOG(TT_LOG_INFO, "site", "stopping", TT_F_I64("signal", signum));

@@ -29,6 +29,7 @@ const struct api_feature *const tt_api_features[] = {
     &api_aggregation_feature,
     &api_availability_feature,
     &api_site_link_feature,
+    &api_hub_tenants_feature,
     &api_review_feature,
     &api_graph_feature,
     &api_token_request_feature,

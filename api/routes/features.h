@@ -32,6 +32,7 @@ extern const struct api_feature api_compliance_feature, api_stream_feature;
 extern const struct api_feature api_audit_feature, api_audit_segments_feature;
 extern const struct api_feature api_aggregation_feature, api_availability_feature;
 extern const struct api_feature api_cost_feature;
+extern const struct api_feature api_hub_tenants_feature;
 extern const struct api_feature api_kpi_feature;
 
 /* Builds one transaction that creates the built-in objects missing from `version`: the Namespaces

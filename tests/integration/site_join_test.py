@@ -285,14 +285,47 @@ class TuttiSite(SiteCase):
         self.start_with(user)
         wait_for("a report", lambda: self.hub.call("GET", path)["status"].get("message") != "stale")
         self.assertEqual(self.hub.call("GET", path)["status"]["state"], "Applied")
-        self.assertIsNone(self.tenants_at_site("own"))
+        wait_for("the namespace is marked despite the policy", lambda: self.tenants_at_site("own"))
+        wait_for("the rejection", lambda: self.agent.send_signal(signal.SIGHUP) or re.search(
+            "annotation of own.deployments.web: .*deny", self.status().get("message", "")))
         self.stop_agent(self.agent, self.log_path)
         self.site.call("DELETE", f"{policy}ybindings/deny")
         self.start_with(user)
-        wait_for("an existing object marks its namespace", lambda: self.tenants_at_site("own"))
+        wait_for("the object is annotated", lambda: TENANTS in str(self.at_site("web", "own")))
         self.assertEqual(self.at_site("web", "own")["spec"], before)
         for name, *_ in cases:  # the other tests use another identity
             self.hub.call("DELETE", f"/apis/site.tutti.dev/v1/namespaces/{name}/placements/web")
+
+    def test_namespace_of_an_annotated_object_is_marked_later(self):
+        """The writes of this agent do not mark the namespace, as with older servers."""
+        self.create_namespace(self.hub, "late", "true")
+        self.create_namespace(self.site, "late")
+        self.site.call("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "apps"}, "rules": [
+            {"apiGroups": ["apps"], "resources": ["*"], "verbs": ["*"]}]}, codes=(201,))
+        self.site.call("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "pods"}, "rules": [
+            {"apiGroups": [""], "resources": ["pods"], "verbs": ["create"]}]}, codes=(201,))
+
+        def bind(role):
+            self.site.call("POST", f"{RBAC}/clusterrolebindings", {
+                "metadata": {"name": f"own-{role}"}, "subjects": [{"kind": "User", "name": "own"}],
+                "roleRef": {"kind": "ClusterRole", "name": role}}, codes=(201,))  # fmt: skip
+
+        bind("apps")
+        bind("tutti-site-report")
+        self.site.issue("user", "own")
+        user = {"client-certificate": f"{self.site.pki}/own.crt",
+                "client-key": f"{self.site.pki}/own.key"}  # fmt: skip
+        self.place("web", "late")
+        self.start_with(user)
+        wait_for("the failure", lambda: self.agent.send_signal(signal.SIGHUP) or re.search(
+            "restrictions in the namespace late: .*create pods", self.status().get("message", "")))
+        self.assertIsNone(self.tenants_at_site("late"))
+        self.stop_agent(self.agent, self.log_path)
+        bind("pods")
+        self.start_with(user)
+        wait_for("the namespace is marked", lambda: self.tenants_at_site("late"))
+        self.hub.call("DELETE", "/apis/site.tutti.dev/v1/namespaces/late/placements/web")
+        wait_for("the removal", lambda: not self.at_site("web", "late"))
 
     def test_admission_of_the_first_object_of_a_hub_tenant(self):
         self.create_namespace(self.site, "first")
@@ -315,6 +348,14 @@ class TuttiSite(SiteCase):
             self.site.call("POST", f"/api/v1/namespaces/{namespace}/configmaps{query}", body,
                            headers, codes=(201,))  # fmt: skip
             self.assertEqual(self.tenants_at_site(namespace), expected)
+
+        self.create_namespace(self.site, "second")
+        for namespace, user, code in (("second", "app", 403), ("second", "site", 403),
+                                      ("kube-system", None, 200)):  # fmt: skip
+            self.site.call("POST", "/tutti/v1/hub-tenants",
+                           {"namespace": namespace, "resource": "configmaps"},
+                           user and {"Impersonate-User": user}, codes=(code,))  # fmt: skip
+            self.assertIsNone(self.tenants_at_site(namespace))
 
         def create_pod(since_s):
             """Returns the status code. Without capacity, the site creates no default quota."""

@@ -10,6 +10,8 @@
 
 /* The hub sets it to "true" on a Delivery, and the site agent copies it to the placed object. */
 #define TT_HUB_TENANTS_ANNOTATION "site.tutti.dev/tenants"
+/* The site's endpoint that marks the namespace of an existing placed object (ADR 0762). */
+#define TT_HUB_TENANTS_PATH "/tutti/v1/hub-tenants"
 
 /* Reports whether the Delivery comes from a namespace with tenants. */
 static inline bool tt_delivery_has_tenants(yyjson_val *delivery)

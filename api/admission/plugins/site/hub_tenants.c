@@ -14,6 +14,19 @@
 #define TENANTS_SINCE "site.tutti.dev/tenants-since"
 enum { QUOTA_WAIT_MS = 5000 };
 
+/* Reports whether `ns` can have tenants and has no value for the annotation. */
+static bool is_unmarked(const struct tt_admission *admission, struct tt_str ns)
+{
+    return ns.len > 0 && !tt_namespace_is_system(ns) &&
+           tt_namespace_annotation(admission->version, ns, TT_STR(TT_TENANTS_ANNOTATION)).len == 0;
+}
+
+static bool may_create_pods(struct tt_admission *admission, struct tt_str ns)
+{
+    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), ns, TT_STR("")};
+    return admission_allows_verb(admission, "create", &pods);
+}
+
 /* Reports whether the write of `object` marks its namespace. */
 static bool adds_tenants(struct tt_admission *admission, const struct tt_object *object)
 {
@@ -24,28 +37,17 @@ static bool adds_tenants(struct tt_admission *admission, const struct tt_object 
         return false;
     }
     struct tt_str ns = tt_object_namespace(object);
-    const struct tt_object_ref pods = {TT_STR(""), TT_STR("pods"), ns, TT_STR("")};
     /* A Delivery's annotation describes the source namespace, not its own. */
     bool is_delivery = tt_str_eq_c(object->kind->group, "site.tutti.dev") &&
                        tt_str_eq_c(object->kind->plural, "deliveries");
-    return ns.len > 0 && !is_delivery && !tt_namespace_is_system(ns) &&
-           tt_namespace_annotation(admission->version, ns, TT_STR(TT_TENANTS_ANNOTATION)).len ==
-               0 &&
-           (tt_auth_is_site_agent(admission->subject->user) ||
-            admission_allows_verb(admission, "create", &pods));
+    return !is_delivery && is_unmarked(admission, ns) &&
+           (tt_auth_is_site_agent(admission->subject->user) || may_create_pods(admission, ns));
 }
 
-/* Adds the annotation of the Namespace to the write of `object`, if that has
- * TT_HUB_TENANTS_ANNOTATION and the caller is the site agent or may create pods there. Never
- * changes a system namespace or an existing value. */
-static int mark_for_object(struct tt_admission *admission, const struct tt_object *object,
-                           struct tt_err *err)
+/* Adds the annotation of the Namespace to the write. */
+static int mark_namespace(struct tt_admission *admission, struct tt_str name, struct tt_err *err)
 {
-    if (!adds_tenants(admission, object)) {
-        return TT_OK;
-    }
-    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"),
-                                      .name = tt_object_namespace(object)};
+    const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = name};
     struct tt_txn_op put = {
         .kind = TT_OP_PUT, .key = admission_key(admission, &ref), .value.codec = TT_CODEC_JSON};
     const struct tt_item *item =
@@ -110,10 +112,32 @@ static int await_default_quota(const struct tt_admission *admission, const struc
                    TT_STR_ARG(ref.ns));
 }
 
+int tt_admit_hub_tenants(struct tt_admission *admission, const struct tt_object_ref *ref,
+                         struct tt_err *err)
+{
+    bool is_needed = is_unmarked(admission, ref->ns);
+    if (may_create_pods(admission, ref->ns) ||
+        ((!is_needed || tt_auth_is_site_agent(admission->subject->user)) &&
+         admission_allows_verb(admission, "update", ref))) {
+        return is_needed ? mark_namespace(admission, ref->ns, err) : TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "setting " TT_TENANTS_ANNOTATION
+                   " on the Namespace requires permission to create pods in it");
+}
+
 bool admission_has_tenants(struct tt_admission *admission, const struct tt_object *object)
 {
     return tt_capacity_has_tenants(admission->version, tt_object_namespace(object)) ||
            adds_tenants(admission, object);
+}
+
+static int mark_for_object(struct tt_admission *admission, const struct tt_object *object,
+                           struct tt_err *err)
+{
+    return adds_tenants(admission, object)
+               ? mark_namespace(admission, tt_object_namespace(object), err)
+               : TT_OK;
 }
 
 static int hub_tenants_create(struct tt_admission *admission, struct tt_object *object,

@@ -47,6 +47,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/token-keys", TT_HTTP_GET, "rAs"},
     {"/tutti/v1/token-keys", TT_HTTP_POST, "A"},
     {"/tutti/v1/hooks/git/*", TT_HTTP_POST, "-nrAsa"},
+    {"/tutti/v1/hub-tenants", TT_HTTP_POST, "nrAsa"},
     {"/tutti/v1/join", TT_HTTP_POST, "-nrAsa"},
     {"/tutti/v1/tokens", TT_HTTP_POST, "A"},
     {"/tutti/v1/tokens", TT_HTTP_GET, "A"},
