@@ -13,6 +13,7 @@
 
 #include "agent/request.h"
 #include "agent/site/deliver.h"
+#include "agent/site/node_sizes.h"
 #include "base/elide.h"
 #include "base/intmath.h"
 #include "base/json.h"
@@ -57,7 +58,6 @@ struct sums {
 };
 /* What the listed pods leave of a node's allocatable resources. */
 struct node_free {
-    struct tt_quantity allocatable[AMOUNTS];
     struct tt_quantity amounts[AMOUNTS]; /* indexed like `amounts` */
 };
 struct report {
@@ -66,6 +66,7 @@ struct report {
     enum step step;                     /* the survey's request in flight */
     bool is_full;                       /* the survey also lists the pods */
     struct tt_map *nodes;               /* owned; struct node_free of the schedulable nodes */
+    struct node_sizes sizes;            /* of those nodes */
     bool is_sending;                    /* a report is in flight */
     char version[VERSION_SIZE];         /* of the API server */
     char failure[MESSAGE_SIZE];         /* why the API server did not respond; "" if it did */
@@ -258,6 +259,11 @@ static void send_report(struct report *report)
 
 /* ---- surveying ---- */
 
+static struct node_size size_of(const struct tt_quantity quantities[REQUESTED])
+{
+    return (struct node_size){.cpu = quantities[0].nano, .memory = quantities[1].nano};
+}
+
 /* Adds the capacity of a node, unless it is not ready or is cordoned. */
 static void add_node(struct report *report, yyjson_val *node)
 {
@@ -279,9 +285,9 @@ static void add_node(struct report *report, yyjson_val *node)
             /* under-reports on 128-bit overflow. */
             (void)tt_quantity_add(&sums->amounts[i], &amount);
             left->amounts[i] = amount;
-            left->allocatable[i] = amount;
         }
     }
+    node_sizes_add(&report->sizes, size_of(left->amounts));
 }
 
 /* Adds the requests of an unbound pod if they fit the allocatable resources of some node. */
@@ -293,16 +299,7 @@ static void add_pending_pod(struct report *report, yyjson_val *spec)
             requests[i] = (struct tt_quantity){0};
         }
     }
-    struct tt_str name;
-    void *value;
-    bool fits = false;
-    for (size_t cursor = 0; !fits && tt_map_next(report->nodes, &cursor, &name, &value);) {
-        const struct node_free *node = value;
-        fits = true;
-        for (size_t i = 0; i < REQUESTED; i++) {
-            fits &= tt_quantity_cmp(&requests[i], &node->allocatable[i]) <= 0;
-        }
-    }
+    bool fits = node_sizes_fit(&report->sizes, size_of(requests));
     for (size_t i = 0; i < REQUESTED && fits; i++) {
         tt_quota_add(&report->partial.amounts[i], &requests[i]);
     }
@@ -404,6 +401,7 @@ static int add_page(struct report *report, enum step step, struct tt_str text, s
         return r;
     }
     if (report->partial.page_count++ == 0 && step == STEP_NODES) {
+        report->sizes.count = 0;
         tt_map_free(report->nodes);
         report->nodes = tt_map_new(NODES_MAX, tt_free);
     }
