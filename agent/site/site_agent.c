@@ -1,8 +1,8 @@
 /* Wires up the site agent's components, which all run on one loop.
  *
  * Startup order: the kubeconfig, certificates, TLS contexts, a client for each cluster, then the
- * heartbeat and, once the cluster is accepted, deliveries and proxy. Shutdown closes those three and then the clients, which cancels
- * all requests. */
+ * heartbeat and, once the cluster is accepted, deliveries and proxy. Shutdown closes those three
+ * and then the clients, which cancels all requests. */
 #include "agent/site/site_agent.h"
 
 #include "agent/site/deliver.h"

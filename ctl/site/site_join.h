@@ -29,9 +29,10 @@ struct site_join {
 
 /* Each function applies its objects to the site, or appends them to join->objects (objects.c). */
 /* Applies the agent's namespace (omitted with `manifest`) and ServiceAccount, and permits it to
- * list all Nodes and Pods and to get the Namespace kube-system. Binds the ClusterRole join->role in each of join->namespaces, which it
- * creates if necessary. With all_namespaces, binds that role cluster-wide and also permits getting
- * and creating Namespaces. With has_user, the bindings include SITE_USER. */
+ * list all Nodes and Pods and to get the Namespace kube-system. Binds the ClusterRole join->role in
+ * each of join->namespaces, which it creates if necessary. With all_namespaces, binds that role
+ * cluster-wide and also permits getting and creating Namespaces. With has_user, the bindings
+ * include SITE_USER. */
 int site_apply_permissions(struct site_join *join, struct tt_err *err) TT_MUST_USE;
 /* Creates the Secret SITE_AGENT "-token", which the site fills with a ServiceAccount token. */
 int site_apply_token_secret(struct site_join *join, struct tt_err *err) TT_MUST_USE;
