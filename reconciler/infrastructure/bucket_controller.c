@@ -184,6 +184,11 @@ static struct tt_condition condition_of(const struct bucket_pass *rec)
                                      rec->state.is_deleting ? "DeleteFailed" : "SyncFailed",
                                      rec->run.message};
     }
+    if (tt_str_eq_c(state_of(rec), "foreign") && rec->state.is_owned) {
+        return (struct tt_condition){"Ready", "False", "NameConflict",
+                                     TT_STR("another S3Bucket has adopted the bucket; to adopt it "
+                                            "again, recreate this object with adopt: true")};
+    }
     if (tt_str_eq_c(state_of(rec), "foreign")) {
         return (struct tt_condition){"Ready", "False", "NameConflict",
                                      TT_STR("a bucket with this name exists and is not owned by "

@@ -104,6 +104,12 @@ class Services(AwsTest):
         self.call("PUT", f"{BUCKETS}/old", manifest)
         self.wait_ready(BUCKETS, "old")
         self.assertTrue(self.is_safe("old"))
+        self.create(BUCKETS, self.bucket("next", bucket="tutti-old", adopt=True,
+                                         tags={"team": "a & b"}))  # fmt: skip
+        self.wait_ready(BUCKETS, "next")
+        self.change(BUCKETS, "old", allowPublic=True, deletionPolicy="Delete")
+        wait_for("the conflict", lambda: "another S3Bucket" in self.ready(BUCKETS, "old")[2])
+        self.remove(BUCKETS, "next")
         self.remove(BUCKETS, "old")
         self.assertTrue(self.is_safe("old"))
 

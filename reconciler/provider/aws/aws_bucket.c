@@ -298,8 +298,11 @@ static bool has_other_owner(struct aws_work *work, const struct xml_node *tags)
 static bool may_manage(struct aws_work *work, const struct xml_node *tags)
 {
     bool is_owned = yyjson_is_true(yyjson_obj_get(aws_input(work), "owned"));
-    return yyjson_is_true(desired(work, "adopt")) ||
-           (!has_other_owner(work, tags) && (is_owned || tag_of(tags, TT_STR(AWS_TAG)).len > 0));
+    bool may_adopt = yyjson_is_true(desired(work, "adopt"));
+    if (has_other_owner(work, tags)) {
+        return may_adopt && !is_owned; /* two objects would otherwise adopt it in turns */
+    }
+    return may_adopt || is_owned || tag_of(tags, TT_STR(AWS_TAG)).len > 0;
 }
 
 /* Fails the effect and returns false if the Secret names another endpoint than before, unless the
