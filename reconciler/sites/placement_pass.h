@@ -51,7 +51,7 @@ struct placement_pass {
     bool *is_ready;                     /* by binding: a workload and all that it needs are ready */
     struct hold *holds;                 /* by site */
     struct tt_map *holds_by_site;       /* owned; holds by site name */
-    struct tt_map *returned;            /* owned; Deliveries whose site is failing back */
+    struct tt_map *returned;            /* owned; bindings that fail back, by Delivery name */
     struct tt_map *stacks;              /* owned; the set of "SITE/NAME" of the bound Stacks */
     size_t pause_steps;                 /* the work of pause_keeps so far */
     struct orphan *orphans;             /* in the arena */
@@ -69,7 +69,7 @@ struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, st
  * update to the hold of its site. */
 void placement_record_update(struct placement_pass *run, size_t at, const struct tt_view *delivery);
 /* Finds the Deliveries that are no longer desired. Deletes withdrawn ones whose object the site has
- * removed, and withdraws failover substitutes whose original site is back. Keeps those of paused
+ * removed, and withdraws stateless substitutes whose original site is back. Keeps those of paused
  * Placements, and dependencies at a site where an update waits for its wave. Adds the others to
  * run->orphans. Then decides whether each site's change is held for confirmation (hold.h), and
  * removes the held ones from run->orphans. */

@@ -459,7 +459,7 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
                        run->pass->version);
     }
     if (has_returned(binding, view)) {
-        r = tt_map_set(run->returned, delivery->ref.name, run, err);
+        r = tt_map_set(run->returned, delivery->ref.name, &run->bindings.items[at], err);
     }
     if (!is_same) {
         placement_record_update(run, at, view);

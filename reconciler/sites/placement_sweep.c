@@ -147,8 +147,24 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     return hold->indirect != NULL ? TT_OK : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
+/* Determines whether an obsolete Delivery is a failover substitute without data whose original site
+ * has recovered. A site that the Placement no longer selects is not a substitute. */
+static int check_disposable_substitute(struct placement_pass *run, const struct tt_view *view,
+                                       const struct hold *hold, bool *ret_is, struct tt_err *err)
+{
+    const struct placement_binding *returned = tt_map_get(run->returned, view->ref.name);
+    if (returned == NULL ||
+        hold_deletes_data(run->pass->kinds, tt_json_get(view->root, "spec.object"))) {
+        *ret_is = false;
+        return TT_OK;
+    }
+    tt_arena_reset(run->scratch);
+    return placement_selects_site(run->scratch, run->rows.placements.items[returned->placement],
+                                  run->rows.sites.items[hold - run->holds], ret_is, err);
+}
+
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
- * subject to the hold. A failover substitute is withdrawn immediately, before the returning site's
+ * subject to the hold. A disposable substitute is withdrawn at once, before the returning site's
  * Delivery loses spec.moved; that disrupts nothing. */
 static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
                            struct hold *hold, struct indirect *indirect, struct tt_err *err)
@@ -159,12 +175,13 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
         return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
     }
-    bool is_kept = false;
+    bool is_kept = false, is_disposable = false;
     int r = pause_keeps(run, hold->site, view, &is_kept, err);
+    r = r == TT_OK ? check_disposable_substitute(run, view, hold, &is_disposable, err) : r;
     if (r != TT_OK || is_kept) {
         return r;
     }
-    if (tt_map_get(run->returned, view->ref.name) != NULL) {
+    if (is_disposable) {
         return withdraw(run, view, err);
     }
     if (hold->keeps_dependencies && may_be_dependency(run, view)) {
