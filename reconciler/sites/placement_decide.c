@@ -4,8 +4,8 @@
  * is both selected and a dependency gets its overrides.
  *
  * When replicas do not divide evenly, a site that has an extra one keeps it; otherwise names
- * decide, so the result is deterministic. A lost site keeps its exact assignment while the others
- * share all replicas, so nothing changes there when it returns, and the others scale back down.
+ * decide, so the result is deterministic. A lost site keeps its assignment, within the limits of
+ * lost_share, while the others share all replicas. They scale back down when it returns.
  * With spec.count, the sites that were assigned first keep the workload: a substitute is released
  * and nothing else moves.
  *
@@ -44,6 +44,7 @@ struct candidate {
     struct placement_site_state state; /* zero unless it was requested */
     bool is_claimed;                   /* an earlier Placement has claimed it here */
     bool is_running;                   /* the site runs a share */
+    bool may_retry;                    /* it rejects its share, and may accept a smaller one */
     size_t rank;                       /* its order among the running sites */
     int64_t replicas;                  /* assigned replicas */
 };
@@ -142,12 +143,12 @@ static int64_t desired_replicas(const struct decider *decider, yyjson_val *workl
                            tt_json_get_i64(workload, "spec.replicas", 1));
 }
 
-static bool is_target(const struct decider *decider, yyjson_val *change, yyjson_mut_val *manifest)
+static bool is_target(const struct decider *decider, yyjson_val *change, yyjson_val *workload)
 {
     struct tt_str kind = tt_json_get_str(change, "kind"), name = tt_json_get_str(change, "name");
     return (kind.len == 0 ||
             tt_placement_names_kind(kind, decider->kind->group, decider->kind->kind)) &&
-           (name.len == 0 || tt_str_eq(name, tt_json_mut_get_str(manifest, "metadata.name")));
+           (name.len == 0 || tt_str_eq(name, name_of(workload)));
 }
 
 /* Merges the override `change` into `manifest`, which was derived from `workload`. */
@@ -194,7 +195,7 @@ static int override(struct decider *decider, yyjson_val *site, yyjson_val *workl
         bool matches = false;
         int r = selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches,
                         decider->err);
-        if (r == TT_OK && matches && is_target(decider, change, manifest)) {
+        if (r == TT_OK && matches && is_target(decider, change, workload)) {
             record_override(binding, change);
             r = apply_override(decider, change, workload, manifest);
         }
@@ -286,12 +287,95 @@ static bool is_divided(const struct decider *decider)
     return tt_str_eq_c(tt_json_get_str(decider->placement, "spec.spread"), "Divided");
 }
 
+/* Returns the maximum number of sites that run a workload. */
+static int64_t site_limit(const struct decider *decider)
+{
+    return tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
+}
+
+/* Returns the largest share of `all` replicas if `more` lost sites recover. */
+static int64_t share_after_recovery(const struct decider *decider, int64_t all, size_t more)
+{
+    int64_t sites =
+        (int64_t)tt_size_min(decider->running_count + more, (size_t)site_limit(decider));
+    return sites > 0 ? all / sites + (all % sites > 0) : all;
+}
+
+static bool has_replicas(const struct decider *decider)
+{
+    const struct tt_placed *placed = tt_placed_plural(tt_str_c(decider->type));
+    return placed != NULL && placed->readiness == TT_PLACED_PODS;
+}
+
+/* Reports whether an override replaces the site's share. bind_workload reports invalid ones. */
+static bool overrides_replicas(const struct decider *decider, yyjson_val *site,
+                               yyjson_val *workload)
+{
+    yyjson_val *change;
+    size_t index, count;
+    yyjson_arr_foreach(tt_json_get(decider->placement, "spec.overrides"), index, count, change)
+    {
+        bool matches = false;
+        if (tt_json_get(change, "spec.replicas") != NULL && is_target(decider, change, workload) &&
+            selects(decider->in->arena, yyjson_obj_get(change, "sites"), site, &matches, NULL) ==
+                TT_OK &&
+            matches) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Marks as running the largest set of rejecting sites in which each gets fewer replicas than it
+ * rejects. If they recovered one by one, each would get the shares of the others and reject again.
+ * No substitute is displaced. */
+static void retry_rejected(struct decider *decider, yyjson_val *workload)
+{
+    size_t count = 0, previous = 0;
+    for (size_t i = 0; i < decider->selected_count; i++) {
+        struct candidate *site = &decider->candidates[i];
+        site->may_retry = !site->is_running && site->state.is_rejected &&
+                          !overrides_replicas(decider, decider->selected[i], workload);
+        count += site->may_retry;
+    }
+    while (count != previous) {
+        int64_t share = share_after_recovery(decider, desired_replicas(decider, workload), count);
+        previous = count;
+        count = 0;
+        for (size_t i = 0; i < decider->selected_count; i++) {
+            struct candidate *site = &decider->candidates[i];
+            site->may_retry &= site->state.replicas > share;
+            count += site->may_retry;
+        }
+    }
+    for (size_t i = 0; i < decider->selected_count; i++) {
+        struct candidate *site = &decider->candidates[i];
+        if (site->may_retry && (int64_t)decider->running_count < site_limit(decider)) {
+            site->is_running = true;
+            decider->running_count++;
+        }
+    }
+}
+
+/* Returns the divided replicas that a lost site must have ready to recover: no more than it would
+ * then run and, with spec.count, no fewer, because its substitute is withdrawn at once. */
+static int64_t lost_share(const struct decider *decider, int64_t all,
+                          const struct placement_site_state *site)
+{
+    int64_t limit = site_limit(decider);
+    if (!site->is_reachable && limit == INT64_MAX) {
+        return site->replicas;
+    }
+    int64_t least = limit > 0 ? all / limit : 0, most = share_after_recovery(decider, all, 1);
+    return site->replicas < least ? least : site->replicas > most ? most : site->replicas;
+}
+
 static int64_t share_of(const struct decider *decider, int64_t all, const struct candidate *site)
 {
     int64_t sites = (int64_t)decider->running_count;
-    return !site->is_running      ? site->state.replicas
-           : !is_divided(decider) ? all
-                                  : all / sites + ((int64_t)site->rank < all % sites ? 1 : 0);
+    return !is_divided(decider) ? all
+           : !site->is_running  ? lost_share(decider, all, &site->state)
+                                : all / sites + ((int64_t)site->rank < all % sites ? 1 : 0);
 }
 
 /* Keeps a site's surplus replicas until the other sites' pods are ready, because a new site may be
@@ -348,7 +432,7 @@ static void divide(struct decider *decider, yyjson_val *workload)
 static int assign_replicas(struct decider *decider, yyjson_val *workload)
 {
     const struct placement_input *in = decider->in;
-    int64_t desired = tt_json_get_i64(decider->placement, "spec.count", INT64_MAX);
+    int64_t desired = site_limit(decider);
     bool needs_state = desired != INT64_MAX || is_divided(decider) ||
                        tt_json_get(decider->placement, "spec.failover") != NULL;
     int r = TT_OK;
@@ -364,6 +448,9 @@ static int assign_replicas(struct decider *decider, yyjson_val *workload)
         subtract_reserved(decider, i, &site->state);
     }
     choose_running(decider, desired);
+    if (is_divided(decider) && has_replicas(decider)) {
+        retry_rejected(decider, workload);
+    }
     divide(decider, workload);
     if (needs_state) {
         reserve_cpu(decider, workload);
@@ -427,8 +514,7 @@ static int bind_workload(struct decider *decider, yyjson_val *workload, size_t a
 {
     yyjson_mut_doc *doc = decider->in->doc;
     const struct candidate *site = &decider->candidates[at];
-    const struct tt_placed *placed = tt_placed_plural(tt_str_c(decider->type));
-    bool has_pods = placed != NULL && placed->readiness == TT_PLACED_PODS;
+    bool has_pods = has_replicas(decider);
     struct placement_binding binding = {
         .site = name_of(decider->selected[at]),
         .group = decider->kind->group,

@@ -29,6 +29,8 @@ struct placement_site_state {
     bool is_settled;   /* the site reports that it is up to date */
     int64_t score;     /* by spec.prefer; higher is better; CPU in nanocores */
     bool is_lost;      /* failed over: unreachable too long, or rejecting */
+    bool is_reachable; /* the Site is Ready */
+    bool is_rejected;  /* lost, and reachable, but rejecting the workload */
 };
 struct placement_input {
     struct tt_arena *arena;           /* borrowed, like all members */

@@ -36,9 +36,11 @@ static bool is_ready_now(yyjson_val *delivery)
     return is_observed(delivery) && yyjson_is_true(tt_json_get(delivery, "status.settled"));
 }
 
-static bool is_rejected_now(yyjson_val *delivery)
+/* Reports whether the site rejects the Delivery. With spec.moved, which itself starts a generation,
+ * the last report counts. */
+static bool is_rejected_now(yyjson_val *delivery, bool was_moved)
 {
-    return is_observed(delivery) &&
+    return (was_moved || is_observed(delivery)) &&
            tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused");
 }
 
@@ -88,6 +90,7 @@ uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_va
         state.is_lost = !is_reachable;
         again_ms = 0;
     }
+    state.is_reachable = is_reachable;
     state.score = score_of(placement, site);
     if (state.is_assigned) {
         state.replicas = tt_json_get_i64(delivery, "spec.object.spec.replicas", 0);
@@ -100,7 +103,8 @@ uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_va
     if (tt_json_get(placement, "spec.failover") != NULL) {
         /* With waves, a rejection stops the rollout. */
         bool has_waves = tt_json_get(placement, "spec.waves") != NULL;
-        bool is_rejected = !has_waves && is_rejected_now(delivery);
+        bool is_rejected = !has_waves && is_rejected_now(delivery, was_moved);
+        state.is_rejected = is_rejected && is_reachable && state.is_assigned;
         state.is_lost =
             was_moved ? !is_reachable || !is_ready_now(delivery) : state.is_lost || is_rejected;
     }
