@@ -246,6 +246,27 @@ class LoadBalancers(unittest.TestCase):
         self.remove("repair", "report", "ignore")
         self.assertIn("No drift detected", self.cluster.ctl("drift"))
 
+    def test_tenant_cannot_remove_the_finalizer(self):
+        """The LoadBalancer is unreachable, so the controller does not change the finalizer."""
+        self.cluster.issue("user", "ann")
+        rbac = "rbac.authorization.k8s.io"
+        self.cluster.call("POST", f"/apis/{rbac}/v1/namespaces/default/rolebindings", {
+            "metadata": {"name": "ann"}, "subjects": [{"kind": "User", "name": "ann"}],
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "edit"}},
+            codes=(201,))  # fmt: skip
+        path, finalizers = f"{PATH}/held", ["infra.tutti.dev/loadbalancer"]
+        spec = {"loadBalancer": "lost", "address": "192.0.2.9", "port": 80}
+        backend = {"metadata": {"name": "held", "finalizers": finalizers}, "spec": spec}
+        patch = {"metadata": {"finalizers": None}}, {"Content-Type": "application/merge-patch+json"}
+        with self.cluster.client(user="ann") as ann:
+            wait_for("the role is granted", lambda: ann.call("POST", PATH, backend).code == 201)
+            metadata = ann.call("PATCH", path, *patch).json["metadata"]
+            self.assertEqual(metadata.get("finalizers"), finalizers)
+            ann.call("DELETE", path)
+            self.assertIn("update loadbalancers", ann.call("PATCH", path, *patch).json["message"])
+        self.cluster.call("PATCH", path, *patch)
+        self.cluster.call("GET", path, codes=(404,))
+
     def test_status_reports_errors(self):
         server = self.serve("x")
         space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}}

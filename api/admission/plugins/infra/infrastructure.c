@@ -6,8 +6,8 @@
  * and what the executable does. Scaling a ServerPool is the exception. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/finalizer.h"
 #include "api/admission/plugins/infra/retention.h"
-#include "model/object/deletion.h"
 #include "model/stack/provider/plan.h"
 
 #define INFRA_GROUP       "infra.tutti.dev"
@@ -140,29 +140,18 @@ static bool is_subset(yyjson_mut_val *spec, yyjson_mut_val *other)
 }
 
 /* Keeps the finalizer of a provider executable's Server unless the writer may update the provider.
- * The machine would keep running on the administrator's account, outside the namespace's quota.
- * Before the deletion, the finalizer is restored, so that a manifest can replace the Server. */
+ * The machine would keep running on the administrator's account, outside the namespace's quota. */
 static int keep_server_finalizer(struct tt_admission *admission, struct tt_object *object,
                                  const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_str finalizer = TT_STR(SERVER_FINALIZER);
     const struct tt_object_ref provider = {TT_STR(INFRA_GROUP), TT_STR("serverproviders"),
                                            tt_object_namespace(old),
                                            tt_json_mut_get_str(old->root, "spec.provider")};
-    if (!tt_str_eq_c(old->kind->plural, "servers") || provider.name.len == 0 ||
-        !tt_object_has_finalizer(old, finalizer) || tt_object_has_finalizer(object, finalizer) ||
-        admission_writer_may(admission, "update", &provider)) {
-        return TT_OK;
-    }
-    if (!tt_object_is_deleting(old)) {
-        return tt_object_add_finalizer(object, finalizer) ? TT_OK
-                                                          : TT_TOO_LARGE(err, "the request");
-    }
-    return TT_FAIL(err, TT_EFORBIDDEN,
-                   "%s is forbidden: the finalizer " SERVER_FINALIZER " deletes the machine; "
-                   "removing it requires permission to update serverproviders." INFRA_GROUP
-                   " \"%.*s\"",
-                   admission_title(object, admission->arena), TT_STR_ARG(provider.name));
+    const struct admission_finalizer finalizer = {SERVER_FINALIZER, "deletes the machine",
+                                                  provider};
+    return tt_str_eq_c(old->kind->plural, "servers") && provider.name.len > 0
+               ? admission_keep_finalizer(admission, object, old, &finalizer, err)
+               : TT_OK;
 }
 
 /* Keeps the arguments of an imported Terraform resource if an update omits them. They may exist

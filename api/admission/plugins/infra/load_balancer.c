@@ -1,6 +1,8 @@
 /* Rejects the deletion of a LoadBalancer that has backends. A pending deletion cannot be canceled,
- * and would complete whenever the last backend is replaced (ADR 0642). */
+ * and would complete whenever the last backend is replaced (ADR 0642). Also protects the
+ * finalizer of a backend, whose server would otherwise keep receiving requests (ADR 0767). */
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/finalizer.h"
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 64 << 20 };
 
@@ -27,6 +29,9 @@ static int balancer_check_unused(struct tt_admission *admission, const struct tt
     struct tt_str name = ref->name;
     yyjson_val *balancer = NULL, *ns;
     size_t i, count;
+    if (!tt_str_eq_c(ref->resource, "loadbalancers")) {
+        return TT_OK;
+    }
     int r = admission_find(admission, ref, &balancer, err);
     yyjson_arr_foreach(tt_json_get(balancer, "spec.namespaces"), i, count, ns)
     {
@@ -38,8 +43,22 @@ static int balancer_check_unused(struct tt_admission *admission, const struct tt
     return r;
 }
 
+static int keep_backend_finalizer(struct tt_admission *admission, struct tt_object *object,
+                                  const struct tt_object *old, struct tt_err *err)
+{
+    const struct tt_object_ref balancer = {old->kind->group, TT_STR("loadbalancers"), TT_STR(""),
+                                           tt_json_mut_get_str(old->root, "spec.loadBalancer")};
+    const struct admission_finalizer finalizer = {"infra.tutti.dev/loadbalancer",
+                                                  "deregisters the server", balancer};
+    return tt_str_eq_c(old->kind->plural, "loadbalancerbackends")
+               ? admission_keep_finalizer(admission, object, old, &finalizer, err)
+               : TT_OK;
+}
+
 const struct tt_admission_plugin admission_load_balancer_plugin = {
     .name = "LoadBalancer",
-    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "loadbalancers")},
+    .resources = {ADMISSION_RESOURCE("infra.tutti.dev", "loadbalancers"),
+                  ADMISSION_RESOURCE("infra.tutti.dev", "loadbalancerbackends")},
+    .on_update = keep_backend_finalizer,
     .check_unused = balancer_check_unused,
 };

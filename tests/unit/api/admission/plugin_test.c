@@ -108,6 +108,7 @@ static const struct {
     /* Their plugins authorize no field that a manifest can restore. */
     {"Activator", NULL},
     {"LoadBalancer", NULL},
+    {"LoadBalancerBackend", NULL},
     {"AddressPool", NULL},
     {"CredentialClaim", NULL},
     {"CredentialLease", NULL},
