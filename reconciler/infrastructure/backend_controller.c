@@ -7,6 +7,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
 #include "reconciler/infrastructure/balancer_decide.h"
+#include "reconciler/infrastructure/balancer_request.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
 #define GROUP "infra.tutti.dev"
@@ -45,15 +46,14 @@ static int check_removed(struct tt_pass *pass, const struct tt_view *view,
 {
     TT_AUTO_FREE char *name =
         tt_xasprintf("%.*s.%.*s", TT_STR_ARG(view->ref.ns), TT_STR_ARG(view->ref.name));
-    struct tt_effect_row watch;
+    struct tt_effect_row watch, write;
     int r = tt_effect_get(pass, balancer, BALANCER_WATCH, &watch, err);
-    yyjson_val *observed = r == TT_OK ? balancer_observed(&watch) : NULL, *server;
-    size_t i, count;
-    *ret_is_removed = observed != NULL;
-    yyjson_arr_foreach(yyjson_obj_get(observed, "servers"), i, count, server)
-    {
-        *ret_is_removed &= !tt_str_eq_c(tt_json_get_str(server, "name"), name);
+    if (r == TT_OK) {
+        r = tt_effect_get(pass, balancer, BALANCER_WRITE, &write, err);
     }
+    yyjson_val *observed = r == TT_OK ? balancer_observed(&watch) : NULL;
+    *ret_is_removed = observed != NULL && !balancer_has_server(observed, tt_str_c(name)) &&
+                      balancer_pending_ms(&write, tt_str_c(name), pass->now_ms) == 0;
     return r;
 }
 

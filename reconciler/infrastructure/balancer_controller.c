@@ -27,6 +27,7 @@
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/balancer_address.h"
 #include "reconciler/infrastructure/balancer_decide.h"
+#include "reconciler/infrastructure/balancer_request.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
 enum {
@@ -45,7 +46,7 @@ enum {
 #define BACKENDS    "loadbalancerbackends"
 #define FINALIZER   TT_BALANCER_FINALIZER
 #define WATCH       BALANCER_WATCH
-#define WRITE       "write"
+#define WRITE       BALANCER_WRITE
 #define REPAIR_TIME "status.repairTime"
 
 struct balancer_pass {
@@ -157,6 +158,7 @@ static void read_state(struct balancer_pass *rec, struct server *server)
         .is_changed = actual != NULL && !(has_address(server) && has_weight(server)),
         .is_disabled = tt_str_eq_c(tt_json_get_str(actual, "state"), "Out"),
         .is_busy = yyjson_is_true(yyjson_obj_get(actual, "busy")),
+        .is_unowned = yyjson_is_true(yyjson_obj_get(actual, "unowned")),
         .is_applied = tt_drift_is_applied(rec->pass, server->view, start_of(rec)),
         .drift = tt_drift_policy_of(server->view->root)};
     server->is_excess = balancer_decide(&server->state) == BALANCER_ADD &&
@@ -176,28 +178,17 @@ static int add_command(struct balancer_pass *rec, const struct server *server, s
         !balancer_make_room(rec->commands, tt_view_str(&rec->view, "spec.backend"), server->name)) {
         return TT_OK;
     }
+    /* The backend still owns a target that it registered if another tool has removed the tag. */
+    bool was_registered = tt_view_i64(view, "status.appliedGeneration", -1) ==
+                          tt_view_i64(view, "metadata.generation", 0);
     yyjson_mut_val *one = TT_JSON_BUILD(
-        rec->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?}", TT_IN(what),
-        TT_IN(server->name), TT_IN(balancer_ip(rec->pass->arena, view->root)),
+        rec->object.doc, "{do: %, name: %, ip: %, port: %, weight: %, check: %?, adopt: %}",
+        TT_IN(what), TT_IN(server->name), TT_IN(balancer_ip(rec->pass->arena, view->root)),
         TT_IN(tt_view_i64(view, "spec.port", 0)), TT_IN(tt_view_i64(view, "spec.weight", 0)),
-        TT_IN(tt_json_get(rec->view.root, "spec.check")));
+        TT_IN(tt_json_get(rec->view.root, "spec.check")), TT_IN(was_registered));
     return yyjson_mut_arr_append(rec->commands, one)
                ? TT_OK
                : TT_TOO_LARGE(err, "the load balancer status");
-}
-
-/* Returns the error of the last write if that write included this server. */
-static struct tt_str write_error_of(const struct balancer_pass *rec, const struct server *server)
-{
-    size_t i, count;
-    yyjson_val *one;
-    yyjson_arr_foreach(yyjson_obj_get(rec->write.request, "orders"), i, count, one)
-    {
-        if (tt_str_eq(tt_json_get_str(one, "name"), server->name)) {
-            return tt_json_get_str(rec->write.result, "complaint");
-        }
-    }
-    return TT_STR_NONE;
 }
 
 static struct tt_str drift_message(const struct server *server)
@@ -218,13 +209,19 @@ static struct tt_condition rejection_of(const struct server *server)
     return balancer_not_allowed();
 }
 
+/* Reports whether the server is not registered yet, or still has the address of an earlier spec. */
+static bool is_joining(const struct server *server)
+{
+    return server->actual == NULL || (!server->state.is_applied && !has_address(server));
+}
+
 static struct tt_condition condition_of(const struct balancer_pass *rec,
                                         const struct server *server)
 {
     struct tt_str state = tt_json_get_str(server->actual, "state");
     struct tt_str error = server->is_excess
                               ? TT_STR("the namespace has used its share of the servers")
-                              : write_error_of(rec, server);
+                              : balancer_write_error(&rec->write, server->name);
     if (!server->is_allowed) {
         return rejection_of(server);
     }
@@ -243,7 +240,7 @@ static struct tt_condition condition_of(const struct balancer_pass *rec,
         (!server->state.exists || server->state.is_disabled)) {
         return (struct tt_condition){"Ready", "False", "OutOfService", drift_message(server)};
     }
-    if (server->actual == NULL) {
+    if (is_joining(server)) {
         return error.len > 0 ? (struct tt_condition){"Ready", "False", "Refused", error}
                              : (struct tt_condition){"Ready", "False", "Joining",
                                                      TT_STR("the server is being added")};
@@ -348,6 +345,19 @@ static bool is_abandoned(const struct balancer_pass *rec)
            left_ms(rec, rec->observed_ms + ABANDONED_MS) == 0;
 }
 
+/* Reports whether no server remains to be removed. Requeues the pass for a pending server. */
+static bool is_gone(const struct balancer_pass *rec, const struct server *server)
+{
+    if (rec->observed == NULL || server->state.exists) {
+        return is_abandoned(rec);
+    }
+    uint64_t pending_ms = balancer_pending_ms(&rec->write, server->name, rec->pass->now_ms);
+    if (pending_ms > 0) {
+        tt_pass_requeue_after(rec->pass, pending_ms);
+    }
+    return pending_ms == 0;
+}
+
 static int sync_server(struct balancer_pass *rec, struct server *server, struct tt_object *object,
                        struct tt_err *err)
 {
@@ -367,8 +377,7 @@ static int sync_server(struct balancer_pass *rec, struct server *server, struct 
 static int reconcile_server(struct balancer_pass *rec, struct server *server, struct tt_err *err)
 {
     struct tt_object object;
-    bool is_gone = is_abandoned(rec) || (rec->observed != NULL && !server->state.exists);
-    bool is_detaching = server->state.is_removing && server->is_attached && is_gone;
+    bool is_detaching = server->state.is_removing && server->is_attached && is_gone(rec, server);
     bool is_attaching = !server->state.is_removing && !server->is_attached && rec->observed != NULL;
     bool changes_finalizers = is_detaching || is_attaching;
     rec->attached += changes_finalizers | server->is_attached;
@@ -578,28 +587,6 @@ static int update_backends(struct balancer_pass *rec, struct tt_err *err)
 
 /* ---- effects ---- */
 
-/* Adds the target (HAProxy backend or AWS target group) to a request. */
-static bool set_target(const struct balancer_pass *rec, const char *name, yyjson_mut_val *request)
-{
-    yyjson_val *spec = yyjson_obj_get(rec->view.root, "spec"), *aws = yyjson_obj_get(spec, "aws");
-    yyjson_mut_doc *doc = rec->object.doc;
-    const char *chain = tt_arena_printf(rec->pass->arena, "%s targets", name);
-    if (aws == NULL) {
-        return tt_json_put(doc, request, TT_STR("server"),
-                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "server"))) &&
-               tt_json_put(doc, request, TT_STR("section"),
-                           yyjson_val_mut_copy(doc, yyjson_obj_get(spec, "backend")));
-    }
-    return chain != NULL && tt_json_set_str(doc, request, "do", tt_str_c(chain)) &&
-           tt_json_set_str(doc, request, "region", tt_json_get_str(aws, "region")) &&
-           tt_json_set_str(doc, request, "targetGroupArn",
-                           tt_json_get_str(aws, "targetGroupArn")) &&
-           tt_json_set_str(doc, request, "secret.namespace",
-                           tt_json_get_str(aws, "credentialsSecretRef.namespace")) &&
-           tt_json_set_str(doc, request, "secret.name",
-                           tt_json_get_str(aws, "credentialsSecretRef.name"));
-}
-
 static bool is_aws(const struct balancer_pass *rec)
 {
     return tt_json_get(rec->view.root, "spec.aws") != NULL;
@@ -619,10 +606,10 @@ static int begin(struct balancer_pass *rec, const char *name, uint32_t timeout_m
 {
     const struct tt_effect effect = {
         .name = name, .class = class_of(rec, name), .request = request, .timeout_ms = timeout_ms};
-    if (request == NULL || !set_target(rec, name, request)) {
-        return TT_TOO_LARGE(err, "the load balancer status");
-    }
-    return tt_effect_begin(rec->pass, &rec->view, &effect, err);
+    int r = request != NULL
+                ? balancer_set_target(rec->pass, rec->view.root, rec->object.doc, &effect, err)
+                : TT_TOO_LARGE(err, "the load balancer status");
+    return r == TT_OK ? tt_effect_begin(rec->pass, &rec->view, &effect, err) : r;
 }
 
 /* Begins a write, unless the previous one is running or may still take effect. */
@@ -640,8 +627,9 @@ static int write(struct balancer_pass *rec, struct tt_err *err)
         tt_pass_requeue_after(rec->pass, left_ms(rec, again_ms));
         return TT_OK;
     }
-    yyjson_mut_val *request =
-        TT_JSON_BUILD(rec->object.doc, "{do: %, orders: %}", TT_IN("write"), TT_IN(rec->commands));
+    yyjson_mut_val *request = TT_JSON_BUILD(
+        rec->object.doc, "{do: %, orders: %, pending: %}", TT_IN("write"), TT_IN(rec->commands),
+        TT_IN(balancer_pending(rec->object.doc, &rec->write, rec->observed, rec->pass->now_ms)));
     return begin(rec, WRITE, is_aws(rec) ? AWS_WRITE_MS : WRITE_MS, request, err);
 }
 

@@ -38,7 +38,7 @@ enum balancer_action balancer_decide(const struct balancer_state *state)
         return decide_removal(state);
     }
     if (action != TT_DRIFT_ACTION_APPLY && action != TT_DRIFT_ACTION_REPAIR) {
-        return BALANCER_NOTHING;
+        return state->is_unowned && !state->is_changed ? BALANCER_ADOPT : BALANCER_NOTHING;
     }
     if (!state->exists) {
         return BALANCER_ADD;
@@ -119,7 +119,8 @@ const char *balancer_command(enum balancer_action action)
 {
     static const char *const commands[] = {
         [BALANCER_ADD] = "add",     [BALANCER_SET] = "set",          [BALANCER_ENABLE] = "enter",
-        [BALANCER_DRAIN] = "leave", [BALANCER_FORCE_REMOVE] = "cut", [BALANCER_NOTHING] = NULL};
+        [BALANCER_DRAIN] = "leave", [BALANCER_FORCE_REMOVE] = "cut", [BALANCER_ADOPT] = "adopt",
+        [BALANCER_NOTHING] = NULL};
     return commands[action];
 }
 

@@ -20,6 +20,7 @@ struct balancer_state {
     bool is_changed;       /* its address or weight differs */
     bool is_disabled;      /* it was disabled and gets no requests */
     bool is_busy;          /* it is disabled but still has connections */
+    bool is_unowned;       /* its AWS tag names no cluster */
     bool is_applied;       /* the current desired state was applied before */
     enum tt_drift_policy drift;
 };
@@ -32,6 +33,7 @@ enum balancer_action {
     BALANCER_ADD,
     BALANCER_SET,          /* address and weight */
     BALANCER_ENABLE,       /* enable it again */
+    BALANCER_ADOPT,        /* record this cluster in its AWS tag */
     BALANCER_DRAIN,        /* drain it, then remove it */
     BALANCER_FORCE_REMOVE, /* close its connections and remove it */
 };
@@ -39,8 +41,8 @@ enum balancer_action {
  * left alone while it has connections, and removed by force once its drain deadline has passed. Any
  * other is added, updated or enabled only if its spec has changed or its drift policy is Repair. */
 enum balancer_action balancer_decide(const struct balancer_state *state);
-/* Returns the load balancer effector's command for an action ("add", "set", "enter", "leave" or
- * "cut"), or NULL for BALANCER_NOTHING. */
+/* Returns the load balancer effector's command for an action ("add", "set", "enter", "adopt",
+ * "leave" or "cut"), or NULL for BALANCER_NOTHING. */
 const char *balancer_command(enum balancer_action action);
 /* Reports whether spec.namespaces of the LoadBalancer `root` contains `ns` or "*". */
 bool balancer_lists(yyjson_val *root, struct tt_str ns);

@@ -184,6 +184,44 @@ class Services(AwsTest):
         self.assertEqual([element.text for element in tags.iter("Key")], [])
         self.remove(BALANCERS, "elb")
 
+    def test_targets_of_other_owners_are_unchanged(self):
+        network = self.aws.ec2("DescribeVpcs").findtext("vpcSet/item/vpcId")
+        arn = self.elb("CreateTargetGroup", Name="shared", Protocol="HTTP", Port="80",
+                       TargetType="ip", VpcId=network).findtext(".//TargetGroupArn")  # fmt: skip
+        prefix = "infra.tutti.dev/default."
+        owner = self.get("/api/v1/namespaces", "kube-system")["metadata"]["uid"]
+        addresses = [f"172.31.1.{i}" for i in (1, 2, 3)]
+        expected = {"foreign": "172.31.1.2:80 100 other", "unowned": "172.31.1.3:80 100"}
+
+        def tags():
+            root = self.elb("DescribeTags", ResourceArns_member_1=arn)
+            return {tag.findtext("Key").removeprefix(prefix): tag.findtext("Value")
+                    for tag in root.iterfind(".//Tags/member")}  # fmt: skip
+
+        for address in addresses:
+            self.elb("RegisterTargets", TargetGroupArn=arn, Targets_member_1_Id=address,
+                     Targets_member_1_Port="80")  # fmt: skip
+        for name, value in expected.items():
+            self.elb("AddTags", ResourceArns_member_1=arn, Tags_member_1_Key=prefix + name,
+                     Tags_member_1_Value=value)  # fmt: skip
+        for name, host in (("external", 1), ("foreign", 4), ("unowned", 3)):
+            spec = {"loadBalancer": "shared", "address": f"172.31.1.{host}", "port": 80}
+            self.create(BACKENDS, {"metadata": {"name": name}, "spec": spec})
+        account = {"region": "eu-central-1", "targetGroupArn": arn,
+                   "credentialsSecretRef": {"namespace": "default", "name": "aws"}}  # fmt: skip
+        self.create(BALANCERS, {"metadata": {"name": "shared"},
+                                "spec": {"aws": account, "namespaces": ["default"]}})  # fmt: skip
+        for name in ("external", "foreign"):
+            wait_for(f"{name} is refused", lambda n=name: self.ready(BACKENDS, n)[1] == "Refused")
+            self.call("DELETE", f"{BACKENDS}/{name}")
+        expected["unowned"] += f" {owner}"
+        wait_for("only the unowned target is adopted", lambda: tags() == expected)
+        self.wait_ready(BACKENDS, "unowned")
+        self.elb("RemoveTags", ResourceArns_member_1=arn, TagKeys_member_1=prefix + "unowned")
+        wait_for("a removed tag is restored", lambda: tags() == expected)
+        health = self.elb("DescribeTargetHealth", TargetGroupArn=arn)
+        self.assertEqual(sorted(element.text for element in health.iter("Id")), addresses)
+
     def zone(self):
         body = (b"<CreateHostedZoneRequest><Name>example.com.</Name><CallerReference>1"
                 b"</CallerReference></CreateHostedZoneRequest>")  # fmt: skip

@@ -6,11 +6,14 @@
  *   write: tags → health → each command in turn → done
  *
  * Targets have no names, so the group's tags record their owners, as
- * "infra.tutti.dev/NAMESPACE.NAME" = "10.0.0.1:80 100". A tag is written before its target is
- * registered and removed after it is deregistered, so managed targets never leak and other targets
- * are untouched. A group has at most 50 tags. Weights are recorded but have no effect, and the
- * group's own setting controls draining. An address shared by two backends stays registered until
- * both leave. */
+ * "infra.tutti.dev/NAMESPACE.NAME" = "10.0.0.1:80 100 CLUSTER". A tag is written before its target
+ * is registered and removed after it is deregistered, so managed targets never leak and other
+ * targets are untouched. A group has at most 50 tags. Weights are recorded but have no effect, and
+ * the group's own setting controls draining. An address shared by two backends stays registered
+ * until both leave.
+ *
+ * A command is refused if its tag names another cluster, or if its address is registered without a
+ * tag. The backend adopts a tag that has its name and no cluster (ADR 0768). */
 #include "base/json.h"
 #include "lib/json/json.h"
 #include "reconciler/provider/aws/aws.h"
@@ -22,19 +25,27 @@ enum { TARGETS_MAX = 64, POLL_MS = 2000, POLLS_MAX = 10 };
 struct target {
     struct tt_str name;    /* "NAMESPACE.NAME" */
     struct tt_str address; /* "10.0.0.1:80" */
+    bool has_owner;        /* its tag names a cluster */
+    bool is_foreign;       /* another cluster owns it */
     uint64_t weight;       /* as last written */
     const char *state;     /* as in haproxy_text.h */
     struct tt_str check;   /* why it is down; may be empty */
     bool is_draining;      /* may still have connections */
 };
+/* A registered target without a tag. */
+struct external_target {
+    struct tt_str address;
+    const struct external_target *next;
+};
 struct targets {
     struct target list[TARGETS_MAX]; /* sorted by name */
     size_t count;
-    unsigned polls;      /* polls so far */
-    bool is_write;       /* otherwise a watch */
-    size_t next;         /* index of the next command */
-    bool is_outside;     /* the address is outside the group's VPC */
-    struct tt_str error; /* the first error */
+    const struct external_target *external; /* collected only for a write */
+    unsigned polls;                         /* polls so far */
+    bool is_write;                          /* otherwise a watch */
+    size_t next;                            /* index of the next command */
+    bool is_outside;                        /* the address is outside the group's VPC */
+    struct tt_str error;                    /* the first error */
 };
 
 static struct targets *targets_of(struct aws_work *work)
@@ -62,6 +73,11 @@ static struct tt_str format_address(struct aws_work *work, struct tt_str ip, str
 
 /* ---- observed state ---- */
 
+static struct tt_str owner_of(struct aws_work *work)
+{
+    return tt_json_get_str(aws_call(work)->request, "owner");
+}
+
 /* Loads the managed targets from the tags. A target is Out until its health is known. */
 static void read_tags(struct aws_work *work, const struct xml_node *root)
 {
@@ -78,6 +94,15 @@ static void read_tags(struct aws_work *work, const struct xml_node *root)
         struct target one = {.name = copy_str(work, tt_str_skip(key, sizeof PREFIX - 1)),
                              .address = copy_str(work, address),
                              .state = "Out"};
+        ptrdiff_t space = tt_str_find(rest, ' ');
+        if (space >= 0) {
+            struct tt_str owner = tt_str_skip(rest, (size_t)space + 1);
+            one.has_owner = owner.len > 0;
+            /* The request of an earlier version has no owner. */
+            one.is_foreign =
+                one.has_owner && owner_of(work).len > 0 && !tt_str_eq(owner, owner_of(work));
+            rest = tt_str_head(rest, (size_t)space);
+        }
         (void)tt_str_to_u64(rest, &one.weight); /* an invalid weight is repaired later */
         for (; at > 0 && tt_str_cmp(targets->list[at - 1].name, one.name) > 0; at--) {
             targets->list[at] = targets->list[at - 1];
@@ -87,7 +112,19 @@ static void read_tags(struct aws_work *work, const struct xml_node *root)
     }
 }
 
-static void read_health(struct aws_work *work, const struct xml_node *root)
+static bool add_external(struct aws_work *work, struct tt_str address)
+{
+    struct external_target *target = tt_arena_alloc(aws_call(work)->arena, sizeof *target);
+    if (target == NULL || address.len == 0) {
+        return false;
+    }
+    *target = (struct external_target){address, targets_of(work)->external};
+    targets_of(work)->external = target;
+    return true;
+}
+
+/* Loads the health of the targets. Returns false if the arena is full. */
+static bool read_health(struct aws_work *work, const struct xml_node *root)
 {
     struct targets *targets = targets_of(work);
     for (const struct xml_node *item =
@@ -96,9 +133,11 @@ static void read_health(struct aws_work *work, const struct xml_node *root)
         struct tt_str state = xml_text(item, "TargetHealth.State");
         struct tt_str address =
             format_address(work, xml_text(item, "Target.Id"), xml_text(item, "Target.Port"));
+        bool is_external = !tt_str_eq_c(state, "draining");
         for (size_t i = 0; i < targets->count; i++) {
             struct target *target = &targets->list[i];
             if (tt_str_eq(target->address, address)) {
+                is_external = false;
                 target->is_draining = tt_str_eq_c(state, "draining");
                 target->state = target->is_draining             ? "Out"
                                 : tt_str_eq_c(state, "healthy") ? "Up"
@@ -107,7 +146,11 @@ static void read_health(struct aws_work *work, const struct xml_node *root)
                 target->check = copy_str(work, xml_text(item, "TargetHealth.Description"));
             }
         }
+        if (is_external && targets->is_write && !add_external(work, address)) {
+            return false;
+        }
     }
+    return true;
 }
 
 static void write_servers(const struct targets *targets, struct tt_buf *json)
@@ -119,7 +162,11 @@ static void write_servers(const struct targets *targets, struct tt_buf *json)
     for (size_t i = 0; i < targets->count; i++) {
         const struct target *target = &targets->list[i];
         tt_json_object(&w, NULL);
-        tt_json_str(&w, "name", target->name);
+        /* Another cluster's target matches no backend, but counts toward the limit on tags. */
+        tt_json_str(&w, "name", target->is_foreign ? TT_STR("") : target->name);
+        if (!target->has_owner) {
+            tt_json_bool(&w, "unowned", true);
+        }
         tt_json_str(&w, "address", target->address);
         tt_json_u64(&w, "weight", target->weight);
         tt_json_c(&w, "state", target->state);
@@ -160,15 +207,21 @@ static struct target *find(struct aws_work *work, struct tt_str name)
     return NULL;
 }
 
-static void on_command_done(struct aws_work *work, const struct aws_response *response)
+/* Records the command's error, which may be empty, and starts the next command. */
+static void end_command(struct aws_work *work, struct tt_str error)
 {
     struct targets *targets = targets_of(work);
-    if (response->error.len > 0 && targets->error.len == 0) {
-        targets->error = copy_str(work, response->message);
+    if (error.len > 0 && targets->error.len == 0) {
+        targets->error = copy_str(work, error);
     }
     targets->is_outside = false;
     targets->next++;
     next_command(work);
+}
+
+static void on_command_done(struct aws_work *work, const struct aws_response *response)
+{
+    end_command(work, response->error.len > 0 ? response->message : TT_STR(""));
 }
 
 static void put_target(struct aws_work *work, struct tt_str address)
@@ -218,7 +271,7 @@ static void register_target(struct aws_work *work)
 
 static void on_tagged(struct aws_work *work, const struct aws_response *response)
 {
-    if (response->error.len > 0) {
+    if (response->error.len > 0 || tt_str_eq_c(tt_json_get_str(command_of(work), "do"), "adopt")) {
         on_command_done(work, response);
     } else {
         register_target(work);
@@ -235,9 +288,10 @@ static void put_tag(struct aws_work *work, const char *field, struct tt_str name
 static void write_tag(struct aws_work *work)
 {
     yyjson_val *command = command_of(work);
-    const char *value =
-        tt_arena_printf(aws_call(work)->arena, "%.*s %lld", TT_STR_ARG(address_of(work, command)),
-                        (long long)tt_json_get_i64(command, "weight", 0));
+    const char *value = tt_arena_printf(
+        aws_call(work)->arena, "%.*s %lld%s%.*s", TT_STR_ARG(address_of(work, command)),
+        (long long)tt_json_get_i64(command, "weight", 0), owner_of(work).len > 0 ? " " : "",
+        TT_STR_ARG(owner_of(work)));
     aws_query(work, "elasticloadbalancing", "AddTags");
     put_tag(work, "Tags.member.1.Key", tt_json_get_str(command, "name"));
     aws_put(work, tt_str_c(value != NULL ? value : ""), "Tags.member.1.Value");
@@ -285,9 +339,17 @@ static void remove_target(struct aws_work *work, struct target *target, bool is_
         put_tag(work, "TagKeys.member.1", target->name);
         aws_send(work, AWS_ANY_ERROR, on_command_done);
     } else {
-        targets_of(work)->next++;
-        next_command(work);
+        end_command(work, TT_STR(""));
     }
+}
+
+static bool is_external(const struct targets *targets, struct tt_str address)
+{
+    const struct external_target *target = targets->external;
+    while (target != NULL && !tt_str_eq(target->address, address)) {
+        target = target->next;
+    }
+    return target != NULL;
 }
 
 static void report_write(struct aws_work *work)
@@ -310,13 +372,20 @@ static void next_command(struct aws_work *work)
     bool is_cut = tt_str_eq_c(verb, "cut");
     if (command == NULL) {
         report_write(work);
+    } else if (target != NULL && target->is_foreign) {
+        end_command(
+            work, TT_STR("another cluster has a backend with this namespace and name in the target "
+                         "group; rename the backend, or remove the cluster ID from its tag"));
     } else if (is_cut || tt_str_eq_c(verb, "leave")) {
         if (target != NULL) {
             remove_target(work, target, is_cut);
         } else {
-            targets_of(work)->next++;
-            next_command(work);
+            end_command(work, TT_STR(""));
         }
+    } else if (!yyjson_is_true(yyjson_obj_get(command, "adopt")) &&
+               is_external(targets_of(work), address_of(work, command))) {
+        end_command(work, TT_STR("the address was registered outside tutti; to adopt the target, "
+                                 "add the backend's tag to the target group"));
     } else if (target != NULL && !tt_str_eq(target->address, address_of(work, command)) &&
                !has_duplicate(targets_of(work), target)) {
         deregister(work, target, on_deregistered);
@@ -352,8 +421,9 @@ static void compare(struct aws_work *work)
 
 static void on_health(struct aws_work *work, const struct aws_response *response)
 {
-    read_health(work, response->root);
-    if (targets_of(work)->is_write) {
+    if (!read_health(work, response->root)) {
+        aws_fail(work, TT_ETOOLARGE, "the target group's state exceeds the size limit");
+    } else if (targets_of(work)->is_write) {
         next_command(work);
     } else {
         compare(work);

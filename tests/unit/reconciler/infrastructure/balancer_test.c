@@ -498,6 +498,47 @@ static void unlisted_namespace_is_scanned_only_until_its_servers_are_removed(voi
     world_free(world);
 }
 
+static struct world *world_with_open_write(void)
+{
+    struct world *world = shared_world();
+    world_end_effect(world, balancer_ref(), "watch", 0, "{\"servers\":[]}");
+    world_create(world, INFRA "/v1", "LoadBalancerBackend", "d",
+                 "{\"metadata\":{\"name\":\"x\"},\"spec\":{\"loadBalancer\":\"lb\","
+                 "\"address\":\"10.0.0.1\",\"port\":80}}");
+    world_settle(world);
+    return world;
+}
+
+static void assert_release_waits_for_the_watch(struct world *world)
+{
+    pass_time(world, 4000);
+    assert_true(is_attached(world, "d"));
+    world_end_effect(world, balancer_ref(), "write", 0, "{}");
+    add_backends(world); /* their write replaces the one that added the server */
+    pass_time(world, 2000);
+    assert_true(is_attached(world, "d"));
+    pass_time(world, 2000);
+    assert_false(is_attached(world, "d"));
+}
+
+static void deleted_backend_waits_for_its_pending_server(void **state)
+{
+    struct world *world = world_with_open_write();
+    (void)state;
+    world_delete(world, world_ref(INFRA, "loadbalancerbackends", "d", "x"));
+    assert_release_waits_for_the_watch(world);
+    world_free(world);
+}
+
+static void unlisted_backend_waits_for_its_pending_server(void **state)
+{
+    struct world *world = world_with_open_write();
+    (void)state;
+    world_edit(world, balancer_ref(), list_only_c);
+    assert_release_waits_for_the_watch(world);
+    world_free(world);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 /* Asserts the reason of a tenant's 38th backend in a target group that lists one entry. */
@@ -558,6 +599,8 @@ int main(void)
         cmocka_unit_test(missing_balancer_causes_no_scan),
         cmocka_unit_test(backends_of_a_force_deleted_balancer_are_released),
         cmocka_unit_test(release_conflicts_with_the_creation_of_the_balancer),
+        cmocka_unit_test(deleted_backend_waits_for_its_pending_server),
+        cmocka_unit_test(unlisted_backend_waits_for_its_pending_server),
         TEST(downtime_restarts_a_drain),
         TEST(downtime_does_not_abandon_a_balancer),
         TEST(lost_balancer_does_not_block_deletion_forever),
