@@ -133,7 +133,8 @@ class Services(AwsTest):
         self.s3("DELETE", "/tutti-bound")  # resembles another service
         self.assertEqual(use("aws"), "SyncFailed")
         self.assertEqual(self.s3("HEAD", "/tutti-bound")[0], 404)
-        self.cluster.call("PATCH", f"{BUCKETS}/bound/status", {"status": {"endpoint": None}}, MERGE)
+        self.cluster.call("PATCH", f"{BUCKETS}/bound/status",
+                          {"status": {"endpoint": None, "owned": False}}, MERGE)  # fmt: skip
         self.assertEqual(use("aws"), "Synced")
         self.s3("DELETE", "/tutti-bound?tagging")
         self.assertEqual(use("alias"), "SyncFailed")

@@ -317,7 +317,7 @@ static bool require_endpoint(struct aws_work *work, const struct xml_node *tags)
     }
     aws_fail(work, TT_EINVALID,
              "the Secret's endpoint is %.*s, but the bucket is at %.*s: correct the Secret, or "
-             "remove status.endpoint to abandon the bucket",
+             "remove status.endpoint and status.owned to abandon the bucket",
              TT_STR_ARG(current), TT_STR_ARG(previous));
     return false;
 }
