@@ -15,6 +15,8 @@
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/schema.h"
 
+#define DRIFT_SINCE "status.drift.since" /* a repair request names this value */
+
 bool resource_is_data(const struct resource_pass *res)
 {
     return tt_str_starts(tt_view_str(&res->view, "spec.type"), TT_STR(TF_DATA_PREFIX));
@@ -153,6 +155,21 @@ bool resource_record_mismatch(struct resource_pass *res)
             tt_drift_write(res->pass, &res->view, &res->object, &drift));
 }
 
+/* Invalidates a pending repair request if the Provider has changed since the last run. The request
+ * would otherwise confirm the effects of a change that its author has not seen. */
+static bool expire_repair_request(struct resource_pass *res)
+{
+    char text[TT_TIME_TEXT_SIZE];
+    uint64_t since_ms = 0, now_ms = res->pass->now_ms;
+    if (resource_has_same_provider(res) || !tt_repair_is_requested(res->view.root)) {
+        return true;
+    }
+    (void)tt_time_parse(tt_view_str(&res->view, DRIFT_SINCE), &since_ms); /* invalid: any differs */
+    since_ms = since_ms / 1000 == now_ms / 1000 ? now_ms + 1000 : now_ms;
+    return tt_json_set_str(res->object.doc, res->object.root, DRIFT_SINCE,
+                           tt_str(text, tt_time_format(since_ms, text)));
+}
+
 bool resource_record_provider(struct resource_pass *res)
 {
     yyjson_mut_doc *doc = res->object.doc;
@@ -161,7 +178,7 @@ bool resource_record_provider(struct resource_pass *res)
     return tt_json_put_i64(doc, res->request, TT_STR("providerHash"), provider_hash(res)) &&
            tt_json_put_i64(doc, res->request, TT_STR("foundProviderHash"),
                            is_deleted ? 0 : found_hash(res)) &&
-           record_verification(res) &&
+           record_verification(res) && expire_repair_request(res) &&
            (!is_missing(res) || tt_json_set(doc, res->request, "missing", yyjson_mut_true(doc)));
 }
 
@@ -240,7 +257,7 @@ void resource_check_provider(struct resource_pass *res)
         res->is_provider_changed = is_read_held(res);
     } else if (resource_is_mismatched(res)) {
         res->is_provider_changed = true;
-        state->must_find = state->is_deleting && res->provider.item != NULL;
+        state->must_find = state->is_deleting;
         state->is_recent = state->is_recent && !is_accepted(res);
     } else if (state->is_deleting) {
         state->must_find = has_changed(res) && must_find(res);

@@ -7,11 +7,12 @@ import os
 
 from cluster import wait_for
 from deputy import MERGE, stack
-from terraform import TOKEN, ProvidersTest, run
+from terraform import GROUP, TOKEN, ProvidersTest, run
 
 SECRETS = "/api/v1/namespaces/default/secrets"
 STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 CHANGED = ("False", "ProviderChanged")
+REPAIR = "infra.tutti.dev/repair"
 
 
 class OperatorErrors(ProvidersTest):
@@ -181,6 +182,34 @@ class OperatorErrors(ProvidersTest):
         self.remove(paths["last"])
         self.assertEqual([self.read(name) for name in ("north/role", "north/last", "last")],
                          ["edited", None, "ours"])
+
+    def test_neither_an_old_request_nor_a_deleted_provider_accepts_another_resource(self):
+        def wait_held(reason):
+            def is_held():
+                self.assertEqual(self.read("central/stale"), "theirs")
+                return self.ready(path) == ("False", reason)
+
+            wait_for(reason, is_held)
+
+        self.provide_account("central")
+        path = self.make("FixtureFile", "stale", {"name": "stale", "content": "ours"},
+                         provider="central", driftPolicy="Report")  # fmt: skip
+        self.wait_ready(path)
+        self.write("central/stale", "theirs")
+        self.write("stale", "drift")
+        wait_held("Drifted")
+        self.cluster.call("PATCH", f"{SECRETS}/central", {"data": {"token": None}}, MERGE)
+        wait_held("Failed")
+        request = {REPAIR: self.status(path)["drift"]["since"]}
+        self.cluster.call("PATCH", f"{GROUP}/{path}", {"metadata": {"annotations": request}}, MERGE)
+        self.select_folder("central", "central")
+        self.change(path, arguments={"content": "edited"})  # ends the backoff
+        wait_held("ProviderChanged")
+        self.call("DELETE", path)
+        self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/central")
+        wait_held("ProviderNotReady")
+        self.change(path, deletionPolicy="Retain")
+        self.remove(path)
 
     def test_reverting_a_move_to_a_wrong_provider_finds_the_resource(self):
         def provide(name, folder):
