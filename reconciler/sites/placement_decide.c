@@ -358,7 +358,8 @@ static void retry_rejected(struct decider *decider, yyjson_val *workload)
 }
 
 /* Returns the divided replicas that a lost site must have ready to recover: no more than it would
- * then run and, with spec.count, no fewer, because its substitute is withdrawn at once. */
+ * then run and, with spec.count, no fewer, because its substitute is withdrawn at once. The site
+ * keeps its ready replicas, because the other sites may have none. */
 static int64_t lost_share(const struct decider *decider, int64_t all,
                           const struct placement_site_state *site)
 {
@@ -367,6 +368,9 @@ static int64_t lost_share(const struct decider *decider, int64_t all,
         return site->replicas;
     }
     int64_t least = limit > 0 ? all / limit : 0, most = share_after_recovery(decider, all, 1);
+    if (!site->is_rejected && site->ready > most) {
+        most = site->ready < all ? site->ready : all;
+    }
     return site->replicas < least ? least : site->replicas > most ? most : site->replicas;
 }
 

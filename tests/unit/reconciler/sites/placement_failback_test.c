@@ -280,6 +280,18 @@ static void substitute_stays_until_the_current_share_is_ready(void **state)
     scale_during_failover(*state, WEST, "12");
 }
 
+static void recovery_keeps_the_replicas_that_other_sites_cannot_run(void **state)
+{
+    start(*state, 2, "Retain", DIVIDED);
+    sites[NORTH].capacity = 0;
+    scale(*state, 24);
+    scale(*state, 12);
+    check_running(*state, EAST, "12");
+    lose_east(*state);
+    reconnect_east(*state);
+    check_running(*state, EAST, "12");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +302,7 @@ int main(void)
         TEST(rejected_total_can_be_reverted_with_count),
         TEST(failback_restores_shares_whatever_the_limits),
         TEST(site_that_rejects_everything_does_not_block_failback),
+        TEST(recovery_keeps_the_replicas_that_other_sites_cannot_run),
         TEST(rejected_override_fails_over),
         TEST(substitute_stays_until_the_current_size_is_ready),
         TEST(substitute_stays_until_the_current_share_is_ready),
