@@ -17,7 +17,8 @@
  * which is in `doc`. A target group also gets the ID of the cluster as `owner`. */
 int balancer_set_target(struct tt_pass *pass, yyjson_val *root, yyjson_mut_doc *doc,
                         const struct tt_effect *effect, struct tt_err *err) TT_MUST_USE;
-/* Returns the error of `write` if that write included the server `name`. */
+/* Returns the error of `write` for the server `name`. HAProxy reports one error for all servers of
+ * a write. */
 struct tt_str balancer_write_error(const struct tt_effect_row *write, struct tt_str name);
 /* Returns the milliseconds for which the unobserved server `name` stays pending, or 0. */
 uint64_t balancer_pending_ms(const struct tt_effect_row *write, struct tt_str name,

@@ -75,7 +75,8 @@ struct tt_effector *tt_credentials_effector_new(const char *class, const struct 
  * - "stop waste", "delete waste": the EC2 resource among them with `kind` and `id`. A stop does not
  *   check its activity again; a deletion skips it if it is attached or running.
  * - "check source", "issue credential": as for class "credentials", with STS.
- * - "watch targets", "write targets": the targets of a load balancer's target group. */
+ * - "watch targets", "write targets": the targets of a load balancer's target group. The result of
+ *   a write has `errors`, by the name of the server. */
 struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector of class "aws-call" or "aws-invoke" (for calls that may take minutes), which
  * calls one operation of any AWS service.

@@ -212,8 +212,10 @@ class Services(AwsTest):
                    "credentialsSecretRef": {"namespace": "default", "name": "aws"}}  # fmt: skip
         self.create(BALANCERS, {"metadata": {"name": "shared"},
                                 "spec": {"aws": account, "namespaces": ["default"]}})  # fmt: skip
-        for name in ("external", "foreign"):
-            wait_for(f"{name} is refused", lambda n=name: self.ready(BACKENDS, n)[1] == "Refused")
+        causes = {"external": "outside tutti", "foreign": "another cluster"}
+        for name, cause in causes.items():
+            wait_for(cause, lambda: re.search(f"Refused.*{cause}", str(self.ready(BACKENDS, name))))
+        for name in causes:
             self.call("DELETE", f"{BACKENDS}/{name}")
         expected["unowned"] += f" {owner}"
         wait_for("only the unowned target is adopted", lambda: tags() == expected)

@@ -20,7 +20,7 @@
 
 #define PREFIX "infra.tutti.dev/"
 /* Sleeping uses a third of a watch's timeout, which leaves time for slow responses. */
-enum { TARGETS_MAX = 64, POLL_MS = 2000, POLLS_MAX = 10 };
+enum { TARGETS_MAX = 64, POLL_MS = 2000, POLLS_MAX = 10, ERROR_SIZE_MAX = 300 };
 
 struct target {
     struct tt_str name;    /* "NAMESPACE.NAME" */
@@ -37,6 +37,12 @@ struct external_target {
     struct tt_str address;
     const struct external_target *next;
 };
+/* The error of one command. */
+struct failure {
+    const char *name;
+    struct tt_str message;
+    const struct failure *next;
+};
 struct targets {
     struct target list[TARGETS_MAX]; /* sorted by name */
     size_t count;
@@ -45,7 +51,7 @@ struct targets {
     bool is_write;                          /* otherwise a watch */
     size_t next;                            /* index of the next command */
     bool is_outside;                        /* the address is outside the group's VPC */
-    struct tt_str error;                    /* the first error */
+    const struct failure *failures;
 };
 
 static struct targets *targets_of(struct aws_work *work)
@@ -211,8 +217,16 @@ static struct target *find(struct aws_work *work, struct tt_str name)
 static void end_command(struct aws_work *work, struct tt_str error)
 {
     struct targets *targets = targets_of(work);
-    if (error.len > 0 && targets->error.len == 0) {
-        targets->error = copy_str(work, error);
+    const char *name = yyjson_get_str(yyjson_obj_get(command_of(work), "name"));
+    if (error.len > 0 && name != NULL) {
+        struct failure *failure = tt_arena_alloc(aws_call(work)->arena, sizeof *failure);
+        if (failure == NULL) {
+            aws_fail(work, TT_ETOOLARGE, "the target group's errors exceed the size limit");
+            return;
+        }
+        *failure = (struct failure){name, copy_str(work, tt_utf8_head(error, ERROR_SIZE_MAX)),
+                                    targets->failures};
+        targets->failures = failure;
     }
     targets->is_outside = false;
     targets->next++;
@@ -356,10 +370,14 @@ static void report_write(struct aws_work *work)
 {
     TT_AUTO_BUF struct tt_buf json;
     struct tt_json_writer w;
-    tt_buf_init(&json, 4 << 10);
+    tt_buf_init(&json, 1 << 20);
     tt_json_begin(&w, &json);
     tt_json_object(&w, NULL);
-    tt_json_str(&w, "complaint", targets_of(work)->error);
+    tt_json_object(&w, "errors");
+    for (const struct failure *one = targets_of(work)->failures; one != NULL; one = one->next) {
+        tt_json_str(&w, one->name, one->message);
+    }
+    tt_json_object_end(&w);
     tt_json_object_end(&w);
     aws_done(work, tt_buf_view(&json));
 }
