@@ -298,7 +298,6 @@ static int write(struct record_pass *record, const char *verb, struct tt_err *er
     bool was_there =
         !may_replace && tt_json_iequal(desired_values(record), observed(record, "values"));
     if (request == NULL || !tt_json_set(doc, request, "expected", expected) ||
-        (record->state.is_changed && !tt_drift_invalidate_applied(&record->object)) ||
         !tt_json_set(doc, request, "wasThere", yyjson_mut_bool(doc, was_there)) ||
         !tt_json_set(doc, request, "wanted", yyjson_val_mut_copy(doc, desired_values(record))) ||
         !tt_json_set(doc, request, "unanswered", writes_in_doubt(record)) ||
@@ -486,6 +485,9 @@ static int execute(struct record_pass *record, enum record_action action, struct
         return release(record, err);
     case RECORD_REMOVE:
     case RECORD_WRITE:
+        if (record->state.is_changed && !tt_drift_invalidate_applied(&record->object)) {
+            return TT_TOO_LARGE(err, "the record set status");
+        }
         r = write(record, action == RECORD_REMOVE ? "remove" : "write", err);
         if (!record->state.is_owned) {
             return r; /* no ownership to save */

@@ -211,6 +211,17 @@ class OperatorErrors(ProvidersTest):
         self.change(path, deletionPolicy="Retain")
         self.remove(path)
 
+    def test_revert_of_a_failed_replacement_is_not_drift(self):
+        path = self.make("FixtureFile", "revert", {"name": "revert", "content": "one"},
+                         driftPolicy="Report", replace="WhenNeeded")  # fmt: skip
+        self.wait_ready(path)
+        self.change(path, arguments={"name": "missing/folder"})
+        wait_for("the failure", lambda: "Not written" in str(self.status(path)))
+        self.assertIsNone(self.read("revert"))
+        self.change(path, arguments={"name": "revert"})
+        wait_for("it is created again", lambda: self.read("revert") == "one")
+        self.remove(path)
+
     def test_reverting_a_move_to_a_wrong_provider_finds_the_resource(self):
         def provide(name, folder):
             self.provide("fixture", [], name, configuration={"folder": folder}, secrets=[TOKEN])

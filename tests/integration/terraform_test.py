@@ -585,17 +585,6 @@ class Providers(ProvidersTest):
         self.assertEqual(self.read("well.made"), "made\n")
         self.remove(path)
 
-    def test_revert_of_a_failed_replacement_is_not_drift(self):
-        path = self.make("FixtureFile", "revert", {"name": "revert", "content": "one"},
-                         driftPolicy="Report", replace="WhenNeeded")  # fmt: skip
-        self.wait_ready(path)
-        self.change(path, arguments={"name": "missing/folder"})
-        self.wait_message(path, "Not written")
-        self.assertIsNone(self.read("revert"))
-        self.change(path, arguments={"name": "revert"})
-        wait_for("it is created again", lambda: self.read("revert") == "one")
-        self.remove(path)
-
     def test_oversized_response_does_not_kill_the_provider(self):
         self.write("small", "small")
         path = self.make("DataFixtureFile", "sizes", {"name": "small"})
