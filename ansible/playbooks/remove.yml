@@ -23,6 +23,13 @@
         name: server
         tasks_from: survey
 
+    - name: Check that another server of the cluster is reachable
+      ansible.builtin.assert:
+        that: tutti_with_data | length > 0
+        fail_msg: "No other reachable server has data of the cluster {{ tutti_cluster }}. Nothing was changed."
+        quiet: true
+      run_once: true
+
     - name: Remove the member
       ansible.builtin.include_role:
         name: server
@@ -32,12 +39,14 @@
         tutti_ok_codes: [0, 5] # 5: not a member, because an earlier run was interrupted
       run_once: true
 
-    # If the host is lost, there is nothing to stop.
+    # If the host is lost, there is nothing to stop, and its address may belong to another host.
     - name: Stop the server if it is reachable
       ansible.builtin.systemd:
         name: tuttid-server
         state: stopped
         enabled: false
-      when: inventory_hostname == tutti_remove
+      when:
+        - inventory_hostname == tutti_remove
+        - tutti_todo | intersect(['name', 'cluster']) | length == 0
       ignore_unreachable: true
       any_errors_fatal: false

@@ -18,6 +18,24 @@
         fail_msg: "Specify -e tutti_confirm={{ tutti_cluster }}"
         quiet: true
 
+    - name: Inspect the host
+      ansible.builtin.shell:
+        cmd: |
+          {{ tutti_identity_checks }}
+          for role in server agent; do check_name $role; check_cluster $role; done
+      register: tutti_inspection
+      changed_when: false
+      check_mode: false
+
+    - name: Check the identity of the host
+      ansible.builtin.assert:
+        that: tutti_blocker | length == 0
+        fail_msg: "{{ inventory_hostname }} {{ tutti_blocker }}. Nothing was changed."
+        quiet: true
+      vars:
+        tutti_todo: "{{ tutti_inspection.stdout_lines | unique }}"
+      any_errors_fatal: true
+
     - name: Probe the container runtime
       ansible.builtin.shell:
         cmd: "{{ tutti_socket }}; [ ! -e /etc/tutti/agent.conf ] || {{ tutti_ctr }} version"

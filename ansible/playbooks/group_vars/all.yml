@@ -12,9 +12,23 @@ tutti_server_urls: "{{ groups['tutti_servers'] | map('extract', hostvars, 'tutti
 tutti_blockers:
   unreachable: cannot be reached
   address: "does not have the address {{ tutti_ip }}, which other hosts use to reach it (tutti_address)"
-  name: is at an address where a host of another name was installed (names are immutable; playbooks/uninstall.yml frees it)
+  name: is at an address where a host of another name was installed (to rename a host, uninstall it under its former name)
+  cluster: "has the certificate of a cluster other than {{ tutti_cluster }} (check its address and tutti_cluster)"
   disk: has less than 512 MiB of disk left
 tutti_blocker: "{{ tutti_todo | default([]) | map('extract', tutti_blockers) | select('defined') | join(' and ') }}"
+# Defines shell functions that print a key of tutti_blockers if the installed role $1 (server or agent) differs from the
+# inventory. A certificate contains spiffe://CLUSTER/ROLE/NAME. Hosts may not have openssl.
+tutti_identity_checks: |
+  check_name() {
+    installed=$(sed -n 's/^name = //p' "/etc/tutti/$1.conf" 2>/dev/null)
+    [ -z "$installed" ] || [ "$installed" = {{ inventory_hostname | quote }} ] || echo name
+  }
+  check_cluster() {
+    clusters=$(for file in {{ tutti_pki }}/*.crt /var/lib/tutti-agent/*.crt; do
+      sed '/^-----BEGIN/d; /^-----END/,$d' "$file" | base64 -d | LC_ALL=C grep -ao "spiffe://[^/]*/$1/"
+    done 2>/dev/null | cut -d / -f 3)
+    [ -z "$clusters" ] || echo "$clusters" | grep -qxF {{ tutti_cluster | quote }} || echo cluster
+  }
 
 # Relative paths are resolved from the working directory, not from the playbook directory.
 tutti_started_in: "{{ lookup('ansible.builtin.env', 'PWD') }}"

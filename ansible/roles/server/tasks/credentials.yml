@@ -1,4 +1,15 @@
 ---
+# With --limit, the issuing server may not have been inspected.
+- name: Check the cluster of the issuing server
+  ansible.builtin.shell:
+    cmd: |
+      {{ tutti_identity_checks }}
+      [ -n "$(check_cluster server)" ] || exit 0
+      echo {{ (tutti_entry ~ ' ' ~ tutti_blockers.cluster) | quote }} >&2
+      exit 1
+  delegate_to: "{{ tutti_entry }}"
+  changed_when: false
+
 # Issued on a server, which has the CA key, and stored only on the control machine.
 - name: Create the administrator's credentials
   ansible.builtin.shell:

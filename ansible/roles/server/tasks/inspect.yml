@@ -9,14 +9,18 @@
 #   api-listen = …, peer-listen = …
 #                the current address, if the inventory specifies another (preflight.yml)
 #   unreachable  the host cannot be reached
-#   address, name, disk: tutti_blockers (playbooks/group_vars/all.yml)
+#   address, name, cluster, disk: tutti_blockers (playbooks/group_vars/all.yml)
 - name: Inspect the host
   ansible.builtin.shell:
     cmd: |
       sum() { sha1sum | cut -d ' ' -f 1; }
       case " $(hostname -I) 127.0.0.1 ::1 " in *" {{ tutti_ip }} "*) ;; *) echo address ;; esac
-      was=$(sed -n 's/^name = //p' /etc/tutti/{{ tutti_options_file }} 2>/dev/null)
-      [ "${was:-{{ inventory_hostname }}}" = {{ inventory_hostname }} ] || echo name
+      {{ tutti_identity_checks }}
+      own={{ tutti_options_file | splitext | first }}
+      check_name $own
+      for role in server agent; do
+        if [ $role = $own ] || [ -e /etc/tutti/$role.conf ]; then check_cluster $role; fi
+      done
       df -Pk /usr /var/lib | awk 'NR > 1 && $4 < 524288 { print "disk" }'
       [ "$(dpkg-query -W -f '${db:Status-Status}' tutti 2>/dev/null)" = installed ] &&
         [ -e {{ tutti_deb }} ] && sum <{{ tutti_deb }} | grep -qx -e {{ tutti_deb_sums | join(' -e ') }} &&

@@ -28,7 +28,9 @@
     tutti_with_data: "{{ tutti_having_data }}"
     tutti_entry: "{{ (tutti_having_data + tutti_having_certificate + ansible_play_hosts_all) | first }}"
   vars:
-    tutti_found: "{{ ansible_play_hosts_all | map('extract', hostvars) | rejectattr('tutti_todo', 'contains', 'unreachable') | list }}"
+    tutti_found: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | rejectattr('tutti_todo', 'contains', 'unreachable')
+         | rejectattr('tutti_todo', 'contains', 'cluster') | list }}
     tutti_having_data: >-
       {{ tutti_found | rejectattr('tutti_todo', 'contains', 'data') | map(attribute='inventory_hostname') | difference(tutti_replaced)
          + (tutti_others.results | selectattr('stat', 'defined') | selectattr('stat.exists') | map(attribute='item') | list) }}
