@@ -3,6 +3,7 @@
 #   package      tutti_package is not the installed package
 #   certificate  the host has no valid certificate
 #   data         the host is not a member yet
+#   lost         the host has no data, but has a certificate or configuration, and no bootstrap is in progress
 #   FILE         /etc/tutti/FILE differs from the inventory
 #   start        the service is stopped or disabled
 #   restart      the service runs outdated executables or options; a change to `join` alone needs no restart
@@ -28,6 +29,9 @@
         echo package
       {{ tutti_has_certificate }} || echo certificate
       [ -e {{ tutti_data }} ] || echo data
+      if [ -e {{ tutti_certificate }} ] || [ -e /etc/tutti/{{ tutti_options_file }} ]; then
+        [ -e {{ tutti_data }} ] || [ -e /run/tutti/begin ] || echo lost
+      fi
       {% for name, text in tutti_files.items() %}
       [ -e /etc/tutti/{{ name }} ] && [ "$(sum </etc/tutti/{{ name }})" = {{ text | hash('sha1') }} ] || echo {{ name }}
       {% endfor %}

@@ -59,6 +59,17 @@
   when: tutti_with_data | length == 0
   run_once: true
 
+# Agents would trust an empty cluster that has the same CA, and would stop all their pods.
+- name: Check that no server has lost its data before bootstrapping
+  ansible.builtin.assert:
+    that: "'lost' not in tutti_todo"
+    fail_msg: >-
+      {{ inventory_hostname }} has the certificate or configuration of an existing cluster, but no server has data. Nothing was
+      changed. Check that the volume of /var/lib/tutti/server is mounted. To restore a backup: playbooks/restore.yml. To
+      abandon the cluster: playbooks/uninstall.yml with -e tutti_delete_data=true.
+    quiet: true
+  when: tutti_with_data | length == 0
+
 - name: Get the cluster status
   ansible.builtin.command:
     cmd: "{{ tutti_as_self }} cluster status -o json"
