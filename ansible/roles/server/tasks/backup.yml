@@ -93,10 +93,31 @@
     dest: "{{ tutti_backup_folder }}/keys"
     mode: "0600"
     decrypt: false
+    force: false # all retained backups depend on the existing file
   delegate_to: localhost
   become: false
   no_log: true
   when: tutti_passphrase is defined
+
+- name: Decrypt the saved keys
+  ansible.builtin.assert:
+    that: "'seal.key' in tutti_saved_keys | ansible.builtin.unvault(tutti_passphrase) | from_json"
+    quiet: true
+  vars:
+    tutti_saved_keys: "{{ lookup('ansible.builtin.pipe', 'cat ' ~ (tutti_backup_folder ~ '/keys') | quote) }}"
+  register: tutti_decryption
+  ignore_errors: true # reported below, without the keys
+  no_log: true
+  when: tutti_passphrase is defined
+
+- name: Check that the passphrase decrypts the saved keys
+  ansible.builtin.assert:
+    that: tutti_decryption is not failed
+    fail_msg: >-
+      {{ tutti_backup }} is complete, but tutti_passphrase does not decrypt {{ tutti_backup_folder }}/keys, which is
+      unchanged. Correct the passphrase. To change it, run "ansible-vault rekey" on that file. If the passphrase is lost or the
+      file is corrupt, rename the file and run this playbook again.
+    quiet: true
 
 # The keys do not change, so saving them once is enough.
 - name: Check whether the keys are saved
