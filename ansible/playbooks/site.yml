@@ -68,6 +68,13 @@
         name: agent
         tasks_from: survey
 
+- name: Complete unfinished node updates
+  hosts: tutti_agents_unfinished
+  gather_facts: false
+  any_errors_fatal: true
+  roles:
+    - role: agent
+
 - name: Update nodes in batches
   hosts: tutti_agents_pending
   gather_facts: false

@@ -11,7 +11,7 @@
     tutti_role_files:
       server: [/etc/tutti/server.conf, /etc/tutti/node.kubeconfig, /etc/tutti/console.crt, /etc/tutti/console.key,
                /run/tutti/begin, "{{ tutti_staged_backup }}"]
-      agent: [/etc/tutti/agent.conf]
+      agent: [/etc/tutti/agent.conf, "{{ tutti_update_marker }}"]
     tutti_role_data: {server: /var/lib/tutti, agent: /var/lib/tutti-agent}
     # The containerd socket that the agent uses. The k8s.io namespace can also contain other containers.
     tutti_socket: >-

@@ -61,6 +61,8 @@ tutti_package_files: >-
 tutti_deb_sums: >-
   {{ lookup('ansible.builtin.pipe', 'sha1sum -- ' ~ (tutti_package_files or [tutti_package_path]) | map('quote') | join(' '))
      | regex_findall('(?m)^[0-9a-f]{40}') }}
+# Exists from the start of a Ready node's update until the node is Ready again.
+tutti_update_marker: /etc/tutti/agent.updating
 tutti_pki: /var/lib/tutti/pki
 # Comma-separated names of the servers whose data is discarded.
 tutti_replaced: "{{ (tutti_replace | default('')).split(',') | map('trim') | select | list }}"

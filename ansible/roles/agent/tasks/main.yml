@@ -1,5 +1,17 @@
 ---
 # Converges one node without disrupting its pods. `tutti_todo` lists the pending work (server/tasks/inspect.yml).
+- name: Record that the node is Ready before the update
+  ansible.builtin.shell:
+    cmd: |
+      {{ tutti_read_ready }}
+      read_ready
+      [ "$status" = True ] || exit 0
+      touch {{ tutti_update_marker }} && echo recorded
+    removes: /etc/tutti/agent.conf
+  register: tutti_was_ready
+  changed_when: tutti_was_ready.stdout == 'recorded'
+  when: not ansible_check_mode
+
 - name: Install the package
   ansible.builtin.include_tasks: ../../server/tasks/package.yml
   when: "'package' in tutti_todo"
@@ -80,3 +92,36 @@
         state: "{{ 'restarted' if 'restart' in tutti_todo or tutti_joined is changed else 'started' }}"
         enabled: true
       when: tutti_todo | length > 0 or tutti_joined is changed
+
+    # The previous process's status remains for some time, so only a heartbeat since the start counts. Both times are from
+    # the node's clock.
+    - name: Wait until the node is Ready again
+      ansible.builtin.shell:
+        cmd: |
+          {{ tutti_read_ready }}
+          deadline=$(($(date +%s) + {{ tutti_agent_ready_timeout | int }}))
+          while true; do
+            read_ready
+            if [ "$status" = True ]; then
+              started=$(TZ=UTC systemctl show -p ExecMainStartTimestamp --value tuttid-agent)
+              systemctl is-active --quiet tuttid-agent && [ "$(date -d "$heartbeat" +%s)" -ge "$(date -d "$started" +%s)" ] && break
+              message="the agent has not reported its status"
+            fi
+            [ "$(date +%s)" -lt $deadline ] || { echo "$message"; exit 1; }
+            sleep 1
+          done
+          rm {{ tutti_update_marker }}
+      register: tutti_ready
+      changed_when: tutti_ready.rc == 0
+      failed_when: false
+      when: "'ready' in tutti_todo"
+
+    - name: Stop the rollout if the node is not Ready
+      ansible.builtin.assert:
+        that: tutti_ready.rc == 0
+        fail_msg: >-
+          {{ inventory_hostname }} is not Ready after its update ({{ tutti_ready.stdout }}). The rollout has stopped. Check
+          "journalctl -u tuttid-agent" on the node. Fix the cause or restore the previous package and options, and run this playbook
+          again. To continue without the node: --limit 'all:!{{ inventory_hostname }}'.
+        quiet: true
+      when: "'ready' in tutti_todo"

@@ -8,10 +8,11 @@
     fail_msg: "{{ inventory_hostname }} {{ tutti_blocker }}. Fix the cause; or continue without it, --limit 'all:!{{ inventory_hostname }}'"
     quiet: true
 
+# Nodes with an unfinished update get their own play, so that repeating a failed run affects no additional nodes.
 - name: Select the nodes that need changes
   ansible.builtin.add_host:
     name: "{{ item }}"
-    groups: [tutti_agents_pending]
+    groups: "{{ 'tutti_agents_unfinished' if 'ready' in hostvars[item].tutti_todo else 'tutti_agents_pending' }}"
   loop: "{{ ansible_play_hosts_all | map('extract', hostvars) | rejectattr('tutti_todo', 'equalto', []) | map(attribute='inventory_hostname') | list }}"
   changed_when: false
   run_once: true

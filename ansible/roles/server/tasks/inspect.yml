@@ -7,6 +7,7 @@
 #   FILE         /etc/tutti/FILE differs from the inventory
 #   start        the service is stopped or disabled
 #   restart      the service runs outdated executables or options; a change to `join` alone needs no restart
+#   ready        the node was Ready before an update, and has not been confirmed Ready since
 #   api-listen = …, peer-listen = …
 #                the current address, if the inventory specifies another (preflight.yml)
 #   unreachable  the host cannot be reached
@@ -39,6 +40,7 @@
       [ -e "$now" ] || now=/etc/tutti/{{ tutti_options_file }}
       sed -n '/^\(api\|peer\)-listen = /p' "$now" 2>/dev/null | grep -vxF -e {{ tutti_files[tutti_options_file] | quote }}
       systemctl is-active --quiet {{ tutti_service }} && systemctl is-enabled --quiet {{ tutti_service }} || echo start
+      [ $own = agent ] && [ -e {{ tutti_update_marker }} ] && echo ready
       pid=$(systemctl show -p MainPID --value {{ tutti_service }})
       [ "$pid" = 0 ] || {
         grep -q '/usr/\(bin/tutti[a-z-]*\|lib/tutti/.*\) (deleted)' "/proc/$pid/maps" && echo restart
