@@ -22,6 +22,22 @@
         name: server
         tasks_from: survey
 
+    - name: Get the cluster status from each running server
+      ansible.builtin.shell: # noqa command-instead-of-module
+        cmd: systemctl is-active --quiet tuttid-server && {{ tutti_as_self }} cluster status -o json
+      register: tutti_status
+      changed_when: false
+      check_mode: false
+      failed_when: false
+      when: inventory_hostname in tutti_with_data
+
+    - name: Record whether the server is a member
+      ansible.builtin.set_fact:
+        tutti_is_member: >-
+          {{ tutti_reported.leader | default('', true) | length > 0 and inventory_hostname in tutti_reported.members | map(attribute='name') }}
+      vars:
+        tutti_reported: "{{ tutti_status.stdout | default('{}', true) | from_json }}"
+
     - name: Take the backup
       ansible.builtin.include_role:
         name: server

@@ -1,4 +1,18 @@
 ---
+# A removed server keeps its data and keys, but does not receive key rotations.
+- name: Select a running member as the source of the keys
+  ansible.builtin.set_fact:
+    tutti_entry: "{{ tutti_with_data | select('in', tutti_members) | first | default('') }}"
+  vars:
+    tutti_members: >-
+      {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('tutti_is_member') | map(attribute='inventory_hostname') | list }}
+
+- name: Check that a member is running
+  ansible.builtin.assert:
+    that: tutti_entry | length > 0
+    fail_msg: "No server of this run is a running member of the cluster {{ tutti_cluster }} with a leader. No backup was taken."
+    quiet: true
+
 # Backups share a directory with their keys. The fingerprint in its name keeps a later cluster with the same name, or
 # another CA, from overwriting or reusing those keys.
 - name: Compute the fingerprint of the cluster keys
@@ -39,6 +53,24 @@
       delegate_to: "{{ tutti_entry }}"
       changed_when: false
 
+    # Key IDs and the header of an encrypted value are defined in lib/tls/seal.c. One match is sufficient, because values of
+    # a lost key can remain in the store.
+    - name: Compare the key IDs in the backup with the key file
+      ansible.builtin.command:
+        argv: [python3, "-", "{{ tutti_staged_backup }}", "{{ tutti_pki }}/seal.key"]
+        stdin: |
+          import hashlib, mmap, sys
+          header = b"TTS1" + bytes(4)
+          with open(sys.argv[1], "rb") as file, open(sys.argv[2]) as keys:
+              backup = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+              ids = [hashlib.sha256(b"tutti root key id" + bytes(1) + bytes.fromhex(key)).digest()[:8] for key in keys]
+          if backup.find(header) >= 0 and all(backup.find(header + key_id) < 0 for key_id in ids):
+              sys.exit("its key IDs do not occur in the backup")
+      delegate_to: "{{ tutti_entry }}"
+      register: tutti_key_check
+      changed_when: false
+      failed_when: false
+
     # With sudo, Ansible would hold several copies of the file in memory, competing with the server.
     - name: Get the login user
       ansible.builtin.command:
@@ -77,6 +109,14 @@
     creates: "{{ tutti_backup }}"
   delegate_to: localhost
   become: false
+
+- name: Check that the encryption key belongs to the backup
+  ansible.builtin.assert:
+    that: tutti_key_check.rc == 0
+    fail_msg: >-
+      {{ tutti_backup }} is complete, but {{ tutti_entry }} has the wrong encryption key ({{ tutti_key_check.stderr }}), so no keys
+      were saved. Run this playbook with --limit 'all:!{{ tutti_entry }}', and see docs/ops/joining.md, "A wrong or lost key".
+    quiet: true
 
 - name: Read the cluster's keys
   ansible.builtin.slurp:
