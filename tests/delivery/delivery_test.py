@@ -5,6 +5,7 @@ Usage: delivery_test.py --root DIR --package FILE.deb --runtime DIR --images FIL
 Runs all steps if none is given.
 """
 import argparse
+import base64
 import contextlib
 import glob
 import json
@@ -71,9 +72,9 @@ class Testbed:
         changed = self.play("site", *words, **variables)
         assert changed and not any(changed.values()), f"{words}: {changed}: {self.control.output}"
 
-    def stopped(self, reason, **variables):
-        """Asserts that site.yml fails with `reason` before it changes anything."""
-        changed = self.play("site", fails=True, **variables)
+    def stopped(self, reason, *words, playbook="site", **variables):
+        """Asserts that the playbook fails with `reason` before it changes anything."""
+        changed = self.play(playbook, *words, fails=True, **variables)
         assert reason in self.control.output and "othing was changed" in self.control.output
         assert not any(changed.values()), changed
 
@@ -248,6 +249,7 @@ def preflight(testbed):
     lost.address, other.address = other.address, lost.address
     testbed.control.inventory(SERVERS, ["n1"])
     testbed.stopped("where a host of another name was installed")
+    testbed.stopped("another name", playbook="uninstall", tutti_confirm=CLUSTER)
     lost.address, other.address = other.address, lost.address
     testbed.control.inventory(SERVERS, ["n1"])
     lost.kill()
@@ -255,6 +257,15 @@ def preflight(testbed):
     testbed.assert_unchanged("--limit", "all:!s3")
     lost.boot()
     lost.wait()
+
+
+def wrong_cluster(testbed):
+    """An inventory for another cluster changes neither servers nor nodes."""
+    given = {"tutti_cluster": "staging", "tutti_confirm": "staging", "tutti_delete_data": True}
+    for playbook in ("site", "uninstall"):
+        for limit in ("all", "n1"):
+            testbed.stopped("other than staging", "--limit", limit, playbook=playbook, **given)
+    testbed.stopped("of the cluster staging", playbook="remove", tutti_remove="s3", **given)
 
 
 def lost_disk(testbed):
@@ -402,11 +413,91 @@ def begin(testbed):
     assert len({testbed.status(name)["clusterId"] for name in SERVERS}) == 1
 
 
+def backup_keys(testbed):
+    """Neither a wrong passphrase nor a removed server's keys make a backup unusable."""
+    control, first, second = testbed.control, "the first passphrase", "the second passphrase"
+    folder = f"{control.dir}/key-backups"
+    control.inventory(SERVERS, tutti_backup_dir=folder)
+    testbed.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
+    member, key_file = testbed.nodes.all["s2"], "/var/lib/tutti/pki/seal.key"
+    shutil.copy(control.kubeconfig, f"{member.root}/root/admin")
+    member.ssh("tuttictl --kubeconfig admin cluster rotate-root-key --new-key new.key")
+    testbed.play("backup", tutti_passphrase=first)
+    (keys,) = glob.glob(f"{folder}/*/keys")
+    testbed.play("backup", tutti_passphrase=second, fails=True)
+    assert "does not decrypt" in control.output, control.output
+    for passphrase in (first, second):
+        with open(f"{folder}/{passphrase}", "w", encoding="ascii") as handle:
+            handle.write(passphrase)
+
+    def vault(*words):
+        return run("ansible-vault", *words, "--vault-password-file", first, keys, cwd=folder,
+                   stdin=subprocess.DEVNULL, capture_output=True).stdout  # fmt: skip
+
+    saved = base64.b64decode(json.loads(vault("view"))["seal.key"]).decode()
+    assert saved.split() == member.ssh("cat new.key").stdout.split()
+    vault("rekey", "--new-vault-password-file", second)
+    testbed.play("backup", tutti_passphrase=second)
+    member.write(key_file, testbed.nodes.all["s1"].ssh(f"cat {key_file}").stdout)
+    testbed.play("backup", tutti_passphrase=second, fails=True)
+    assert "do not occur in the backup" in control.output, control.output
+    assert glob.glob(f"{folder}/*/keys") == [keys]
+
+
+def agent_rollout(testbed):
+    """A wrong option affects one batch, even if the run is repeated. A node without a container
+    runtime does not block a rollout. Creates a cluster whose only server, a1, is also a node.
+    """
+    testbed.nodes.start("a1", "a2")
+    testbed.nodes.all["a1"].host_containers(testbed.runtime)
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(testbed.control.kubeconfig)
+    testbed.control.inventory(
+        ["a1"], ["a1", "a2"], tutti_containerd="{{ inventory_hostname == 'a1' }}"
+    )
+    testbed.play("site")
+    wrong = {"runtime-endpoint": "unix:///run/missing.sock"}
+    for _ in range(2):
+        changed = testbed.play(
+            "site", fails=True, tutti_agent_options=wrong, tutti_agent_ready_timeout=3
+        )
+        assert "a1 is not Ready" in testbed.control.output, testbed.control.output
+        assert not changed["a2"], changed
+    options = {"node-labels": "zone=a"}
+    assert testbed.play("site", tutti_agent_options=options)["a2"]
+    testbed.assert_unchanged(tutti_agent_options=options)
+
+
+def colocated(testbed):
+    """Uninstalling one role of a host leaves the other running."""
+    host, given = testbed.nodes.all["a1"], {"tutti_confirm": CLUSTER, "tutti_delete_data": True}
+    testbed.stopped("-e tutti_uninstall=", "--limit", "a1", playbook="uninstall", **given)
+    testbed.play("uninstall", "--limit", "a1", tutti_confirm=CLUSTER, tutti_uninstall="server")
+    host.ssh("systemctl is-active tuttid-agent && ! systemctl is-active tuttid-server")
+    testbed.control.inventory(["a1"])
+    testbed.play("site")
+    testbed.play("uninstall", "--limit", "a1", tutti_uninstall="agent", **given)
+    host.ssh("test ! -e /var/lib/tutti-agent && ! systemctl is-active tuttid-agent")
+    testbed.assert_unchanged()
+
+
+def lost_volume(testbed):
+    """A server without its data does not bootstrap again, even if the kubeconfig is missing."""
+    testbed.nodes.all["a1"].ssh("systemctl stop tuttid-server && mv /var/lib/tutti/server /root")
+    os.remove(testbed.control.kubeconfig)
+    testbed.stopped("is mounted")
+    testbed.play("uninstall", tutti_confirm=CLUSTER, tutti_delete_data=True)
+    assert testbed.control.interrupt("site", lambda task: task.startswith("Create the CA"))
+    testbed.play("site")
+    assert testbed.voters("a1") == ["a1"]
+
+
 STEPS = {
     step.__name__: step
     for step in (
-        install, again, metrics, upgrade, rollback, broken, killed, node, preflight, lost_disk,
-        quorum_loss, restore, remove, begin,
+        install, again, metrics, upgrade, rollback, broken, killed, node, preflight, wrong_cluster,
+        lost_disk, quorum_loss, restore, remove, begin, backup_keys, agent_rollout, colocated,
+        lost_volume,
     )  # fmt: skip
 }
 

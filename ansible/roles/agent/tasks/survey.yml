@@ -5,7 +5,9 @@
 - name: Check that all nodes are usable
   ansible.builtin.assert:
     that: tutti_blocker | length == 0
-    fail_msg: "{{ inventory_hostname }} {{ tutti_blocker }}. Fix the cause; or continue without it, --limit 'all:!{{ inventory_hostname }}'"
+    fail_msg: >-
+      {{ inventory_hostname }} {{ tutti_blocker }}. Nothing was changed on the nodes. Fix the cause; or continue without it,
+      --limit 'all:!{{ inventory_hostname }}'
     quiet: true
 
 # Nodes with an unfinished update get their own play, so that repeating a failed run affects no additional nodes.
