@@ -416,8 +416,8 @@ def begin(testbed):
 def backup_keys(testbed):
     """Neither a wrong passphrase nor a removed server's keys make a backup unusable."""
     control, first, second = testbed.control, "the first passphrase", "the second passphrase"
-    folder = f"{control.dir}/key-backups"
-    control.inventory(SERVERS, tutti_backup_dir=folder)
+    folder = f"{control.dir}/backups"
+    shutil.rmtree(folder, ignore_errors=True)
     testbed.play("remove", tutti_remove="s1", tutti_confirm=CLUSTER)
     member, key_file = testbed.nodes.all["s2"], "/var/lib/tutti/pki/seal.key"
     shutil.copy(control.kubeconfig, f"{member.root}/root/admin")
