@@ -439,8 +439,11 @@ def backup_keys(testbed):
     vault("rekey", "--new-vault-password-file", second)
     testbed.play("backup", tutti_passphrase=second)
     member.write(key_file, testbed.nodes.all["s1"].ssh(f"cat {key_file}").stdout)
+    member.ssh("systemctl restart tuttid-server")
+    check = f"{TUTTICTL} cluster check"
+    wait_for("key mismatch", lambda: "wrong encryption" in member.ssh(check, check=False).stderr)
     testbed.play("backup", tutti_passphrase=second, fails=True)
-    assert "do not occur in the backup" in control.output, control.output
+    assert "s2 has the wrong encryption key" in control.output, control.output
     assert glob.glob(f"{folder}/*/keys") == [keys]
 
 

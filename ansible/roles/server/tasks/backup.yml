@@ -53,24 +53,6 @@
       delegate_to: "{{ tutti_entry }}"
       changed_when: false
 
-    # Key IDs and the header of an encrypted value are defined in lib/tls/seal.c. One match is sufficient, because values of
-    # a lost key can remain in the store.
-    - name: Compare the key IDs in the backup with the key file
-      ansible.builtin.command:
-        argv: [python3, "-", "{{ tutti_staged_backup }}", "{{ tutti_pki }}/seal.key"]
-        stdin: |
-          import hashlib, mmap, sys
-          header = b"TTS1" + bytes(4)
-          with open(sys.argv[1], "rb") as file, open(sys.argv[2]) as keys:
-              backup = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-              ids = [hashlib.sha256(b"tutti root key id" + bytes(1) + bytes.fromhex(key)).digest()[:8] for key in keys]
-          if backup.find(header) >= 0 and all(backup.find(header + key_id) < 0 for key_id in ids):
-              sys.exit("its key IDs do not occur in the backup")
-      delegate_to: "{{ tutti_entry }}"
-      register: tutti_key_check
-      changed_when: false
-      failed_when: false
-
     # With sudo, Ansible would hold several copies of the file in memory, competing with the server.
     - name: Get the login user
       ansible.builtin.command:
@@ -110,11 +92,20 @@
   delegate_to: localhost
   become: false
 
-- name: Check that the encryption key belongs to the backup
+# Each server compares its key IDs with the stored data. Other health problems must not fail a backup.
+- name: Get the health of the servers
+  ansible.builtin.command:
+    cmd: "{{ tutti_as_self }} cluster check"
+  delegate_to: "{{ tutti_entry }}"
+  register: tutti_health
+  changed_when: false
+  failed_when: false
+
+- name: Check that the server has the cluster's encryption key
   ansible.builtin.assert:
-    that: tutti_key_check.rc == 0
+    that: (' ' ~ tutti_entry ~ ' has the wrong encryption key') not in tutti_health.stderr
     fail_msg: >-
-      {{ tutti_backup }} is complete, but {{ tutti_entry }} has the wrong encryption key ({{ tutti_key_check.stderr }}), so no keys
+      {{ tutti_backup }} is complete, but {{ tutti_entry }} has the wrong encryption key, so no keys
       were saved. Run this playbook with --limit 'all:!{{ tutti_entry }}', and see docs/ops/joining.md, "A wrong or lost key".
     quiet: true
 
