@@ -12,7 +12,7 @@ from unittest import mock
 
 from aws import Aws
 from clocks_test import FAKETIME
-from cluster import Cluster, run_tests, wait_for
+from cluster import Cluster, preload, run_tests, wait_for
 
 COST = "/apis/cost.tutti.dev/v1"
 SCHEDULES = f"{COST}/namespaces/default/schedules"
@@ -27,7 +27,7 @@ class Instances(unittest.TestCase):
         self.clock = f"{self.enterContext(tempfile.TemporaryDirectory())}/clock"
         self.offset = 0
         self.advance(0)
-        with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
+        with mock.patch.dict(os.environ, LD_PRELOAD=preload(FAKETIME[0]), FAKETIME_NO_CACHE="1",
                              FAKETIME_TIMESTAMP_FILE=self.clock, NO_FAKE_STAT="1",
                              FAKETIME_DONT_FAKE_MONOTONIC="1"):  # fmt: skip
             options = ["--egress", f"127.0.0.1:{self.aws.port}"]

@@ -150,6 +150,11 @@ def wait_for(what, condition, timeout_s=READY_S, step_s=0.02, strict=False):
             time.sleep(step_s)
 
 
+def preload(library):
+    """Returns a value for LD_PRELOAD that keeps the library of ./dev test --stall and --lag."""
+    return f"{os.environ.get('LD_PRELOAD', '')} {library}".strip()
+
+
 def client_context(ca_path):
     """Returns a TLS context that trusts a test CA.
 

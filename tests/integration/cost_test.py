@@ -15,7 +15,7 @@ import unittest
 from unittest import mock
 
 from clocks_test import FAKETIME
-from cluster import HANG_S, Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, preload, run_tests, wait_for
 from ctl_test import Ctl
 
 COST = "cost.tutti.dev/v1"
@@ -63,7 +63,7 @@ class Cost(unittest.TestCase):
 
     @classmethod
     def start(cls):
-        with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
+        with mock.patch.dict(os.environ, LD_PRELOAD=preload(FAKETIME[0]), FAKETIME_NO_CACHE="1",
                              FAKETIME_TIMESTAMP_FILE=f"{cls.cluster.dir}/clock",
                              FAKETIME_DONT_FAKE_MONOTONIC="1"):  # fmt: skip
             cls.server.start(wait=True)

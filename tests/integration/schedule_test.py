@@ -14,7 +14,7 @@ import unittest
 from unittest import mock
 
 from clocks_test import FAKETIME, NO_CHECK_TIME
-from cluster import Cluster, run_tests, wait_for
+from cluster import Cluster, preload, run_tests, wait_for
 from ctl_test import Ctl
 
 COST = "cost.tutti.dev/v1"
@@ -61,7 +61,7 @@ class Schedules(unittest.TestCase):
         cls.set_offset(0)
         cls.server.stop()
         cls.enterClassContext(mock.patch.dict(  # for the server and tuttictl
-            os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
+            os.environ, LD_PRELOAD=preload(FAKETIME[0]), FAKETIME_NO_CACHE="1",
             FAKETIME_TIMESTAMP_FILE=cls.clock, FAKETIME_DONT_FAKE_MONOTONIC="1"))  # fmt: skip
         # The server renews its short-lived certificate at some point after each step.
         with open(cls.ctl.kubeconfig, encoding="ascii") as file:
@@ -118,7 +118,10 @@ class Schedules(unittest.TestCase):
         return done.stdout
 
     def status(self, kind, name):
-        return self.call("GET", kind, name).get("status", {})
+        """Returns the object's status, which is empty until a Stack has created the object."""
+        response = self.send("GET", kind, name)
+        self.assertIn(response.code, (200, 404), response.text)
+        return response.json.get("status", {}) if response.code == 200 else {}
 
     def wait_phase(self, kind, name, phase):
         def is_reached():
@@ -446,8 +449,8 @@ class Failover(unittest.TestCase):
             os.replace(f"{clock}.new", clock)
 
         def start(server):
-            with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME_NO_CACHE="1",
-                                 FAKETIME_TIMESTAMP_FILE=clock,
+            with mock.patch.dict(os.environ, LD_PRELOAD=preload(FAKETIME[0]),
+                                 FAKETIME_NO_CACHE="1", FAKETIME_TIMESTAMP_FILE=clock,
                                  FAKETIME_DONT_FAKE_MONOTONIC="1"):  # fmt: skip
                 server.start()
 
