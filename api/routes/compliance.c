@@ -159,10 +159,7 @@ static int await_scan(struct api_request *rq, struct tt_version *version, struct
     return TT_OK;
 }
 
-static int begin(const struct reader *initial,
-                 int (*resume)(struct api_request *rq, struct tt_version *version,
-                               struct tt_err *err),
-                 struct tt_err *err)
+static int begin(const struct reader *initial, api_resume_fn *resume, struct tt_err *err)
 {
     struct api_request *rq = initial->rq;
     rq->op = tt_arena_alloc(rq->arena, sizeof *initial);

@@ -197,12 +197,7 @@ static int reencrypt(struct api_request *rq, struct tt_version *version, struct 
                                .op_count = batch->count,
                                .actor = rq->subject.actor,
                                .verb = TT_STR("reencrypt")};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, batch_committed);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, batch_committed, err);
 }
 
 /* Parses the body of a request that needs a key file. */

@@ -105,12 +105,7 @@ static int resume(struct api_request *rq, struct tt_version *version, struct tt_
                                .op_count = sizeof ops / sizeof ops[0],
                                .actor = rq->subject.actor,
                                .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
-    struct tt_bytes *command = NULL;
-    int r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, on_resumed);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, on_resumed, err);
 }
 
 static int handle_resume(struct api_request *rq, struct tt_err *err)

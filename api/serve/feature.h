@@ -15,11 +15,18 @@
 #include "lib/http/server.h"
 #include "store/txn.h"
 
+struct api_outcome;
 struct api_request;
 struct tt_api_worker;
+struct tt_version;
 
 /* Handles a request. TT_OK means that it has been responded to or is waiting (request.h). */
 typedef int (*api_handler)(struct api_request *rq, struct tt_err *err);
+/* Continues a suspended request with a borrowed version. Returns the same as a handler. */
+typedef int api_resume_fn(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+/* Continues a request after its proposal. Returns the same as a handler. */
+typedef int api_result_fn(struct api_request *rq, const struct api_outcome *outcome,
+                          struct tt_err *err);
 
 /* A non-resource route. */
 struct api_route {

@@ -148,9 +148,7 @@ static uint64_t commit_deadline_ms(const struct api_request *rq)
     return start_ms + (timeout_ms > 0 && timeout_ms < wait_ms ? timeout_ms : wait_ms);
 }
 
-void api_propose(struct api_request *rq, struct tt_bytes *command,
-                 int (*result)(struct api_request *rq, const struct api_outcome *outcome,
-                               struct tt_err *err))
+void api_propose(struct api_request *rq, struct tt_bytes *command, api_result_fn *result)
 {
     struct tt_api_worker *worker = rq->worker;
     struct api_proposal *proposal = proposal_get(worker);
@@ -169,4 +167,15 @@ void api_propose(struct api_request *rq, struct tt_bytes *command,
     rq->proposal = proposal;
     proposal->is_bookkeeping = false;
     tt_sm_move(&rq->sm, API_WRITING);
+}
+
+int api_propose_txn(struct api_request *rq, const struct tt_txn *txn, api_result_fn *result,
+                    struct tt_err *err)
+{
+    struct tt_bytes *command = NULL;
+    int r = tt_txn_encode(txn, &command, err);
+    if (r == TT_OK) {
+        api_propose(rq, command, result);
+    }
+    return r;
 }

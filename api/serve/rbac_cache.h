@@ -15,10 +15,10 @@
 #include <stdatomic.h>
 
 #include "api/auth/rbac.h"
+#include "api/serve/feature.h"
 #include "base/work.h"
 #include "store/txn.h"
 
-struct api_request;
 struct tt_api;
 struct tt_api_worker;
 
@@ -61,16 +61,12 @@ void api_rbac_release_previous(struct tt_api_worker *worker);
  * of the store snapshot `version`; `resume` later continues with the same version, unless the
  * request loses its permission, is throttled or times out after API_WRITE_WAIT_MS. Returns false if
  * the request can proceed. Must be called before a request uses a version. */
-bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
-                   int (*resume)(struct api_request *rq, struct tt_version *version,
-                                 struct tt_err *err));
+bool api_rbac_wait(struct api_request *rq, struct tt_version *version, api_resume_fn *resume);
 /* Suspends the request and returns true if the registry of kinds lacks a CustomResourceDefinition
  * change of `version`; `resume` later continues with the same version and must take a new registry
  * snapshot. The request fails instead after API_WRITE_WAIT_MS. Returns false if the request can
  * proceed. */
-bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err));
+bool api_kinds_wait(struct api_request *rq, struct tt_version *version, api_resume_fn *resume);
 /* Authorizes the request again (api_authorize) if it was authorized with an RBAC index older than
  * the roles and bindings of `version`. Otherwise returns TT_OK, also if it has not been authorized
  * yet or does not use RBAC. Call api_rbac_wait first. */

@@ -15,6 +15,7 @@
 #define API_SERVE_REQUEST_H
 
 #include "api/serve/api.h"
+#include "api/serve/feature.h"
 #include "api/serve/path.h"
 #include "api/serve/query.h"
 #include "base/sm.h"
@@ -82,9 +83,9 @@ struct api_request {
     struct tt_str missing_ns;               /* Namespace that a 404 refers to, or "" */
     struct tt_str expired_token;            /* continue token for a 410, or "" */
     /* Continues the request after a barrier or a wait. `version` is borrowed. */
-    int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+    api_resume_fn *resume;
     void (*proceed)(struct api_request *rq); /* replaces `resume` after api_postpone */
-    int (*result)(struct api_request *rq, const struct api_outcome *outcome, struct tt_err *err);
+    api_result_fn *result;
     struct api_outcome outcome; /* of the last proposal, for `result` */
     /* Frees what the handler holds beyond the arena when the request ends; may be NULL. */
     void (*cleanup)(struct api_request *rq);
@@ -119,23 +120,20 @@ struct api_request {
  * has every write committed so far. If no leader confirms that, or the client is throttled or has
  * lost its permission, the request fails without calling `resume`. A handler may suspend a request
  * only once per invocation, and must then return TT_OK. */
-void api_barrier(struct api_request *rq,
-                 int (*resume)(struct api_request *rq, struct tt_version *version,
-                               struct tt_err *err));
+void api_barrier(struct api_request *rq, api_resume_fn *resume);
 /* Calls `resume`, possibly before returning, with a version that satisfies resourceVersion: at
  * least N for N; the newest local one for "0", or if it is absent and rq->is_up_to_date is set;
  * otherwise, or instead of an empty local one, a linearizable one. Fails the request if N is not
  * reached within API_READ_WAIT_MS. The handler must then return TT_OK. */
-void api_read_version(struct api_request *rq,
-                      int (*resume)(struct api_request *rq, struct tt_version *version,
-                                    struct tt_err *err));
+void api_read_version(struct api_request *rq, api_resume_fn *resume);
 /* Proposes the write `command` to the cluster at the end of the loop iteration, taking ownership of
  * it. Calls `result` once with the outcome, unless the client has disconnected. If the submission
  * is rejected (such as TT_EBUSY), the request fails without calling `result`. The handler must then
  * return TT_OK. */
-void api_propose(struct api_request *rq, struct tt_bytes *command,
-                 int (*result)(struct api_request *rq, const struct api_outcome *outcome,
-                               struct tt_err *err));
+void api_propose(struct api_request *rq, struct tt_bytes *command, api_result_fn *result);
+/* Encodes `txn` and calls api_propose. Returns the encoding error, if any. */
+int api_propose_txn(struct api_request *rq, const struct tt_txn *txn, api_result_fn *result,
+                    struct tt_err *err) TT_MUST_USE;
 /* Passes `err` to api_fail if the handler's return value `code` is an error. Does nothing for
  * TT_OK. */
 void api_settle(struct api_request *rq, int code, struct tt_err *err);

@@ -13,8 +13,8 @@
 #define API_SERVE_REVIEWS_H
 
 #include "api/admission/async.h"
+#include "api/serve/feature.h"
 
-struct api_request;
 struct tt_api_worker;
 
 enum { API_REVIEW_MS_MAX = 60000 }; /* from the request's start to the last response */
@@ -26,7 +26,7 @@ struct api_reviews {
     struct tt_api_worker *worker; /* borrowed */
     struct api_request *rq;       /* NULL after the request has ended */
     /* Continues the request when all calls have completed. */
-    int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+    api_resume_fn *resume;
 };
 
 /* Sets *ret_reviews to the request's webhook call state, prepared for an admission attempt on
@@ -39,10 +39,7 @@ int api_reviews_begin(struct api_request *rq, struct tt_version *version,
  * TT_EPENDING. Later, when all have completed, calls `resume` with the newest local store version,
  * or fails the request if a call was rejected as busy or the client is throttled. If it returns an
  * error, `resume` is not called. */
-int api_reviews_send(struct api_request *rq,
-                     int (*resume)(struct api_request *rq, struct tt_version *version,
-                                   struct tt_err *err),
-                     struct tt_err *err) TT_MUST_USE;
+int api_reviews_send(struct api_request *rq, api_resume_fn *resume, struct tt_err *err) TT_MUST_USE;
 /* Discards the request's unsent webhook calls and stored webhook responses, when it moves on to
  * other objects. Does nothing if it has none. */
 void api_reviews_clear(struct api_request *rq);

@@ -19,8 +19,7 @@
 #include "base/intmath.h"
 
 static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
-                 int (*resume)(struct api_request *rq, struct tt_version *version,
-                               struct tt_err *err))
+                 api_resume_fn *resume)
 {
     if (!api_dialect_may_continue(rq)) {
         return;
@@ -136,8 +135,7 @@ static void resume_all(struct tt_list *requests, struct tt_version *version, int
 
 /* ---- linearizable reads ---- */
 
-void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
-              int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err))
+void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms, api_resume_fn *resume)
 {
     rq->resumes_on_timeout = true;
     rq->min_revision = revision + 1;
@@ -145,9 +143,7 @@ void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms,
     park(rq, &rq->worker->waiting, API_WAITING, resume);
 }
 
-void api_barrier(struct api_request *rq,
-                 int (*resume)(struct api_request *rq, struct tt_version *version,
-                               struct tt_err *err))
+void api_barrier(struct api_request *rq, api_resume_fn *resume)
 {
     park(rq, &rq->worker->barrier, API_BARRIER, resume);
 }
@@ -236,9 +232,7 @@ void api_reads_submit(struct tt_api_worker *worker)
 
 /* ---- waiting for a revision ---- */
 
-void api_read_version(struct api_request *rq,
-                      int (*resume)(struct api_request *rq, struct tt_version *version,
-                                    struct tt_err *err))
+void api_read_version(struct api_request *rq, api_resume_fn *resume)
 {
     if (!api_dialect_may_continue(rq)) {
         return;
@@ -354,8 +348,7 @@ static bool is_ready(const struct api_request *rq, const struct tt_version *vers
 }
 
 static void wait_for_index(struct api_request *rq, struct tt_version *version,
-                           int (*resume)(struct api_request *rq, struct tt_version *version,
-                                         struct tt_err *err))
+                           api_resume_fn *resume)
 {
     TT_ASSERT(rq->pending_version == NULL);
     rq->pending_version = tt_version_ref(version);
@@ -366,9 +359,7 @@ static void wait_for_index(struct api_request *rq, struct tt_version *version,
     api_rbac_refresh(rq->worker->api);
 }
 
-bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
-                   int (*resume)(struct api_request *rq, struct tt_version *version,
-                                 struct tt_err *err))
+bool api_rbac_wait(struct api_request *rq, struct tt_version *version, api_resume_fn *resume)
 {
     rq->waits_for_kinds = false;
     if (!rq->uses_rbac || is_ready(rq, version)) {
@@ -378,9 +369,7 @@ bool api_rbac_wait(struct api_request *rq, struct tt_version *version,
     return true;
 }
 
-bool api_kinds_wait(struct api_request *rq, struct tt_version *version,
-                    int (*resume)(struct api_request *rq, struct tt_version *version,
-                                  struct tt_err *err))
+bool api_kinds_wait(struct api_request *rq, struct tt_version *version, api_resume_fn *resume)
 {
     rq->waits_for_kinds = true;
     if (is_ready(rq, version)) {
@@ -448,10 +437,7 @@ static void on_reviews_done(struct tt_async_review *review)
     }
 }
 
-int api_reviews_send(struct api_request *rq,
-                     int (*resume)(struct api_request *rq, struct tt_version *version,
-                                   struct tt_err *err),
-                     struct tt_err *err)
+int api_reviews_send(struct api_request *rq, api_resume_fn *resume, struct tt_err *err)
 {
     rq->reviews->resume = resume;
     rq->reviews->async.done = on_reviews_done;

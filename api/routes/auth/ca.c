@@ -236,12 +236,7 @@ static int record_client(struct api_request *rq, struct tt_err *err)
         .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(op->fingerprint)}};
     const struct tt_txn txn = {
         .ops = &put, .op_count = 1, .actor = rq->subject.actor, .verb = TT_STR("seen")};
-    struct tt_bytes *command = NULL;
-    int r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, recorded);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, recorded, err);
 }
 
 static int handle_status(struct api_request *rq, struct tt_err *err)

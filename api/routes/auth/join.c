@@ -216,12 +216,7 @@ static int propose_token(struct api_request *rq, struct api_name_claim *claim, s
                                .actor = rq->subject.actor,
                                .impersonator = rq->subject.impersonator,
                                .verb = TT_STR("token")};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, token_stored);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, token_stored, err);
 }
 
 static int issue_token(struct api_request *rq, struct tt_err *err)
@@ -498,12 +493,7 @@ static int propose_join(struct api_request *rq, struct join_op *op, uint64_t tok
                          .op_count = 2,
                          .actor = tt_str_c(uri),
                          .verb = TT_STR("join")};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, joined);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, joined, err);
 }
 
 /* Rejects a cluster that joins under the name of another cluster's Site (ADR 0761). A Site without

@@ -17,7 +17,7 @@
 struct oidc_wait {
     struct api_request *rq;
     /* Continues the request with an up-to-date version. */
-    int (*resume)(struct api_request *rq, struct tt_version *version, struct tt_err *err);
+    api_resume_fn *resume;
     struct oidc_call *call; /* the call that is awaited, or NULL */
     struct tt_list link;    /* in that call's waiters */
     bool has_fetched;       /* the documents are fetched at most once for a request */

@@ -251,12 +251,7 @@ static int revoke_token(struct api_request *rq, struct tt_version *version, stru
                                .actor = rq->subject.actor,
                                .impersonator = rq->subject.impersonator,
                                .verb = TT_STR("revoke")};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, revoked);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, revoked, err);
 }
 
 static int handle_revoke_token(struct api_request *rq, struct tt_err *err)

@@ -92,12 +92,7 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
                                .actor = rq->subject.actor,
                                .verb = TT_STR("rotate"),
                                .request_id = rq->http->request_key};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, changed);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, changed, err);
 }
 
 /* ---- reading ---- */

@@ -50,8 +50,7 @@ static void stop_waiting(struct api_request *rq)
 
 /* Suspends the request until `stream` or its row changes. Returns false after the deadline. */
 static bool wait_for_more(struct api_request *rq, struct tt_version *version, const char *stream,
-                          int (*resume)(struct api_request *rq, struct tt_version *version,
-                                        struct tt_err *err))
+                          api_resume_fn *resume)
 {
     struct read *read = rq->op;
     uint64_t now_ms = api_now_ms(rq->worker);

@@ -470,12 +470,7 @@ static int probe(struct api_request *rq, struct api_write *op, const struct tt_e
     uint8_t id[API_REQUEST_ID_SIZE];
     set_request_id(rq, &txn, id);
     tt_err_init(err);
-    struct tt_bytes *command = NULL;
-    int r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, probed);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, probed, err);
 }
 
 /* ---- attempts ---- */

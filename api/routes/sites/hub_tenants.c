@@ -44,12 +44,7 @@ static int mark(struct api_request *rq, struct tt_version *version, struct tt_er
                                .actor = rq->subject.actor,
                                .impersonator = rq->subject.impersonator,
                                .verb = TT_STR("update")};
-    struct tt_bytes *command = NULL;
-    r = tt_txn_encode(&txn, &command, err);
-    if (r == TT_OK) {
-        api_propose(rq, command, marked);
-    }
-    return r;
+    return api_propose_txn(rq, &txn, marked, err);
 }
 
 static int handle_hub_tenants(struct api_request *rq, struct tt_err *err)
