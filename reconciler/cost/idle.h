@@ -36,6 +36,8 @@ struct idle_pass {
     bool is_truncated;               /* a limit hid some resources */
     struct tt_rounds *rounds;        /* the controller's, for deletions */
     struct tt_map *nodes; /* during idle_find: address → node name; NULL: not read yet */
+    /* During idle_find: the UIDs of workloads with a ready pod that has no samples, or NULL. */
+    struct tt_map *unmeasured;
 };
 
 /* A resource that the policy selects. */

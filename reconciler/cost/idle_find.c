@@ -6,6 +6,7 @@
 #include "model/object/selector.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/idle.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_usage.h"
 
 #include <stdio.h>
@@ -20,7 +21,8 @@ const struct idle_kind idle_kinds[IDLE_KIND_COUNT] = {
     {"PersistentVolumeClaim", "", "persistentvolumeclaims"},
 };
 enum { SERVER = 2, CLAIM = 3, FOUND = 1 };
-enum { ADDRESSES_MAX = 1 << 20, NAME_SIZE_MAX = 253, STOP_SCAN_AGE_MS_MAX = 5 * 60 * 1000 };
+enum { ADDRESSES_MAX = 1 << 20, OWNERS_MAX = 1 << 20 };
+enum { NAME_SIZE_MAX = 253, STOP_SCAN_AGE_MS_MAX = 5 * 60 * 1000 };
 
 struct selected {
     const struct tt_item *item;
@@ -65,14 +67,12 @@ static int classify(struct idle_pass *idle, struct tt_workload_ref workload,
     size_t count = 0;
     int r = tt_pass_usage(idle->pass, &query, hours, &count, err);
     struct tt_usage_hour current;
-    /* A replica without samples may be the only busy one, such as a primary. */
-    uint64_t ready_count = (uint64_t)tt_view_i64(candidate->view, "status.readyReplicas", 0);
     candidate->activity = idle_classify(hours, count, now_hour, &limits);
     candidate->has_stale_scan = false;
-    candidate->is_idle_now =
-        count > 0 && idle->metrics != NULL &&
-        tt_metric_store_current_hour(idle->metrics, &workload, ready_count, &current) &&
-        current.hour == hours[count - 1].hour + 1 && idle_is_confirmed(&current, &limits);
+    candidate->is_idle_now = count > 0 && idle->metrics != NULL &&
+                             tt_metric_store_current_hour(idle->metrics, &workload, &current) &&
+                             current.hour == hours[count - 1].hour + 1 &&
+                             idle_is_confirmed(&current, &limits);
     return r;
 }
 
@@ -155,6 +155,53 @@ static bool is_woken(const struct tt_view *view)
     return false;
 }
 
+static int mark_controller_unmeasured(struct idle_pass *idle, const struct tt_view *view,
+                                      struct tt_err *err)
+{
+    struct tt_str kind, name, uid;
+    return tt_view_controller(view, &kind, &name, &uid) && uid.len <= NAME_SIZE_MAX
+               ? tt_map_set(idle->unmeasured, uid, idle, err)
+               : TT_OK;
+}
+
+static int index_pod(void *ctx, const struct tt_view *pod, struct tt_err *err)
+{
+    struct idle_pass *idle = ctx;
+    const struct tt_metrics_target target = {pod->ref.ns, pod->ref.name, tt_view_uid(pod)};
+    struct tt_metrics metrics;
+    return tt_view_condition_true(pod, "Ready", NULL) &&
+                   !tt_metric_store_get(idle->metrics, &target, 0, &metrics)
+               ? mark_controller_unmeasured(idle, pod, err)
+               : TT_OK;
+}
+
+static int index_replica_set(void *ctx, const struct tt_view *set, struct tt_err *err)
+{
+    struct idle_pass *idle = ctx;
+    return tt_map_get(idle->unmeasured, tt_view_uid(set)) != NULL
+               ? mark_controller_unmeasured(idle, set, err)
+               : TT_OK;
+}
+
+/* Prevents the stop of a workload that has a ready pod without samples. That pod may be the only
+ * busy one, such as a primary. */
+static int check_pod_samples(struct idle_pass *idle, struct idle_candidate *candidate,
+                             struct tt_err *err)
+{
+    const struct tt_object_ref pods = collection("", "pods", idle->view.ref.ns);
+    const struct tt_object_ref sets = collection("apps", "replicasets", pods.ns);
+    int r = TT_OK;
+    if (idle->unmeasured == NULL) {
+        idle->unmeasured = tt_map_new(OWNERS_MAX, NULL);
+        r = tt_pass_each(idle->pass, &pods, index_pod, idle, err);
+        if (r == TT_OK && tt_map_count(idle->unmeasured) > 0) {
+            r = tt_pass_each(idle->pass, &sets, index_replica_set, idle, err);
+        }
+    }
+    candidate->is_idle_now = tt_map_get(idle->unmeasured, candidate->uid) == NULL;
+    return r;
+}
+
 static int examine_compute(struct idle_pass *idle, struct idle_candidate *candidate,
                            struct tt_err *err)
 {
@@ -170,7 +217,8 @@ static int examine_compute(struct idle_pass *idle, struct idle_candidate *candid
     }
     const struct tt_workload_ref workload = {
         .ns = view->ref.ns, .kind = candidate->kind, .name = view->ref.name};
-    return classify(idle, workload, candidate, err);
+    int r = classify(idle, workload, candidate, err);
+    return r == TT_OK && candidate->is_idle_now ? check_pod_samples(idle, candidate, err) : r;
 }
 
 /* ---- claims ---- */
@@ -491,6 +539,7 @@ int idle_find(struct idle_pass *idle, struct tt_err *err)
         r = find_objects(idle, &idle_kinds[i], err);
     }
     tt_map_free(TT_TAKE(idle->nodes));
+    tt_map_free(TT_TAKE(idle->unmeasured));
     if (r == TT_OK) {
         r = find_resources(idle, err);
     }

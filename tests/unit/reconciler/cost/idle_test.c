@@ -59,10 +59,10 @@ static void store_summary(struct world *world, const char *name, uint64_t nanoco
 static struct tt_metric_store *metrics; /* of the current test */
 
 /* Adds a sample of a pod of the Deployment "web" to the unfinished hour. */
-static void put_sample(const char *name, uint32_t minutes, uint64_t nanocores)
+static void put_sample(const char *name, const char *uid, uint32_t minutes, uint64_t nanocores)
 {
     const struct tt_workload_ref workload = {TT_STR("dev"), TT_STR("Deployment"), TT_STR("web")};
-    const struct tt_metrics_target pod = {TT_STR("dev"), tt_str_c(name), TT_STR("uid")};
+    const struct tt_metrics_target pod = {TT_STR("dev"), tt_str_c(name), tt_str_c(uid)};
     const struct tt_metrics sample = {
         .window_ms = minutes * 60000, .usage.cpu_nanocores = nanocores, .has_network = true};
     tt_metric_store_tick(metrics);
@@ -77,7 +77,7 @@ static void pass_hours(struct world *world, size_t count, uint64_t nanocores)
         world->now_ms += TT_USAGE_HOUR_MS;
         if (nanocores > 0) {
             store_summary(world, "web", nanocores);
-            put_sample("web-1", 5, nanocores);
+            put_sample("web-1", "uid", 5, nanocores);
         }
         world_settle(world);
     }
@@ -257,14 +257,14 @@ static void a_stop_requires_low_current_usage(void **state)
     for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
         world->now_ms += TT_USAGE_HOUR_MS;
         store_summary(world, "web", QUIET);
-        put_sample("web-1", samples[i].minutes, samples[i].nanocores);
+        put_sample("web-1", "uid", samples[i].minutes, samples[i].nanocores);
         world->now_ms += samples[i].age_ms;
         world_settle(world);
         assert_step(world, "Reported", 0, 0);
         assert_non_null(strstr(finding(world, "message"), "current usage"));
     }
     world->now_ms += TT_USAGE_HOUR_MS;
-    put_sample("web-1", 5, QUIET);
+    put_sample("web-1", "uid", 5, QUIET);
     world_settle(world);
     assert_step(world, "Reported", 0, 0); /* the previous hour is not stored */
     store_summary(world, "web", QUIET);
@@ -272,24 +272,59 @@ static void a_stop_requires_low_current_usage(void **state)
     assert_step(world, "Stopped", 1, 0);
 }
 
-static void set_two_ready(struct tt_object *object)
+static void set_ready(struct tt_object *pod)
 {
-    const int64_t count = 2;
     assert_true(tt_json_set(
-        object->doc, object->root, "status",
-        TT_JSON_BUILD(object->doc, "{replicas: %, readyReplicas: %}", TT_IN(count), TT_IN(count))));
+        pod->doc, pod->root, "status.conditions",
+        TT_JSON_BUILD(pod->doc, "[{type: %, status: %}]", TT_IN("Ready"), TT_IN("True"))));
 }
 
+static char *uid_of(struct world *world, struct tt_object_ref ref)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    return tt_str_xdup(tt_view_uid(&view));
+}
+
+#define OWNED_BY(kind)                                                                             \
+    "\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"" kind                            \
+    "\",\"name\":\"web\",\"uid\":\"%s\",\"controller\":true}]"
+#define POD_SPEC "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}"
+
+/* Creates a ReplicaSet of the Deployment with the pods web-1 to web-3, which are not ready. */
+static void create_pods(struct world *world)
+{
+    TT_AUTO_FREE char *deployment_uid = uid_of(world, web());
+    TT_AUTO_FREE char *set = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"web\"," OWNED_BY(
+            "Deployment") "},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"
+                          "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}}," POD_SPEC "}}}",
+        deployment_uid);
+    world_create(world, "apps/v1", "ReplicaSet", "dev", set);
+    TT_AUTO_FREE char *set_uid = uid_of(world, world_ref("apps", "replicasets", "dev", "web"));
+    for (int i = 1; i <= 3; i++) {
+        TT_AUTO_FREE char *pod = tt_xasprintf(
+            "{\"metadata\":{\"name\":\"web-%d\"," OWNED_BY("ReplicaSet") "}," POD_SPEC "}", i,
+            set_uid);
+        world_create(world, "v1", "Pod", "dev", pod);
+    }
+}
+
+/* Only web-2 is ready. web-1 always has samples, and web-3 never has. */
 static void a_stop_requires_samples_of_all_ready_replicas(void **state)
 {
     struct world *world = *state;
-    world_edit(world, web(), set_two_ready);
+    const struct tt_object_ref ready = world_ref("", "pods", "dev", "web-2");
+    create_pods(world);
+    world_edit(world, ready, set_ready);
+    TT_AUTO_FREE char *uid = uid_of(world, ready);
     pass_hours(world, IDLE_HOURS + 6, QUIET);
     assert_step(world, "Reported", 0, 0);
     world->now_ms += TT_USAGE_HOUR_MS;
     store_summary(world, "web", QUIET);
-    put_sample("web-1", 5, QUIET);
-    put_sample("web-2", 5, QUIET);
+    put_sample("web-1", "uid", 5, QUIET);
+    put_sample("web-2", uid, 5, QUIET);
     world_settle(world);
     assert_step(world, "Stopped", 1, 0);
 }
