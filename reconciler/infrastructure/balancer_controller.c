@@ -615,8 +615,7 @@ static int begin(struct balancer_pass *rec, const char *name, uint32_t timeout_m
 /* Begins a write, unless the previous one is running or may still take effect. */
 static int write(struct balancer_pass *rec, struct tt_err *err)
 {
-    bool is_rejected = tt_json_get_str(rec->write.result, "complaint").len > 0 ||
-                       yyjson_obj_size(yyjson_obj_get(rec->write.result, "errors")) > 0;
+    bool is_rejected = yyjson_obj_size(yyjson_obj_get(rec->write.result, "errors")) > 0;
     uint64_t again_ms = rec->write.ended_ms + (is_rejected   ? REJECTED_MS
                                                : is_aws(rec) ? AWS_REPEAT_MS
                                                              : REPEAT_MS);

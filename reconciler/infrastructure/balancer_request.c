@@ -63,12 +63,7 @@ static yyjson_val *commands_of(const struct tt_effect_row *write)
 struct tt_str balancer_write_error(const struct tt_effect_row *write, struct tt_str name)
 {
     yyjson_val *errors = yyjson_obj_get(write->result, "errors");
-    if (errors != NULL) {
-        return tt_json_str_of(yyjson_obj_getn(errors, name.ptr, name.len));
-    }
-    return find_by_name(commands_of(write), name) != NULL
-               ? tt_json_get_str(write->result, "complaint")
-               : TT_STR_NONE;
+    return tt_json_str_of(yyjson_obj_getn(errors, name.ptr, name.len));
 }
 
 /* Returns the end of the last write that added the server, now_ms while it runs, or 0. */

@@ -9,7 +9,6 @@
  * reported immediately and nothing is written while the state is stable. Writes are short and safe
  * to repeat: adding an existing server or removing a missing one only yields an error message, and
  * the next watch reports the actual state. */
-#include "base/json.h"
 #include "base/sm.h"
 #include "lib/curl/dial.h"
 #include "reconciler/provider/haproxy_text.h"
@@ -23,8 +22,8 @@ enum {
     EXCHANGE_MS_MAX = 2000,
     ARENA_CHUNK = 16 << 10,
     READ_SIZE = 16 << 10,
-    RESPONSE_SIZE_MAX = 2 << 20,
-    LINE_SIZE_MAX = 15 << 10, /* HAProxy's maximum line length */
+    RESPONSE_SIZE_MAX = 4 << 20, /* over 2 KiB for each server, including the text of its check */
+    LINE_SIZE_MAX = 15 << 10,    /* HAProxy's maximum line length */
 };
 enum state { DIALLING, EXCHANGING, DISCONNECTING, PAUSED, ENDING };
 
@@ -104,11 +103,7 @@ static void handle_response(struct work *work)
     struct tt_str response = tt_buf_view(&work->response);
     tt_buf_reset(&work->result);
     if (!work->is_watch) {
-        struct tt_json_writer w;
-        tt_json_begin(&w, &work->result);
-        tt_json_object(&w, NULL);
-        tt_json_str(&w, "complaint", haproxy_first_error(response));
-        tt_json_object_end(&w);
+        haproxy_read_errors(response, yyjson_obj_get(work->call->request, "orders"), &work->result);
         finish(work, TT_OK);
         return;
     }

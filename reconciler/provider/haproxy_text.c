@@ -5,10 +5,14 @@
 
 #include <stdarg.h>
 
+#include "base/elide.h"
 #include "base/json.h"
 
 #define TYPE_SERVER "4"         /* "show stat" filter: servers only, no totals */
 enum { FAST_CHECK_FACTOR = 4 }; /* check frequency multiplier for a suspect server */
+/* Separates the commands of two servers. Its output delimits their responses, which can have any
+ * number of lines. */
+#define DELIMITER_COMMAND "show cli level"
 
 /* ---- the table ---- */
 
@@ -24,18 +28,22 @@ struct table {
     size_t count;
 };
 
-/* Removes the next cell from the line; a quoted cell may contain commas. Returns false at the
- * end. */
-static bool cut_cell(struct tt_str *line, struct tt_str *ret)
+/* Removes the text up to the next `separator` outside quotes, and the separator. Returns false at
+ * the end. HAProxy quotes text that a server chooses, such as the reason phrase of a health check,
+ * and doubles the quotes in it (RFC 4180). The result keeps its quotes. */
+static bool cut_csv(struct tt_str *text, char separator, struct tt_str *ret)
 {
-    if (!tt_str_starts(*line, TT_STR("\""))) {
-        return tt_str_cut(line, ',', ret);
+    size_t end = 0;
+    if (text->len == 0) {
+        return false;
     }
-    struct tt_str inner = tt_str_skip(*line, 1), behind;
-    ptrdiff_t end = tt_str_find_str(inner, TT_STR("\","));
-    *ret = tt_str_head(inner, end >= 0 ? (size_t)end : inner.len);
-    *line = tt_str_skip(inner, ret->len + 1);
-    return tt_str_cut(line, ',', &behind) || ret->len > 0;
+    for (bool is_quoted = false; end < text->len && (is_quoted || text->ptr[end] != separator);
+         end++) {
+        is_quoted ^= text->ptr[end] == '"';
+    }
+    *ret = tt_str_head(*text, end);
+    *text = tt_str_skip(*text, end + 1);
+    return true;
 }
 
 /* Parses the header line. Returns false if a required column is missing. */
@@ -43,7 +51,7 @@ static bool read_titles(struct tt_str line, struct table *table)
 {
     struct tt_str cell;
     unsigned found = 0;
-    for (table->count = 0; table->count < CELLS_MAX && cut_cell(&line, &cell); table->count++) {
+    for (table->count = 0; table->count < CELLS_MAX && cut_csv(&line, ',', &cell); table->count++) {
         enum column column = NAME;
         while (column < COLUMNS && !tt_str_eq_c(cell, titles[column])) {
             column++;
@@ -127,9 +135,9 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
     tt_json_array(&w, "servers");
-    while (response.len > 0 && tt_str_cut(&response, '\n', &line) && line.len > 0) {
+    while (cut_csv(&response, '\n', &line) && line.len > 0) {
         struct tt_str cells[COLUMNS + 1] = {TT_STR_NONE};
-        for (size_t i = 0; i < table.count && cut_cell(&line, &cell); i++) {
+        for (size_t i = 0; i < table.count && cut_csv(&line, ',', &cell); i++) {
             cells[table.columns[i]] = cell;
         }
         write_server(&w, cells);
@@ -250,6 +258,9 @@ bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend, yyjson_va
         if (!is_word(backend) || !is_word(to.name) || !write_command(&to, command)) {
             return false;
         }
+        if (i + 1 < count) {
+            tt_buf_printf(buf, ";" DELIMITER_COMMAND);
+        }
     }
     tt_buf_char(buf, '\n');
     return tt_buf_ok(buf);
@@ -268,14 +279,37 @@ static bool is_success(struct tt_str line)
     return false;
 }
 
-struct tt_str haproxy_first_error(struct tt_str response)
+/* Removes the responses for one server, and returns the first error in them, or an empty string. */
+static struct tt_str cut_error(struct tt_str *response)
 {
-    struct tt_str line;
-    while (response.len > 0 && tt_str_cut(&response, '\n', &line)) {
+    struct tt_str line, error = TT_STR_NONE;
+    while (response->len > 0 && tt_str_cut(response, '\n', &line)) {
         line = tt_str_trim(line);
-        if (line.len > 0 && !is_success(line)) {
-            return line;
+        if (tt_str_eq_c(line, "admin") || tt_str_eq_c(line, "operator") ||
+            tt_str_eq_c(line, "user")) {
+            break;
+        }
+        if (error.len == 0 && !is_success(line)) {
+            error = line;
         }
     }
-    return TT_STR_NONE;
+    return error;
+}
+
+void haproxy_read_errors(struct tt_str response, yyjson_val *commands, struct tt_buf *json)
+{
+    struct tt_json_writer w;
+    yyjson_arr_iter iter = yyjson_arr_iter_with(commands);
+    tt_json_begin(&w, json);
+    tt_json_object(&w, NULL);
+    tt_json_object(&w, "errors");
+    for (yyjson_val *command; (command = yyjson_arr_iter_next(&iter)) != NULL;) {
+        char error[TT_ERR_MSG_SIZE];
+        (void)tt_elide(cut_error(&response), error, sizeof error);
+        if (error[0] != '\0') {
+            tt_json_c(&w, yyjson_get_str(yyjson_obj_get(command, "name")), error);
+        }
+    }
+    tt_json_object_end(&w);
+    tt_json_object_end(&w);
 }

@@ -38,8 +38,9 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
  * Returns false if a command is unknown or has an unsafe argument, or the buffer overflows. */
 bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend,
                             yyjson_val *commands) TT_MUST_USE;
-/* Returns the first non-empty line of HAProxy's response to runtime API commands that is not a
- * known success message, or an empty string if there is none. */
-struct tt_str haproxy_first_error(struct tt_str response);
+/* Converts the response to `commands`, which haproxy_write_commands has accepted, and appends
+ * {"errors": {NAME: MESSAGE}} to `json`. A server's error is the first line of its responses that is
+ * not a known success message. */
+void haproxy_read_errors(struct tt_str response, yyjson_val *commands, struct tt_buf *json);
 
 #endif

@@ -51,6 +51,24 @@ static void server_states_are_parsed_from_the_table(void **state)
     assert_string_equal(got.ptr, expected);
 }
 
+static void a_reason_phrase_cannot_change_other_cells_or_rows(void **state)
+{
+    static const char *const phrases[] = {"\"\",x,y,", "\"\"", ",\"\"\"\",", "\n\nweb,c,0,0,UP"};
+    (void)state;
+    for (size_t i = 0; i < sizeof phrases / sizeof phrases[0]; i++) {
+        TT_AUTO_BUF struct tt_buf json;
+        TT_AUTO_FREE char *text =
+            tt_xasprintf(TITLES "web,a,0,0,UP,1,L7OK,\"%s\",ok,10.0.0.1:80,0,1,\n"
+                                "web,b,0,0,UP,1,L7OK,,ok,10.0.0.2:80,0,1,\n\n",
+                         phrases[i]);
+        assert_string_equal(
+            read_table(text, &json).ptr,
+            "{\"servers\":["
+            "{\"name\":\"a\",\"address\":\"10.0.0.1:80\",\"weight\":1,\"state\":\"Up\"},"
+            "{\"name\":\"b\",\"address\":\"10.0.0.2:80\",\"weight\":1,\"state\":\"Up\"}]}");
+    }
+}
+
 static void a_section_may_be_empty(void **state)
 {
     TT_AUTO_BUF struct tt_buf json;
@@ -116,7 +134,7 @@ static void commands_are_joined_into_one_line(void **state)
     assert_string_equal(line_of("[{\"do\":\"set\",\"name\":\"a\",\"ip\":\"10.0.0.1\",\"port\":80,"
                                 "\"weight\":7},{\"do\":\"leave\",\"name\":\"b\"}]"),
                         "set server web/a addr 10.0.0.1 port 80;set server web/a weight 7;"
-                        "set server web/b state maint;del server web/b \n");
+                        "show cli level;set server web/b state maint;del server web/b \n");
     assert_string_equal(line_of("[{\"do\":\"cut\",\"name\":\"b\"}]"),
                         "shutdown sessions server web/b ;set server web/b state maint;"
                         "del server web/b \n");
@@ -134,23 +152,31 @@ static void command_injection_is_rejected(void **state)
     assert_false(haproxy_write_query(&query, TT_STR("web\0other")));
 }
 
-static void first_error_is_reported(void **state)
+static void each_server_has_its_own_first_error(void **state)
 {
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    TT_AUTO_BUF struct tt_buf json;
+    yyjson_doc *doc = NULL;
+    const struct tt_str commands = TT_STR("[{\"name\":\"a\"},{\"name\":\"b\"},{\"name\":\"c\"}]");
     (void)state;
-    struct tt_str message = haproxy_first_error(
-        TT_STR("New server registered.\n\n\nbackend 'web' must use dynamic balancing.\nother\n"));
-    assert_true(tt_str_eq_c(message, "backend 'web' must use dynamic balancing."));
-    assert_int_equal(haproxy_first_error(TT_STR("\n\nServer deleted.\n\n")).len, 0);
+    tt_buf_init(&json, 4096);
+    assert_int_equal(tt_json_read(arena, commands, &doc, NULL), TT_OK);
+    haproxy_read_errors(TT_STR("New server registered.\n\n\nadmin\n\n"
+                               "No such server.\nother\n\nadmin\n\n\nServer deleted.\n\n"),
+                        yyjson_doc_get_root(doc), &json);
+    assert_string_equal(json.ptr, "{\"errors\":{\"b\":\"No such server.\"}}");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(server_states_are_parsed_from_the_table),
-                                       cmocka_unit_test(a_section_may_be_empty),
-                                       cmocka_unit_test(start_time_is_parsed),
-                                       cmocka_unit_test(unexpected_responses_are_rejected),
-                                       cmocka_unit_test(commands_are_joined_into_one_line),
-                                       cmocka_unit_test(command_injection_is_rejected),
-                                       cmocka_unit_test(first_error_is_reported)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(server_states_are_parsed_from_the_table),
+        cmocka_unit_test(a_reason_phrase_cannot_change_other_cells_or_rows),
+        cmocka_unit_test(a_section_may_be_empty),
+        cmocka_unit_test(start_time_is_parsed),
+        cmocka_unit_test(unexpected_responses_are_rejected),
+        cmocka_unit_test(commands_are_joined_into_one_line),
+        cmocka_unit_test(command_injection_is_rejected),
+        cmocka_unit_test(each_server_has_its_own_first_error)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
