@@ -149,8 +149,8 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
 
 /* Determines whether an obsolete Delivery is a failover substitute without data whose original site
  * has recovered. A site that the Placement no longer selects is not a substitute. */
-static int check_disposable_substitute(struct placement_pass *run, const struct tt_view *view,
-                                       const struct hold *hold, bool *ret_is, struct tt_err *err)
+static int check_stateless_failback(struct placement_pass *run, const struct tt_view *view,
+                                    const struct hold *hold, bool *ret_is, struct tt_err *err)
 {
     const struct placement_binding *returned = tt_map_get(run->returned, view->ref.name);
     if (returned == NULL ||
@@ -164,7 +164,7 @@ static int check_disposable_substitute(struct placement_pass *run, const struct 
 }
 
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
- * subject to the hold. A disposable substitute is withdrawn at once, before the returning site's
+ * subject to the hold. A stateless failover substitute is withdrawn at once, before the returning site's
  * Delivery loses spec.moved; that disrupts nothing. */
 static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
                            struct hold *hold, struct indirect *indirect, struct tt_err *err)
@@ -175,13 +175,13 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
     if (yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
         return is_done ? tt_pass_delete(run->pass, view, -1, err) : TT_OK;
     }
-    bool is_kept = false, is_disposable = false;
+    bool is_kept = false, is_stateless_failback = false;
     int r = pause_keeps(run, hold->site, view, &is_kept, err);
-    r = r == TT_OK ? check_disposable_substitute(run, view, hold, &is_disposable, err) : r;
+    r = r == TT_OK ? check_stateless_failback(run, view, hold, &is_stateless_failback, err) : r;
     if (r != TT_OK || is_kept) {
         return r;
     }
-    if (is_disposable) {
+    if (is_stateless_failback) {
         return withdraw(run, view, err);
     }
     if (hold->keeps_dependencies && may_be_dependency(run, view)) {
