@@ -12,7 +12,7 @@ import time
 import unittest
 from unittest import mock
 
-from cluster import HANG_S, Cluster, free_ports, run_tests, wait_for
+from cluster import HANG_S, Cluster, free_ports, preload, run_tests, wait_for
 from identity_test import NODES, Agent
 from operator_errors_test import workload
 from restore_test import create
@@ -26,9 +26,8 @@ NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME
 
 def clock(offset):
     """Returns a context in which new processes have a wall clock that is off by `offset`."""
-    return mock.patch.dict(
-        os.environ, LD_PRELOAD=FAKETIME[0], FAKETIME=offset, FAKETIME_DONT_FAKE_MONOTONIC="1"
-    )
+    return mock.patch.dict(os.environ, LD_PRELOAD=preload(FAKETIME[0]), FAKETIME=offset,
+                           FAKETIME_DONT_FAKE_MONOTONIC="1")  # fmt: skip
 
 
 def read(path):
@@ -69,7 +68,7 @@ class Clocks(unittest.TestCase):
         cluster.servers["s1"].stop()
         set_clock("+0")
         cluster.servers["s1"].start([
-            "env", f"LD_PRELOAD={FAKETIME[0]}", "DONT_FAKE_MONOTONIC=1",
+            "env", f"LD_PRELOAD={preload(FAKETIME[0])}", "DONT_FAKE_MONOTONIC=1",
             "FAKETIME_CACHE_DURATION=1",
             f"FAKETIME_TIMESTAMP_FILE={cluster.dir}/clock"], wait=True)  # fmt: skip
         create(cluster, apps, "web", workload())

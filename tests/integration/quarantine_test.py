@@ -10,7 +10,7 @@ import os
 import signal
 import unittest
 
-from cluster import HANG_S, Cluster, Unknown, run_tests, wait_for
+from cluster import HANG_S, Cluster, Unknown, preload, run_tests, wait_for
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 REPLICASETS = "/apis/apps/v1/namespaces/default/replicasets"
@@ -37,8 +37,8 @@ class CrashingCluster(Cluster):
     def __init__(self, count):
         super().__init__(count)
         self.trigger = f"{self.dir}/trigger"
-        preload = f"{os.environ.get('LD_PRELOAD', '')} {self.build}/tests/libcrash.so".strip()
-        self.enter = ["env", f"LD_PRELOAD={preload}", f"TT_CRASH_FILE={self.trigger}"]
+        libraries = preload(f"{self.build}/tests/libcrash.so")
+        self.enter = ["env", f"LD_PRELOAD={libraries}", f"TT_CRASH_FILE={self.trigger}"]
 
     def arm(self, mode):
         with open(self.trigger, "w", encoding="ascii") as handle:
