@@ -138,6 +138,7 @@ def metrics(testbed):
         wait_for("server that is watched", lambda: monitoring.scraped_servers() == len(SERVERS))
         wait_for("evaluation of the alerts, and none that is due", monitoring.no_alerts_active)
         for query in monitoring.dashboard() + monitoring.alerts():
+            query = query.removesuffix(" > 0")  # such a series is shown only during a fault
             wait_for(query, lambda query=query: monitoring.api_get("query", query=query)["result"])
         assert monitoring.clusters() == [monitoring.JOB]
 
@@ -469,6 +470,11 @@ def agent_rollout(testbed):
     options = {"node-labels": "zone=a"}
     assert testbed.play("site", tutti_agent_options=options)["a2"]
     testbed.assert_unchanged(tutti_agent_options=options)
+    changed = testbed.play("site", fails=True, tutti_server_urls=["https://127.0.0.1:1"],
+                           tutti_agent_ready_timeout=3)  # fmt: skip
+    assert "a1 is not Ready" in testbed.control.output, testbed.control.output
+    assert not changed["a2"], changed
+    testbed.play("site", tutti_agent_options=options)
 
 
 def colocated(testbed):

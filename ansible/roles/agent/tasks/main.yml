@@ -94,18 +94,20 @@
       when: tutti_todo | length > 0 or tutti_joined is changed
 
     # The previous process's status remains for some time, so only a heartbeat since the start counts. Both times are from
-    # the node's clock.
+    # the node's clock. The minimum uptime detects an agent that crashes after its first heartbeat.
     - name: Wait until the node is Ready again
       ansible.builtin.shell:
         cmd: |
           {{ tutti_read_ready }}
-          deadline=$(($(date +%s) + {{ tutti_agent_ready_timeout | int }}))
+          uptime_min=10
+          deadline=$(($(date +%s) + uptime_min + {{ tutti_agent_ready_timeout | int }}))
           while true; do
             read_ready
             if [ "$status" = True ]; then
-              started=$(TZ=UTC systemctl show -p ExecMainStartTimestamp --value tuttid-agent)
-              systemctl is-active --quiet tuttid-agent && [ "$(date -d "$heartbeat" +%s)" -ge "$(date -d "$started" +%s)" ] && break
-              message="the agent has not reported its status"
+              started=$(date -d "$(TZ=UTC systemctl show -p ExecMainStartTimestamp --value tuttid-agent)" +%s)
+              systemctl is-active --quiet tuttid-agent && [ "$(date -d "$heartbeat" +%s)" -ge "$started" ] &&
+                [ "$(date +%s)" -ge $((started + uptime_min)) ] && break
+              message="the agent keeps restarting or has not reported its status"
             fi
             [ "$(date +%s)" -lt $deadline ] || { echo "$message"; exit 1; }
             sleep 1

@@ -12,7 +12,9 @@ tutti_files:
 tutti_read_ready: |
   d=$(mktemp -d -p /dev/shm) || exit 1
   trap 'rm -rf "$d"' EXIT
-  tuttictl kubeconfig -s {{ tutti_server_urls | join(' -s ') }} --ca {{ tutti_certificate | dirname }}/ca.crt \
+  # The inventory may name the wrong servers, so the check uses those of the installed configuration.
+  servers=$(sed -n 's/^server = //p' /etc/tutti/agent.conf | tail -n 1 | sed 's/,/ -s /g')
+  tuttictl kubeconfig -s $servers --ca {{ tutti_certificate | dirname }}/ca.crt \
     --cert {{ tutti_certificate }} --key {{ tutti_certificate | splitext | first }}.key -o "$d/kubeconfig" >/dev/null
   read_ready() {
     ready='.status.conditions[?(@.type=="Ready")]'

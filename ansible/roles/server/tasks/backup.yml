@@ -92,18 +92,29 @@
   delegate_to: localhost
   become: false
 
-# Each server compares its key IDs with the stored data. Other health problems must not fail a backup.
-- name: Get the health of the servers
+# Each server compares its key IDs with the stored data. The uri module of Ansible 2.14 fails with Python 3.12.
+- name: Get the metrics of the server
   ansible.builtin.command:
-    cmd: "{{ tutti_as_self }} cluster check"
+    cmd: python3 -I - {{ hostvars[tutti_entry].tutti_api }} {{ tutti_entry | quote }}
+    chdir: "{{ tutti_pki }}"
+    stdin: |
+      import http.client, ssl, sys
+      context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+      context.load_verify_locations("ca.crt")
+      context.load_cert_chain(sys.argv[2] + ".crt", sys.argv[2] + ".key")
+      connection = http.client.HTTPSConnection(sys.argv[1], context=context, timeout=10)
+      connection.request("GET", "/metrics")
+      response = connection.getresponse()
+      print(response.read().decode())
+      sys.exit(response.status != 200)
   delegate_to: "{{ tutti_entry }}"
-  register: tutti_health
+  register: tutti_metrics
   changed_when: false
-  failed_when: false
+  until: tutti_metrics is succeeded
 
 - name: Check that the server has the cluster's encryption key
   ansible.builtin.assert:
-    that: (' ' ~ tutti_entry ~ ' has the wrong encryption key') not in tutti_health.stderr
+    that: "'tutti_encryption_key_mismatch 1' not in tutti_metrics.stdout_lines"
     fail_msg: >-
       {{ tutti_backup }} is complete, but {{ tutti_entry }} has the wrong encryption key, so no keys
       were saved. Run this playbook with --limit 'all:!{{ tutti_entry }}', and see docs/ops/joining.md, "A wrong or lost key".
