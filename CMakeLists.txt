@@ -11,6 +11,10 @@ include(TuttiModule)
 enable_testing()
 
 tt_proto_module(proto)
+# Prefer Debian's interpreter, for which ./dev installs modules. A version manager's is often slower.
+find_program(Python3_EXECUTABLE python3 HINTS /usr/bin)
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+
 tt_modules(tests/lint/layers.txt)
 
 tt_third_party(base                 PkgConfig::uv Threads::Threads)
@@ -57,7 +61,6 @@ target_compile_definitions(tuttictl PRIVATE TT_PORTABLE)
 include(TuttiStatic)
 
 # The reference for kinds and commands. The schemas are part of tuttid.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(reference ${CMAKE_BINARY_DIR}/reference)
 add_custom_command(OUTPUT ${reference}/README.md
   COMMAND ${CMAKE_COMMAND} -E rm -rf ${reference}

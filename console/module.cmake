@@ -1,6 +1,5 @@
 # Bundles the console and embeds it (bundle.py). The build fails if a size budget is exceeded.
 find_program(TT_ESBUILD esbuild REQUIRED)
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(root ${CMAKE_SOURCE_DIR}/console)
 file(GLOB_RECURSE inputs CONFIGURE_DEPENDS ${root}/*.ts ${root}/*.tsx ${root}/*.css ${root}/*.svg)
 set(generated ${CMAKE_BINARY_DIR}/embedded/console_assets.c)

@@ -16,7 +16,7 @@ moto_install() {
     need clouds
     log "installing moto $MOTO_VERSION"
     rm -rf "$new"
-    python3 -m venv "$new" &&
+    /usr/bin/python3 -m venv "$new" &&
         retry "$new/bin/python" -m pip install -q --disable-pip-version-check \
             "moto[server,ec2,s3,elbv2,route53]==$MOTO_VERSION" || die "moto cannot be installed"
     mv -T "$new" "$MOTO_DIR" 2>/dev/null || rm -rf "$new" # a concurrent run finished first

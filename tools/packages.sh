@@ -36,7 +36,7 @@ packages_of() {
         ;;
     test)
         echo python3 lld procps openssl strace zsh fish man-db faketime gpg gpg-agent gpgv \
-            curl git jq python3-yaml
+            curl git jq python3-venv python3-yaml
         command -v kubectl >/dev/null || echo kubectl
         ;;
     pilot)

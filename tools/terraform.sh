@@ -18,8 +18,9 @@ terraform_need_go() {
     log "building $1"
 }
 
+# terraform_go COMMAND ARGUMENT...: builds without inlining and debug information, which is faster.
 terraform_go() {
-    timeout "$TERRAFORM_BUILD_S" go "$@" >&2
+    timeout "$TERRAFORM_BUILD_S" go "$1" -gcflags='all=-l -dwarf=false' -ldflags=-w "${@:2}" >&2
 }
 
 terraform_provider() {

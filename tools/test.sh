@@ -195,9 +195,10 @@ stage_prebuild() {
 stage_unit() {
     local preset status=0 presets=(asan)
     ! is_full || presets+=(dev tsan)
+    set_excluded
     for preset in "${presets[@]}"; do
         build_preset "$preset" unit_tests sim || return 1
-        run_ctest "$preset" "$(unit_jobs)" -L '^(unit|sanitizer)$' || status=1
+        run_ctest "$preset" "$(unit_jobs)" -L '^(unit|sanitizer)$' "${EXCLUDED[@]}" || status=1
     done
     return "$status"
 }
@@ -251,23 +252,37 @@ run_stages() {
     return "$status"
 }
 
-# Runs all stages. The integration tests mostly wait, so the stages that only compute and do not
-# depend on wall-clock time run beside them, at the lowest priority.
-run_all_stages() {
+# run_concurrently NICENESS "STAGE..." STAGE...: runs the first list of stages in the background while
+# the others run, and then prints its output.
+run_concurrently() {
     local log background status=0
-    need lint
-    build_preset release integration_programs sim || return 1
-    local -x TT_CONFIGURED=release
     log=$(mktemp)
-    setsid "$TT_ROOT/tools/stage.sh" --background lint prebuild >"$log" 2>&1 </dev/null &
+    # shellcheck disable=SC2086 # one word per stage
+    setsid "$TT_ROOT/tools/stage.sh" --background "$1" $2 >"$log" 2>&1 </dev/null &
     background=$!
     # shellcheck disable=SC2064 # the process group is known now
     trap "kill -TERM -- -$background; exit 130" INT TERM
-    run_stages integration delivery || status=1
-    wait "$background" && TT_CONFIGURED+=" asan" || status=1
+    run_stages "${@:3}" || status=1
+    wait "$background" || status=1
     trap - INT TERM
     cat "$log" && rm -f "$log"
-    run_stages unit fuzz simulator || status=1
+    return "$status"
+}
+
+# Runs all stages. The integration tests mostly wait, so the stages that only compute and do not
+# depend on wall-clock time run beside them, at the lowest priority.
+run_all_stages() {
+    local status=0
+    need lint
+    build_preset release integration_programs sim || return 1
+    local -x TT_CONFIGURED=release
+    run_concurrently 19 "lint prebuild" integration delivery && TT_CONFIGURED+=" asan" || status=1
+    if is_full; then
+        run_stages unit fuzz simulator || status=1
+    else
+        # The simulator and fuzz stages each have one long test, which would leave a core idle.
+        run_concurrently 0 simulator fuzz unit || status=1
+    fi
     return "$status"
 }
 

@@ -1,5 +1,4 @@
 # Generates the service models from botocore's data (models.py).
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(TT_BOTOCORE_DATA /usr/lib/python3/dist-packages/botocore/data CACHE PATH "botocore's data folder")
 if(NOT EXISTS ${TT_BOTOCORE_DATA}/endpoints.json)
   message(FATAL_ERROR "${TT_BOTOCORE_DATA} is missing. Run ./dev build, which installs python3-botocore.")

@@ -1,5 +1,4 @@
-/* Scales down long random or exhaustive tests under ThreadSanitizer, which makes a single-threaded
- * test twenty times slower and cannot find anything in it. Other builds run the full test.
+/* Scales down long random or exhaustive tests.
  *
  * Ownership: none.
  * Thread: any.
@@ -7,6 +6,15 @@
 #ifndef TESTS_SUPPORT_EFFORT_H
 #define TESTS_SUPPORT_EFFORT_H
 
+#include <stdlib.h>
+
+/* Returns the number of seeds for a sweep: `full` with ./dev test --full, and otherwise a third. */
+static inline unsigned test_seed_count(unsigned full)
+{
+    return getenv("TT_FULL") != NULL ? full : full / 3;
+}
+
+/* ThreadSanitizer makes a single-threaded test twenty times slower and cannot find anything in it. */
 #ifdef __SANITIZE_THREAD__
 #define TEST_EFFORT(full, under_tsan) (under_tsan)
 #else

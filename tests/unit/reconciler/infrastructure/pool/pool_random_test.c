@@ -5,6 +5,7 @@
  * objects with finalizers. To repeat a run: pool_random_test SEED. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
+#include "tests/support/effort.h"
 #include "tests/unit/reconciler/settle.h"
 
 #define INFRA     "infra.tutti.dev"
@@ -280,7 +281,7 @@ static void pool_converges_after_random_events(void **state)
 {
     uint64_t first = *state != NULL ? *(uint64_t *)*state : tt_random_u64() % 1000000;
     print_message("seeds from %llu\n", (unsigned long long)first);
-    for (uint64_t seed = first; seed < first + RUNS; seed++) {
+    for (uint64_t seed = first; seed < first + test_seed_count(RUNS); seed++) {
         struct scenario scenario = {.world = world_new(), .replicas = 2, .health = 80};
         current = &scenario;
         tt_rng_seed(&scenario.rng, seed);

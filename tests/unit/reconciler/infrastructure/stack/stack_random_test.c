@@ -8,12 +8,13 @@
  * To repeat a scenario: stack_random_test SEED [COUNT]. Without a seed, the same scenarios run
  * every time, so that only a code change alters the result. SEED 0 picks random scenarios. */
 #include "model/stack/retention.h"
+#include "tests/support/effort.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_desired_json.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_inventory_check.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_verdict.h"
 
 enum {
-    SCENARIOS = 12, /* takes a few seconds */
+    SCENARIOS = 12,
     STEPS = 50,
     ROUND_MS = 5000,
     ROUNDS = 40, /* longer than the sum of all deadlines */
@@ -512,12 +513,12 @@ static void play(uint64_t seed)
     tt_free(scenario);
 }
 
-static uint64_t given[2] = {1, SCENARIOS}; /* first seed (0: random) and scenario count */
+static uint64_t given[2] = {1, 0}; /* first seed (0: random) and scenario count (0: default) */
 
 static void stack_converges_or_reports_the_reason(void **state)
 {
     uint64_t first = given[0] > 0 ? given[0] : 1 + tt_random_u64() % 1000000;
-    uint64_t count = given[1];
+    uint64_t count = given[1] > 0 ? given[1] : test_seed_count(SCENARIOS);
     (void)state;
     print_message("%llu scenarios, seeds from %llu\n", (unsigned long long)count,
                   (unsigned long long)first);
