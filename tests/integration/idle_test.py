@@ -3,7 +3,9 @@
 
 Usage: idle_test.py [--seed N] [unittest arguments]
 """
+import os
 import time
+import unittest
 
 from aws import AwsTest
 from cluster import HANG_S, run_tests, wait_for
@@ -69,6 +71,20 @@ class Idle(AwsTest):
         path = f"/apis/workflow.tutti.dev/v1/namespaces/default/approvals/{finding['approval']}"
         wait_for("the Approval", lambda: "spec" in self.call("GET", path, codes=(200, 404)), HANG_S)
         self.cluster.ctl("workflow", verb, finding["approval"])
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_instances_that_exceed_one_response_are_examined(self):
+        tags = {"TagSpecification_1_ResourceType": "instance"}
+        for i in range(1, 41):
+            tags[f"TagSpecification_1_Tag_{i}_Key"] = "env" if i == 1 else f"{i:0>100}"
+            tags[f"TagSpecification_1_Tag_{i}_Value"] = "many" if i == 1 else "v" * 200
+        for _ in range(75):  # over 1 MiB in total
+            self.aws.ec2("RunInstances", ImageId="ami-12345678", MinCount=1, MaxCount=1,
+                         InstanceType="t3.small", **tags)  # fmt: skip
+        idle = self.instance(1, env="many")
+        self.create(POLICIES, policy("many"))
+        self.addCleanup(self.call, "DELETE", f"{POLICIES}/many")
+        self.wait_steps("many", {idle: "Reported"})
 
     def test_only_approved_deletions_happen_and_follow_a_backup(self):
         self.create(BOOKS, {"apiVersion": "cost.tutti.dev/v1", "kind": "PriceBook",

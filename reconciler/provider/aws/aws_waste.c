@@ -201,7 +201,7 @@ static void list_databases(struct aws_work *work, struct tt_str page)
     aws_send(work, "", on_databases);
 }
 
-static void list(struct aws_work *work);
+static void list(struct aws_work *work, struct tt_str page);
 
 static void on_list(struct aws_work *work, const struct aws_response *response)
 {
@@ -217,12 +217,13 @@ static void on_list(struct aws_work *work, const struct aws_response *response)
             ok = ok && add(search, one);
         }
     }
-    search->is_truncated |= xml_text(response->root, "nextToken").len > 0;
     if (!ok) {
         fail_size(work);
+    } else if (xml_text(response->root, "nextToken").len > 0 && !search->is_truncated) {
+        list(work, xml_text(response->root, "nextToken"));
     } else if (search->type != &types[TYPE_COUNT - 1] && input_of(work, "id").len == 0) {
         search->type++;
-        list(work);
+        list(work, TT_STR(""));
     } else if (yyjson_is_true(yyjson_obj_get(aws_input(work), "rds"))) {
         list_databases(work, TT_STR(""));
     } else {
@@ -230,7 +231,7 @@ static void on_list(struct aws_work *work, const struct aws_response *response)
     }
 }
 
-static void list(struct aws_work *work)
+static void list(struct aws_work *work, struct tt_str page)
 {
     const struct type *type = search_of(work)->type;
     size_t i, count;
@@ -245,6 +246,11 @@ static void list(struct aws_work *work)
     if (input_of(work, "id").len > 0) {
         aws_put(work, tt_str_c(type->id_filter), "Filter.%zu.Name", count + 1);
         aws_put(work, input_of(work, "id"), "Filter.%zu.Value.1", count + 1);
+    } else if (type != &types[ADDRESS]) { /* DescribeAddresses has no pagination */
+        aws_put(work, TT_STR("50"), "MaxResults");
+    }
+    if (page.len > 0) {
+        aws_put(work, page, "NextToken");
     }
     aws_send(work, "", on_list);
 }
@@ -265,7 +271,7 @@ static void begin(struct aws_work *work, void (*then)(struct aws_work *work))
             tt_str_eq_c(input_of(work, "kind"), types[i].kind) ? &types[i] : search->type;
     }
     *aws_state(work) = search;
-    list(work);
+    list(work, TT_STR(""));
 }
 
 static void done_with(struct aws_work *work, yyjson_mut_val *result)
