@@ -19,7 +19,7 @@ enum { TT_LEDGER_ARCHIVE_MAX = 4096 /* accounts per namespace; the oldest are th
 /* Records that `target` has been in `state` since the wall time `at_ms`, which is clamped between
  * the previous transition and now. A NULL `state` closes the account. Writes nothing if nothing has
  * changed, and opens no account in a cluster without a PriceBook. Call it once per target in a
- * pass. */
+ * pass. While the store's clock is ahead, it also requeues the key and writes checkpoints. */
 int tt_pass_ledger_record(struct tt_pass *pass, const struct tt_ledger_target *target,
                           const struct tt_ledger_state *state, uint64_t at_ms,
                           struct tt_err *err) TT_MUST_USE;

@@ -695,9 +695,57 @@ static void full_archive_keeps_the_cost_of_each_month(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* Advances the store's clock to the present, and then sets the wall clock back. */
+static void step_back(struct world *world, uint64_t step_ms)
+{
+    struct tt_pass *pass = world_pass(world);
+    struct tt_bytes *command = NULL;
+    struct tt_apply_result result;
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 16);
+    tt_buf_c(&row, "{}");
+    assert_int_equal(tt_pass_put_row(pass, TT_STR("test"), TT_STR("a"), &row, NULL), 0);
+    assert_int_equal(tt_pass_encode(pass, TT_STR("test"), &command, NULL), 0);
+    TT_AUTO_FREE uint8_t *copy = tt_xcalloc(1, command->size);
+    memcpy(copy, command->ptr, command->size);
+    assert_int_equal(tt_command_stamp(copy, command->size, world->now_ms, NULL), 0);
+    struct tt_str bytes = tt_str((const char *)copy, command->size);
+    assert_int_equal(tt_store_apply(world->store, ++world->index, bytes, &result, NULL), 0);
+    tt_store_publish(world->store);
+    tt_bytes_unref(command);
+    tt_pass_free(pass);
+    world->now_ms -= step_ms;
+}
+
+static void corrected_backward_step_is_not_billed(void **state)
+{
+    struct world *world = *state;
+    step_back(world, 20 * TT_HOUR_MS);
+    create_server(world, "big");
+    world->now_ms = MONDAY + TT_HOUR_MS;
+    expect(world, SPENDING, "\"runningSeconds\":3600,"); /* also before the next pass */
+    world_settle(world);
+    expect(world, SPENDING, "\"runningSeconds\":3600,");
+}
+
+static void time_after_a_corrected_forward_step_is_billed(void **state)
+{
+    struct world *world = *state;
+    step_back(world, TT_HOUR_MS);
+    create_server(world, "big");
+    while (world->now_ms < MONDAY + TT_HOUR_MS) {
+        world->now_ms += 20000;
+        world_settle(world);
+    }
+    expect(world, SPENDING, "\"runningSeconds\":7200,");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(time_after_a_corrected_forward_step_is_billed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(corrected_backward_step_is_not_billed, setup, teardown),
         TEST(office_weeks_are_exact_to_the_second),
         TEST(transition_before_an_outage_keeps_its_time),
         TEST(clock_set_back_books_no_hour_twice),
