@@ -14,6 +14,7 @@
 #include "reconciler/engine/deputy.h"
 #include "reconciler/engine/pass_derive.h"
 #include "reconciler/engine/streams/publish.h"
+#include "reconciler/engine/time/rewind.h"
 #include "reconciler/events/events.h"
 
 #define NEVER INT64_MAX
@@ -46,6 +47,7 @@ struct schedule_pass {
     int64_t processed, started; /* status.processedTime and lastScheduleTime */
     struct tt_condition ready;
     bool is_out_of_memory;
+    bool is_written; /* the pass has written the schedule */
 };
 
 /* ---- times ---- */
@@ -368,10 +370,17 @@ static int advance(struct schedule_pass *rec, struct tt_rbac **rbac, struct tt_e
     bool has_run_once = rec->at > 0 && rec->at == rec->started;
     int64_t margin_s = rec->at > 0 ? SKEW_S_MAX : AHEAD_S_MAX;
     if (rec->processed > rec->now + margin_s && !has_run_once) {
+        rec->is_written = tt_pass_save_cursor(rec->pass, rec->view, rec->processed);
+        if (rec->is_written) {
+            return TT_OK;
+        }
         tt_pass_event(rec->pass, rec->view, TT_EVENT_WARNING, "ClockMovedBack",
                       "Resuming from the present instead of %s", text_of(rec, rec->processed));
         rec->processed = rec->now;
     }
+    int64_t restored =
+        tt_pass_restored_cursor(rec->pass, rec->view, next_tick(rec, rec->processed));
+    rec->processed = restored > rec->processed ? restored : rec->processed;
     int r = resolve(rec, rbac, err);
     if (r == TT_OK && !is_blocked(rec)) {
         skip_missed(rec);
@@ -407,6 +416,9 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass,
     if (r != TT_OK) {
         tt_pass_truncate(pass, 0); /* an Execution must not commit without the status */
         return r;
+    }
+    if (rec.is_written) {
+        return TT_OK;
     }
     set_status(&rec, "status.processedTime", text_of(&rec, rec.processed));
     yyjson_mut_val *generation =

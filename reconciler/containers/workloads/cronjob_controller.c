@@ -9,6 +9,7 @@
 #include "model/cost/scaling.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/pods.h"
+#include "reconciler/engine/time/rewind.h"
 
 #define SCHEDULED "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
@@ -30,6 +31,7 @@ struct cronjob_pass {
     uint64_t success_ms; /* time of the latest success */
     int64_t scheduled;   /* latest scheduled time that has a Job; seconds */
     bool is_replacing;   /* the running Jobs are being deleted */
+    bool is_written;     /* the pass has written the CronJob */
 };
 
 /* ---- owned Jobs ---- */
@@ -108,9 +110,11 @@ static int delete_jobs(struct cronjob_pass *rec, enum job_state state, int64_t l
 struct due {
     int64_t time;    /* most recent due time, UTC; INT64_MIN: none */
     int64_t next_ms; /* until the next scheduled time */
+    int64_t first;   /* the first scheduled time after the cursor */
 };
 
-static int find_due(const struct cronjob_pass *rec, struct due *ret, struct tt_err *err)
+static int find_due(const struct cronjob_pass *rec, int64_t cursor, struct due *ret,
+                    struct tt_err *err)
 {
     struct tt_str name = tt_json_get_str(rec->spec, "timeZone");
     struct tt_cron cron;
@@ -126,9 +130,10 @@ static int find_due(const struct cronjob_pass *rec, struct due *ret, struct tt_e
     int64_t last = tt_cron_last_in(&cron, zone, now);
     int64_t next = tt_cron_next_in(&cron, zone, now);
     next = next == INT64_MIN ? now + DAY_MS / 1000 : next;
+    int64_t first = cursor >= 0 && cursor < last ? tt_cron_next_in(&cron, zone, cursor) : next;
     tt_zone_free(zone);
     int64_t wait = next > now ? (next - now) * 1000 - (int64_t)(rec->pass->now_ms % 1000) : 1000;
-    *ret = (struct due){last, wait < DAY_MS ? wait : DAY_MS};
+    *ret = (struct due){last, wait < DAY_MS ? wait : DAY_MS, first};
     return TT_OK;
 }
 
@@ -340,7 +345,8 @@ static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
         tt_scaling_is_stopped(rec->cron.root)) {
         return r;
     }
-    r = find_due(rec, &due, err);
+    int64_t cursor = last_scheduled(rec);
+    r = find_due(rec, cursor, &due, err);
     if (r != TT_OK) { /* the host may get the time zone file later */
         tt_pass_event(rec->pass, &rec->cron, TT_EVENT_WARNING, "UnknownTimeZone", "%s",
                       tt_err_cause(err));
@@ -349,8 +355,13 @@ static int sync_cronjob(struct cronjob_pass *rec, struct tt_err *err)
         return TT_OK;
     }
     rec->pass->requeue_after_ms = (uint64_t)due.next_ms;
-    if (last_scheduled(rec) > (int64_t)(rec->pass->now_ms / 1000) + AHEAD_S_MAX) {
+    if (cursor > (int64_t)(rec->pass->now_ms / 1000) + AHEAD_S_MAX) {
         rec->scheduled = due.time; /* a clock was ahead, which would block all Jobs until then */
+        rec->is_written = tt_pass_save_cursor(rec->pass, &rec->cron, cursor);
+        return TT_OK;
+    }
+    if (due.time <= tt_pass_restored_cursor(rec->pass, &rec->cron, due.first)) {
+        rec->scheduled = due.time;
         return TT_OK;
     }
     return needs_job(rec, due.time) ? start_job(rec, due.time, err) : TT_OK;
@@ -370,7 +381,7 @@ static int reconcile_cron(struct tt_controller *self, struct tt_pass *pass,
         qsort(rec.jobs, rec.job_count, sizeof *rec.jobs, newest_first);
         r = sync_cronjob(&rec, err);
     }
-    return r == TT_OK ? write_status(&rec, err) : r;
+    return r == TT_OK && !rec.is_written ? write_status(&rec, err) : r;
 }
 
 static const struct tt_controller declaration = {

@@ -134,9 +134,20 @@ static void a_one_time_tick_that_a_wrong_clock_skipped_still_runs(void **state)
     finish(world, "01T01:00 ");
 }
 
+static void a_corrected_backward_step_starts_no_past_tick(void **state)
+{
+    struct world *world = begin("2026-01-01T20:30:00Z", "'cron':'@hourly','missed':'All'");
+    (void)state;
+    at(world, "2026-01-01T00:30:00Z");
+    at(world, "2026-01-01T01:00:00Z");
+    at(world, "2026-01-01T21:10:00Z");
+    finish(world, "01T01:00 01T21:00 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_corrected_backward_step_starts_no_past_tick),
         cmocka_unit_test(a_one_time_tick_that_a_wrong_clock_skipped_still_runs),
         cmocka_unit_test(each_day_has_one_tick_when_clocks_change),
         cmocka_unit_test(policies_select_the_ticks_after_an_outage),

@@ -534,9 +534,27 @@ static void pod_can_report_its_success_after_downtime(void **state)
     assert_true(job_is(world, "Complete", "CompletionsReached"));
 }
 
+static void a_corrected_backward_step_starts_no_past_job(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "batch/v1", "CronJob", NS,
+        "{\"metadata\":{\"name\":\"tick\"},\"spec\":{\"schedule\":\"0 * * * *\",\"jobTemplate\":{"
+        "\"spec\":{\"template\":{\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{"
+        "\"name\":\"c\",\"image\":\"i\"}]}}}}}}");
+    world_set_clock(world, -72000000);
+    world_set_clock(world, 0);
+    assert_int_equal(count_jobs(world), 0);
+    world->now_ms += 3600000;
+    world_settle(world);
+    assert_int_equal(count_jobs(world), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_corrected_backward_step_starts_no_past_job, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(pod_can_report_its_success_after_downtime, setup, teardown),
         cmocka_unit_test_setup_teardown(a_job_runs_until_enough_have_succeeded, setup, teardown),
         cmocka_unit_test_setup_teardown(failures_are_counted_once_and_back_off, setup, teardown),
