@@ -1,11 +1,13 @@
 /* Entries are keyed by POD-UID/LIFETIME/AUDIENCE. An entry that is dropped with a request in flight
  * lives until the response, which is discarded. Renewal times combine the lifetime that the server
- * granted with the local monotonic clock.
+ * granted with the local monotonic clock. A token whose dates conflict with the local wall clock is
+ * renewed early, with a backoff because the local clock may be the wrong one (ADR 0772).
  *
  * The requests of each namespace pass through a queue, because thousands can be due at once, and
  * the node's other requests share their connections. */
 #include "agent/pod/tokens.h"
 
+#include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -24,6 +26,8 @@ enum {
     ARENA_MAX = 256 << 10,
     RETRY_MS = 5000,
     BACKOFF_MS_MAX = 120000,
+    EARLY_MS_MIN = 15000,
+    EARLY_MS_MAX = 480000,
     RENEW_MS_MAX = 24 * 3600 * 1000, /* renewed at least daily */
 };
 static const struct tt_api_resource accounts = {"", "v1", "serviceaccounts"};
@@ -53,6 +57,10 @@ struct entry {
     bool is_rejected;        /* rejected by the server, not a transient error */
     uint64_t backoff_ms;     /* after the last rejection; 0 if the last response was not one */
     uint64_t due_ms;         /* monotonic time of the next request */
+    uint64_t issued_ms;      /* by the server's wall clock; 0 = unknown */
+    uint64_t stale_ms;       /* by that clock; at 80% of the token's lifetime */
+    uint64_t received_ms;    /* monotonic */
+    uint64_t early_ms;       /* minimum age of the token for an early renewal */
     bool is_requesting;      /* a request is in flight */
     bool is_dropped;         /* removed from the map; freed by the response */
 };
@@ -80,6 +88,24 @@ static void entry_free(struct entry *entry)
 
 /* ---- requests ---- */
 
+/* Reports whether, by the local wall clock, the token is not valid yet or overdue for renewal. */
+static bool is_misdated(const struct entry *entry)
+{
+    if (entry->issued_ms == 0) {
+        return false;
+    }
+    uint64_t wall_ms = tt_clock_wall_ms(entry->tokens->config.clock);
+    return tt_time_is_future(entry->issued_ms, wall_ms) ||
+           tt_time_is_future(wall_ms, entry->stale_ms);
+}
+
+static bool is_due(const struct entry *entry, uint64_t now_ms)
+{
+    return now_ms >= entry->due_ms ||
+           (entry->failure.code == TT_OK && now_ms >= entry->received_ms + entry->early_ms &&
+            is_misdated(entry));
+}
+
 static void store_token(struct entry *entry, struct tt_str response, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -98,8 +124,14 @@ static void store_token(struct entry *entry, struct tt_str response, struct tt_e
     uint64_t renew_ms = (uint64_t)expiration_s * 800; /* 80%, in ms */
     tt_secret_free(entry->token);
     entry->token = tt_secret_new(token);
-    entry->due_ms = tt_clock_ms(entry->tokens->config.clock) +
-                    (renew_ms < RENEW_MS_MAX ? renew_ms : RENEW_MS_MAX);
+    entry->received_ms = tt_clock_ms(entry->tokens->config.clock);
+    entry->due_ms = entry->received_ms + tt_u64_min(renew_ms, RENEW_MS_MAX);
+    uint64_t end_ms = 0;
+    (void)tt_time_parse(tt_json_get_str(root, "status.expirationTimestamp"), &end_ms); /* or 0 */
+    entry->issued_ms = end_ms - tt_u64_min(end_ms, (uint64_t)expiration_s * 1000);
+    entry->stale_ms = entry->issued_ms + renew_ms;
+    uint64_t early_ms = is_misdated(entry) ? 2 * entry->early_ms : 0;
+    entry->early_ms = tt_u64_min(tt_u64_max(early_ms, EARLY_MS_MIN), EARLY_MS_MAX);
 }
 
 static void send_waiting(struct tokens *tokens, struct tt_str ns);
@@ -294,7 +326,7 @@ void tokens_tick(struct tokens *tokens)
     uint64_t now_ms = tt_clock_ms(tokens->config.clock);
     while (tt_map_next(tokens->entries, &cursor, &key, &value)) {
         struct entry *entry = value;
-        if (!entry->is_requesting && tt_list_empty(&entry->link) && now_ms >= entry->due_ms) {
+        if (!entry->is_requesting && tt_list_empty(&entry->link) && is_due(entry, now_ms)) {
             request_token(entry);
         }
     }

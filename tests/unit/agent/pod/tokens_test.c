@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 struct fixture {
-    uint64_t now_ms;
+    uint64_t now_ms, wall_offset_ms;
     struct tt_clock clock;
     struct tokens *tokens;
     struct pod *pod;
@@ -246,10 +246,60 @@ static void namespace_has_few_requests_in_flight(void **state)
     pod_unref(other);
 }
 
+static uint64_t clock_wall_ms(void *ctx)
+{
+    const struct fixture *f = ctx;
+    return f->now_ms + f->wall_offset_ms;
+}
+
+static void respond_at(struct fixture *f, uint64_t server_ms)
+{
+    char time[TT_TIME_TEXT_SIZE], members[128];
+    (void)tt_time_format(server_ms + 1000000, time);
+    (void)snprintf(members, sizeof members, "t\",\"expirationTimestamp\":\"%s", time);
+    respond(f, members);
+}
+
+/* Serves the requests of the next `seconds`, and returns their number. */
+static unsigned count_renewals(struct fixture *f, uint64_t server_offset_ms, unsigned seconds)
+{
+    unsigned first = f->sent;
+    for (unsigned i = 0; i < seconds; i++) {
+        unsigned sent = f->sent;
+        f->now_ms += 1000;
+        tokens_tick(f->tokens);
+        if (f->sent > sent) {
+            respond_at(f, f->now_ms + server_offset_ms);
+        }
+    }
+    return f->sent - first;
+}
+
+static void misdated_token_is_renewed_early_with_backoff(void **state)
+{
+    enum { DAY_MS = 86400000 };
+    struct fixture *f = *state;
+    struct tt_str token;
+    f->clock.wall_ms = clock_wall_ms;
+    f->wall_offset_ms = 2 * DAY_MS;
+    assert_int_equal(get(f, &token), TT_EBUSY);
+    respond_at(f, clock_wall_ms(f));
+    assert_int_equal(count_renewals(f, 2 * DAY_MS, 100), 0);
+    f->wall_offset_ms = DAY_MS; /* both clocks go back */
+    assert_int_equal(count_renewals(f, DAY_MS, 100), 1);
+    f->wall_offset_ms = 2 * DAY_MS; /* both go forward */
+    assert_int_equal(count_renewals(f, 2 * DAY_MS, 100), 1);
+    f->wall_offset_ms = DAY_MS; /* the server is ahead */
+    assert_int_equal(count_renewals(f, 2 * DAY_MS, 500), 5);
+    assert_int_equal(count_renewals(f, DAY_MS, 500), 1);
+}
+
 int main(void)
 {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(misdated_token_is_renewed_early_with_backoff, setup,
+                                        teardown),
         TEST(token_is_requested_once_and_bound_to_pod),
         TEST(token_is_renewed_at_80_percent_of_lifetime),
         TEST(rejection_is_reported_and_outage_is_retried),
