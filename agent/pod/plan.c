@@ -3,6 +3,8 @@
  * container are kept, for state, lastState and `logs --previous`. */
 #include "agent/pod/plan.h"
 
+#include "base/intmath.h"
+
 enum { KEEP_SANDBOXES = 2 };
 
 const char *plan_verb_name(enum plan_verb verb)
@@ -20,10 +22,10 @@ static void add(struct plan *plan, struct plan_action action)
     }
 }
 
-static void wake_at(struct plan *plan, uint64_t wall_ms)
+static void wake_at(struct plan *plan, uint64_t mono_ms)
 {
-    if (plan->wake_ms == 0 || wall_ms < plan->wake_ms) {
-        plan->wake_ms = wall_ms;
+    if (plan->wake_ms == 0 || mono_ms < plan->wake_ms) {
+        plan->wake_ms = mono_ms;
     }
 }
 
@@ -146,6 +148,13 @@ uint64_t plan_restart_delay_ms(const struct rt_container *ended)
     return ran_long || was_lost ? 0 : ended->backoff_ms;
 }
 
+uint64_t plan_restart_remaining_ms(const struct rt_container *ended, uint64_t now_ms)
+{
+    uint64_t delay_ms = plan_restart_delay_ms(ended);
+    uint64_t elapsed_ms = now_ms - tt_u64_min(now_ms, (uint64_t)ended->finished_ms);
+    return delay_ms - tt_u64_min(delay_ms, elapsed_ms);
+}
+
 static uint64_t next_backoff_ms(uint64_t delay_ms)
 {
     uint64_t doubled = delay_ms == 0 ? PLAN_BACKOFF_MS_MIN : delay_ms * 2;
@@ -198,13 +207,17 @@ struct step {
 static void start(const struct step *step, const struct rt_container *newest)
 {
     const struct plan_record *record = &step->input->records[step->index];
-    uint64_t now_ms = step->input->now_ms;
+    uint64_t mono_ms = step->input->mono_ms;
     uint64_t delay_ms = newest != NULL ? plan_restart_delay_ms(newest) : 0;
-    uint64_t due_ms = newest != NULL ? (uint64_t)newest->finished_ms + delay_ms : 0;
-    /* Do not let a backwards clock step lengthen the delay. */
-    due_ms = due_ms > now_ms + delay_ms ? now_ms + delay_ms : due_ms;
-    due_ms = record->retry_ms > due_ms ? record->retry_ms : due_ms;
-    if (due_ms > now_ms) {
+    uint64_t due_ms = 0;
+    if (newest != NULL) {
+        bool is_recorded =
+            record->backoff_id != NULL && strcmp(record->backoff_id, newest->id) == 0;
+        due_ms = mono_ms + plan_restart_remaining_ms(newest, step->input->now_ms);
+        due_ms = is_recorded ? tt_u64_min(due_ms, record->backoff_end_ms) : due_ms;
+    }
+    due_ms = tt_u64_max(due_ms, record->retry_ms);
+    if (due_ms > mono_ms) {
         wake_at(step->plan, due_ms);
         return;
     }
@@ -345,7 +358,7 @@ static void plan_sandbox(const struct plan_input *input, struct plan *plan)
             return; /* their sandbox is no longer ready */
         }
     }
-    if (input->sandbox_retry_ms > input->now_ms) {
+    if (input->sandbox_retry_ms > input->mono_ms) {
         wake_at(plan, input->sandbox_retry_ms);
         return;
     }

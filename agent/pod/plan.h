@@ -47,7 +47,9 @@ struct plan_action {
 struct plan_record {
     bool busy;                  /* a step is running or not yet observed */
     bool started;               /* the startup probe passed, or there is none */
-    uint64_t retry_ms;          /* wall time of the next start attempt; 0 = now */
+    uint64_t retry_ms;          /* monotonic time of the next start attempt; 0 = now */
+    const char *backoff_id;     /* terminated instance whose restart is delayed, or NULL */
+    uint64_t backoff_end_ms;    /* monotonic time at which that delay ends */
     const char *unhealthy;      /* instance that failed liveness or startup, or NULL */
     uint64_t unhealthy_grace_s; /* grace period for stopping that instance */
 };
@@ -62,12 +64,13 @@ struct plan_input {
     enum plan_eviction eviction;       /* if evicted, `records` is not read */
     bool has_files;                    /* the pod may have directories to remove */
     uint64_t now_ms;                   /* wall time */
+    uint64_t mono_ms;                  /* monotonic time */
     bool is_overdue;                   /* the pod's time to terminate has expired */
 };
 struct plan {
     struct plan_action actions[PLAN_ACTIONS_MAX]; /* to start now, if their slots are free */
     size_t count;                                 /* overflow is deferred to the next plan */
-    uint64_t wake_ms;                             /* wall time to plan again; 0 = only on change */
+    uint64_t wake_ms;                             /* monotonic; next plan; 0 = only on change */
 };
 void plan_pod(const struct plan_input *input, struct plan *ret_plan);
 
@@ -83,6 +86,8 @@ bool plan_restarts(const struct pod *pod, const struct pod_container *container,
 /* Returns the backoff between the exit of the instance `ended` and its restart: its backoff_ms, or
  * 0 if it ran for at least PLAN_BACKOFF_RESET_MS or was lost in a restart of the node. */
 uint64_t plan_restart_delay_ms(const struct rt_container *ended);
+/* Returns how much of that backoff remains at the wall time `now_ms`, at most all of it. */
+uint64_t plan_restart_remaining_ms(const struct rt_container *ended, uint64_t now_ms);
 /* The outcome of a pod, which determines its phase: active until all regular containers have exited
  * with no restart pending, or an init container has failed with none pending. */
 enum plan_outcome { PLAN_ACTIVE, PLAN_SUCCEEDED, PLAN_FAILED };

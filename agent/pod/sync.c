@@ -545,12 +545,14 @@ static void fill_records(const struct sync_pod *sp, struct plan_record *records)
             .busy = sync_slot_busy(sp->sync, slot),
             .started = slot->started,
             .retry_ms = slot->retry_ms,
+            .backoff_id = slot->backoff_id,
+            .backoff_end_ms = slot->backoff_end_ms,
             .unhealthy = slot->unhealthy_id[0] != '\0' ? slot->unhealthy_id : NULL,
             .unhealthy_grace_s = slot->unhealthy_grace_s};
     }
 }
 
-/* Records a BackOff Event, once for each terminated instance whose restart is delayed. */
+/* Records the deadline and a BackOff Event, once for each instance whose restart is delayed. */
 static void record_backoff(struct sync_pod *sp, uint64_t now_ms)
 {
     const struct pod *pod = sp->pod;
@@ -562,12 +564,13 @@ static void record_backoff(struct sync_pod *sp, uint64_t now_ms)
             rt_pod_container(&observed, tt_str_c(pod->containers[i].name), 0);
         struct sync_slot *slot = &sp->containers[i];
         if (newest == NULL || newest->state != RT_EXITED ||
-            (uint64_t)newest->finished_ms + plan_restart_delay_ms(newest) <= now_ms ||
+            plan_restart_remaining_ms(newest, now_ms) == 0 ||
             !plan_restarts(pod, &pod->containers[i], newest) ||
             strcmp(slot->backoff_id, newest->id) == 0) {
             continue;
         }
         (void)snprintf(slot->backoff_id, sizeof slot->backoff_id, "%s", newest->id);
+        slot->backoff_end_ms = sync_mono_ms(sp->sync) + plan_restart_remaining_ms(newest, now_ms);
         events_pod(sp->sync->config.events, (struct events_subject){pod, i}, EVENTS_WARNING,
                    "BackOff", "Back-off restarting failed container %s in pod %s_%s(%s)",
                    pod->containers[i].name, pod->name, pod->namespace, pod->uid);
@@ -608,7 +611,7 @@ static bool is_sandbox_blocked(const struct sync_pod *sp)
 static void plan_one(struct sync *sync, struct sync_pod *sp)
 {
     struct plan_record records[POD_CONTAINERS_MAX];
-    struct plan *plan = tt_xcalloc(1, sizeof *plan);
+    TT_AUTO_FREE struct plan *plan = tt_xcalloc(1, sizeof *plan);
     before_plan(sp, records);
     bool is_overdue = sync_check_overdue(sp);
     TT_AUTO_FREE struct rt_container *recalled = NULL;
@@ -626,6 +629,7 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
                                      .eviction = sp->eviction,
                                      .has_files = sp->has_files,
                                      .now_ms = sync_wall_ms(sync),
+                                     .mono_ms = sync_mono_ms(sync),
                                      .is_overdue = is_overdue};
     plan_pod(&input, plan);
     for (size_t i = 0; i < plan->count; i++) {
@@ -636,9 +640,8 @@ static void plan_one(struct sync *sync, struct sync_pod *sp)
         }
     }
     if (plan->wake_ms > 0) {
-        sync_requeue(sp, plan->wake_ms > input.now_ms ? plan->wake_ms - input.now_ms : 1);
+        sync_requeue(sp, plan->wake_ms - input.mono_ms);
     }
-    tt_free(plan);
     if (sp->pod != NULL) {
         record_backoff(sp, input.now_ms);
         sync_report(sp);

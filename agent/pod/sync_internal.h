@@ -32,7 +32,7 @@ struct sync_slot {
     struct step *hook;                     /* step in postStart; NULL if none or detached */
     uint64_t visible_seq;                  /* busy until snapshot_seq reaches this */
     uint32_t fails;                        /* consecutive failed starts */
-    uint64_t retry_ms;                     /* wall time of the next start; 0 = no backoff */
+    uint64_t retry_ms;                     /* monotonic time of the next start; 0 = no backoff */
     uint64_t end_retry_ms;                 /* monotonic; backoff of a failed stop or removal */
     bool is_waiting;                       /* waiting for a dependency, such as a token */
     uint64_t waiting_ms;                   /* monotonic start of that wait; 0 = not waiting */
@@ -49,6 +49,7 @@ struct sync_slot {
     uint64_t unhealthy_ms;                 /* wall time at which unhealthy_id was set */
     uint64_t unhealthy_grace_s;            /* grace period for stopping that instance */
     char backoff_id[RT_ID_SIZE];           /* instance of the last BackOff Event, or "" */
+    uint64_t backoff_end_ms;               /* monotonic; when that instance may restart */
     char sized_id[RT_ID_SIZE];             /* the instance that `actual` describes, or "" */
     struct tt_size actual;                 /* the size that the runtime enforces for it */
     uint64_t resize_retry_ms;              /* monotonic; backoff of a failed resize */
@@ -165,8 +166,7 @@ struct env_context sync_env_context(const struct sync_pod *sp);
 
 /* Records in `slot` that its container or sandbox failed to start, and returns the retry delay in
  * milliseconds. TT_EBUSY and TT_EEXISTS do not count as failures and get a fixed delay;
- * TT_ETOOLARGE marks the failure as permanent. `mono_ms` is the current monotonic time. The caller
- * sets slot->retry_ms. */
+ * TT_ETOOLARGE marks the failure as permanent. The caller sets slot->retry_ms. */
 uint64_t sync_slot_fail(struct sync_slot *slot, const char *reason, const struct tt_err *err,
                         uint64_t mono_ms);
 void sync_slot_succeed(struct sync_slot *slot);

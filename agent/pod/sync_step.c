@@ -126,7 +126,7 @@ static void step_failed(struct step *step, const char *reason, const struct tt_e
     if (err->code != TT_ECANCELED) {
         log_step(step, slot->is_waiting ? TT_LOG_DEBUG : TT_LOG_WARN, "pod step failed", err);
     }
-    slot->retry_ms = sync_wall_ms(sync) + delay_ms;
+    slot->retry_ms = sync_mono_ms(sync) + delay_ms;
     step_free(step);
 }
 

@@ -176,7 +176,8 @@ static void check_case(struct tt_arena *arena, yyjson_val *item)
                                          yyjson_is_true(yyjson_obj_get(item, "sandboxBusy")),
                                      .rejected = yyjson_is_true(yyjson_obj_get(item, "refused")),
                                      .has_files = yyjson_is_true(yyjson_obj_get(item, "files")),
-                                     .now_ms = NOW_MS};
+                                     .now_ms = NOW_MS,
+                                     .mono_ms = NOW_MS};
     struct plan *plan = tt_xcalloc(1, sizeof *plan);
     plan_pod(&input, plan);
     yyjson_val *expected_lines = yyjson_obj_get(item, "want");

@@ -239,9 +239,48 @@ static void pods_that_wait_for_an_unlisted_pod_are_limited_per_namespace(void **
     sync_world_run(flooded);
 }
 
+static uint64_t yesterday_ms(void *ctx)
+{
+    (void)ctx;
+    return tt_clock_wall_ms(tt_clock_real()) - 86400000;
+}
+
+static void stepped_back(struct test *test)
+{
+    const struct sync_pod *crashing = tt_map_get(test->sync->pods, TT_STR("u1"));
+    const struct sync_pod *failing = tt_map_get(test->sync->pods, TT_STR("u2"));
+    if (test->phase == 0) {
+        set_pod(test, "u1", "");
+        sync_pod_changed(test->sync,
+                         TT_STR("{\"metadata\":{\"name\":\"q\",\"namespace\":\"d\",\"uid\":\"u2\"},"
+                                "\"spec\":{\"runtimeClassName\":\"missing\","
+                                "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}"));
+        sync_pods_complete(test->sync);
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "u1") != NULL) {
+        sim_exit(running(test, "u1"), 1);
+        sync_request_list(test->sync);
+    } else if (test->phase == 1 && crashing->containers[0].backoff_id[0] != '\0' &&
+               failing->sandbox.fails > 0) {
+        test->sim.clock.wall_ms = yesterday_ms;
+        sync_requeue_all(test->sync); /* first, because timers use the real clock */
+        test->sim.ahead_ms += PLAN_BACKOFF_MS_MAX;
+        test->phase = 2;
+    } else if (test->phase == 2 && running(test, "u1") != NULL && failing->sandbox.fails > 1) {
+        sync_world_end(test);
+    }
+}
+
+static void backoffs_end_after_a_backward_clock_step(void **state)
+{
+    (void)state;
+    sync_world_run(stepped_back);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(backoffs_end_after_a_backward_clock_step),
         cmocka_unit_test(interrupted_post_start_hook_is_rerun),
         cmocka_unit_test(passed_startup_probe_is_not_rerun),
         cmocka_unit_test(unparsable_pod_keeps_running),
