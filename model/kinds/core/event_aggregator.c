@@ -89,6 +89,9 @@ static bool take_token(struct tt_event_aggregator *aggregator, struct tt_str obj
     }
     tt_list_remove(&token_bucket->age);
     tt_list_push_back(&aggregator->objects_by_age, &token_bucket->age);
+    if (token_bucket->refilled_ms > now_ms + REFILL_MS) {
+        token_bucket->refilled_ms = now_ms; /* the clock was set back */
+    }
     uint64_t passed_ms =
         now_ms > token_bucket->refilled_ms ? now_ms - token_bucket->refilled_ms : 0;
     uint64_t more = passed_ms / REFILL_MS;
