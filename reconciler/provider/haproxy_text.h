@@ -39,8 +39,8 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
 bool haproxy_write_commands(struct tt_buf *buf, struct tt_str backend,
                             yyjson_val *commands) TT_MUST_USE;
 /* Converts the response to `commands`, which haproxy_write_commands has accepted, and appends
- * {"errors": {NAME: MESSAGE}} to `json`. A server's error is the first line of its responses that is
- * not a known success message. */
+ * {"errors": {NAME: MESSAGE}} to `json`. A server's error is the first line of its responses that
+ * is not a known success message. */
 void haproxy_read_errors(struct tt_str response, yyjson_val *commands, struct tt_buf *json);
 
 #endif

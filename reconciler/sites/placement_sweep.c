@@ -164,8 +164,8 @@ static int check_stateless_failback(struct placement_pass *run, const struct tt_
 }
 
 /* Deletes an obsolete Delivery once the site has removed its object, or queues its withdrawal,
- * subject to the hold. A stateless failover substitute is withdrawn at once, before the returning site's
- * Delivery loses spec.moved; that disrupts nothing. */
+ * subject to the hold. A stateless failover substitute is withdrawn at once, before the returning
+ * site's Delivery loses spec.moved; that disrupts nothing. */
 static int handle_obsolete(struct placement_pass *run, const struct tt_view *view,
                            struct hold *hold, struct indirect *indirect, struct tt_err *err)
 {
