@@ -72,6 +72,10 @@ void cri_collect_alias(struct cri_op *op)
 {
     const Tutti__Cri__ListImagesResponse *reply = (const void *)op->cri.reply;
     Tutti__Containerd__ListImagesRequest request = TUTTI__CONTAINERD__LIST_IMAGES_REQUEST__INIT;
+    /* A registry chooses the media type. One with invalid UTF-8 would fail the whole response. */
+    char *filter = cri_text("target.mediatype~=\"^[ -~]{1,255}$\"");
+    request.filters = &filter;
+    request.n_filters = 1;
     op->digests = tt_map_new(NAMES_MAX, tt_free);
     for (size_t i = 0; i < reply->n_images; i++) {
         const Tutti__Cri__Image *image = reply->images[i];

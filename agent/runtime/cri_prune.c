@@ -52,6 +52,7 @@ struct cri_pull {
     bool has_image;      /* the pull succeeded */
     bool has_ids;        /* the IDs written since it began are among `names` */
     bool has_intent;     /* pull_records_end is due after the cleanup */
+    bool has_error;      /* a step of the cleanup has failed permanently */
     bool has_moved;      /* it moved `name` from another image */
     struct tt_buf names; /* candidates for removal, each NUL-terminated */
     size_t offset;       /* of the current one */
@@ -122,11 +123,40 @@ static void send_name(struct cri_op *op, const char *path, const ProtobufCMessag
 
 static void continue_cleanup(struct cri_op *op);
 
+static bool is_transient(int code)
+{
+    return code == TT_ECANCELED || code == TT_ECLOSED || code == TT_EUNAVAILABLE ||
+           code == TT_ETIMEOUT;
+}
+
+static void record_error(struct cri_pull *pull, const struct tt_err *err)
+{
+    if (!pull->has_error) {
+        TT_LOG(TT_LOG_WARN, "agent", "cannot clean up after an image pull",
+               TT_F_C("image", pull->name), TT_F_ERR(err));
+    }
+    pull->has_error = true;
+}
+
+/* Ends `op` and returns true if the step must be retried. After any other error, the cleanup
+ * continues, so that it always deletes the lease. */
+static bool end_if_transient(struct cri_op *op, const struct tt_err *err)
+{
+    if (err == NULL || op->cri.grpc.status == TT_GRPC_NOT_FOUND) {
+        return false;
+    }
+    if (is_transient(err->code)) {
+        cri_op_end(op, err);
+        return true;
+    }
+    record_error(first_pull(op->driver->pruner), err);
+    return false;
+}
+
 static void candidate_done(struct cri_op *op, const struct tt_err *err)
 {
     struct cri_pull *pull = first_pull(op->driver->pruner);
-    if (err != NULL && op->cri.grpc.status != TT_GRPC_NOT_FOUND) {
-        cri_op_end(op, err);
+    if (end_if_transient(op, err)) {
         return;
     }
     pull->offset += strlen(candidate_of(pull)) + 1;
@@ -206,11 +236,23 @@ bool cri_may_be_pulled(const Tutti__Containerd__Image *image)
     return false;
 }
 
+/* Reports whether containerd could not encode the record. Only a failed pull can have written such
+ * a record, because an import passes through the same encoding. See ADR 0775. */
+static bool is_unencodable(const struct cri_op *op)
+{
+    return op->cri.grpc.status == TT_GRPC_INTERNAL &&
+           strstr(op->cri.grpc.text, "invalid UTF-8") != NULL;
+}
+
 static void candidate_read(struct cri_op *op, const struct tt_err *err)
 {
     const struct cri_pull *pull = first_pull(op->driver->pruner);
     const Tutti__Containerd__GetImageResponse *reply = (const void *)op->cri.reply;
     const Tutti__Containerd__Image *image = err == NULL ? reply->image : NULL;
+    if (!pull->has_image && is_unencodable(op)) {
+        delete_candidate(op);
+        return;
+    }
     if (image == NULL || !cri_may_be_pulled(image)) {
         candidate_done(op, err);
     } else if (!pull->has_image && is_since(pull, image->updated_at)) {
@@ -229,11 +271,10 @@ static void all_ids_listed(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ListImagesResponse *reply = (const void *)op->cri.reply;
     struct cri_pull *pull = first_pull(op->driver->pruner);
-    if (err != NULL) {
-        cri_op_end(op, err);
+    if (end_if_transient(op, err)) {
         return;
     }
-    for (size_t i = 0; i < reply->n_images; i++) {
+    for (size_t i = 0; err == NULL && i < reply->n_images; i++) {
         if (is_since(pull, reply->images[i]->updated_at)) {
             add_candidate(pull, reply->images[i]->name);
         }
@@ -283,16 +324,14 @@ static void cleanup_done(struct rt_call *call, const struct tt_err *err)
     struct cri_pull *pull = first_pull(pruner);
     int code = err != NULL ? err->code : TT_OK;
     pruner->is_running = false;
-    if (code == TT_ECANCELED || code == TT_ECLOSED || code == TT_EUNAVAILABLE ||
-        code == TT_ETIMEOUT) {
+    if (is_transient(code)) {
         return; /* the next health check or the next agent retries */
     }
     if (code != TT_OK && code != TT_ENOTFOUND) {
-        TT_LOG(TT_LOG_WARN, "agent", "cannot clean up after an image pull",
-               TT_F_C("image", pull->name), TT_F_ERR(err));
+        record_error(pull, err);
     }
     if (pull->has_intent) {
-        pull_records_end(pruner->driver->records, pull->name, code == TT_OK);
+        pull_records_end(pruner->driver->records, pull->name, code == TT_OK && !pull->has_error);
     }
     pull_remove(pull);
     cri_pruner_run(pruner);
