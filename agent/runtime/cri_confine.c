@@ -1,10 +1,11 @@
-/* Verifies a created container's image, and adjusts its default seccomp profile and its rlimits:
+/* Verifies a created container's image and paths, and adjusts its seccomp profile and its rlimits:
  *   Containers.Get -> Containers.Update -> Snapshots.Mounts
  * CRI can select that profile, but cannot change it. The last call identifies the container's
  * writable layer, because other programs can use the same snapshotter. See ADR 0551. */
 #include "agent/runtime/cri_driver_internal.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <sched.h>
 #include <sys/resource.h>
 
@@ -207,6 +208,34 @@ static bool has_default_profile(const struct rt_container_config *config)
            (type.len == 0 || tt_str_eq_c(type, "RuntimeDefault"));
 }
 
+/* Rejects paths that the kernel would reject. runc quotes them in its error, and hangs if that is
+ * long. The OCI specification includes the image's defaults and the expanded variables. */
+static int check_paths(const Tutti__Containerd__Any *spec, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
+    yyjson_doc *doc = NULL;
+    if (spec == NULL ||
+        tt_json_read_large(arena, tt_str((const char *)spec->value.data, spec->value.len),
+                           SPEC_SIZE_MAX, &doc, NULL) != TT_OK) {
+        return TT_OK; /* only the adjustment requires a readable specification */
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    const char *field = NULL;
+    yyjson_arr_iter mounts = yyjson_arr_iter_with(yyjson_obj_get(root, "mounts"));
+    for (yyjson_val *mount; (mount = yyjson_arr_iter_next(&mounts)) != NULL;) {
+        field = tt_json_get_str(mount, "destination").len >= PATH_MAX ? "mount path" : field;
+    }
+    if (tt_json_get_str(root, "process.cwd").len >= PATH_MAX) {
+        field = "working directory";
+    }
+    if (yyjson_get_len(yyjson_arr_get_first(tt_json_get(root, "process.args"))) >= PATH_MAX) {
+        field = "executable name";
+    }
+    return field == NULL ? TT_OK
+                         : TT_FAIL(err, TT_EBADREQUEST, "the container's %s exceeds %d bytes",
+                                   field, PATH_MAX - 1);
+}
+
 static void container_read(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
@@ -216,6 +245,8 @@ static void container_read(struct cri_op *op, const struct tt_err *err)
         cri_op_end(op, err);
     } else if (reply->container == NULL || !cri_name_is_immutable(reply->container->image)) {
         (void)TT_FAIL(&cause, TT_EBUSY, "containerd used an image name that may have moved");
+        cri_op_end(op, &cause);
+    } else if (check_paths(reply->container->spec, &cause) != TT_OK) {
         cri_op_end(op, &cause);
     } else if (has_default_profile(op->call->container)) {
         update_profile(op);

@@ -4,6 +4,7 @@ import gzip
 import io
 import json
 import os
+import re
 import resource
 import socketserver
 import subprocess
@@ -75,11 +76,12 @@ class HostileImages(unittest.TestCase):
         }, codes=(201,))  # fmt: skip
 
     def start(self, name, tag, policy="IfNotPresent"):
-        """Creates a pod, and returns its container's status once it runs or its image failed."""
+        """Creates a pod, and returns its container's status once it runs or has failed."""
 
         def decided():
             status = self.cluster.call("GET", f"{PODS}/{name}")["status"]
-            is_decided = status["phase"] == "Running" or "ImagePull" in json.dumps(status)
+            is_decided = status["phase"] == "Running" or re.search(
+                "ImagePull|Error", json.dumps(status))  # fmt: skip
             return is_decided and status["containerStatuses"][0]
 
         manifest = pod(name, "n1", SLEEP, image=f"{self.host}/app:{tag}", imagePullPolicy=policy)
@@ -99,6 +101,15 @@ class HostileImages(unittest.TestCase):
     def test_large_group_file_is_rejected(self):
         link = entry("etc/group", type=tarfile.SYMTYPE, linkname="../groups")
         self.assert_rejected("/etc/group must be", "large", link, entry("groups", size=2 << 20))
+
+    def test_path_that_would_block_runc_is_rejected(self):
+        path = "/" + "x" * 120000
+        self.assert_rejected("working directory exceeds", "cwd", WorkingDir=path)
+        self.cluster.call("POST", PODS, pod("command", "n1", command=[path]), codes=(201,))
+        wait_for("the command is rejected", lambda: "executable name exceeds" in json.dumps(
+            self.cluster.call("GET", f"{PODS}/command")["status"]))  # fmt: skip
+        for name in ("cwd-pulled", "cwd-cached", "command"):
+            self.cluster.call("DELETE", f"{PODS}/{name}")
 
     def edit_manifest(self, tag, **members):
         manifest = json.dumps({**json.loads(self.registry.blobs[tag]), **members}).encode()
