@@ -7,11 +7,11 @@
  *   4. disk: cancel the image pulls of one namespace
  *   5. evict one pod, and wait until it is gone
  *
- * Disk usage comes from a scan: the runtime reports the writable layers, and the pool measures the
- * files. Without disk pressure, a scan covers only the pods that have storage limits. With it, the
- * scan also covers deleted files, images and provisioned PersistentVolumes, and the pool measures
- * containerd's layers too. If those volumes are the cause, step 5 stops the pods that write to them
- * and spares all others. On a shared node, steps 4 and 5 start a backoff of the namespace. */
+ * Disk usage comes from a scan: the pool measures the files and containerd's overlayfs layers, and
+ * the runtime reports other writable layers. Without disk pressure, a scan covers only the pods
+ * that have storage limits. With it, the scan also covers deleted files, images and provisioned
+ * PersistentVolumes. If those volumes are the cause, step 5 stops the pods that write to them and
+ * spares all others. On a shared node, steps 4 and 5 start a backoff of the namespace. */
 #include "agent/eviction/eviction.h"
 
 #include <inttypes.h>
@@ -42,7 +42,6 @@ enum {
     PULL_CANCELS_MAX = 4,     /* per period of pressure */
     DISK_PERIODS_MAX = 4,     /* see count_disk_period */
     FREEZE_PAUSE_FACTOR = 20, /* between freezes, as a multiple of the last one's duration */
-    LAYERS_MAX = RT_SNAPSHOT_COUNT_MAX,
     IMAGE_LAYERS_MAX = 65536,
 };
 
@@ -440,6 +439,22 @@ static bool is_conclusive(struct eviction *eviction, const struct pod_usage *cho
     return false;
 }
 
+/* Reports whether a usage of `amount` justifies an eviction, although the cause may be a layer that
+ * is unknown or has grown since the runtime measured it. */
+static bool outweighs_layers(const struct eviction *eviction, int64_t amount, bool is_entitled)
+{
+    const struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
+    bool is_large = amount >= threshold_of(eviction, pressure->signal);
+    if (!concerns_images(eviction, pressure->signal)) {
+        return true;
+    }
+    if (eviction->has_unknown_layer) {
+        return is_large && !is_entitled;
+    }
+    return is_large || eviction->layers_ms >= pressure->onset_ms ||
+           tt_clock_wall_ms(eviction->config.clock) - pressure->onset_ms >= LAYERS_MS;
+}
+
 static void reclaim_disk(struct eviction *eviction)
 {
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_DISK];
@@ -459,16 +474,12 @@ static void reclaim_disk(struct eviction *eviction)
     const struct volume_charge charge = local_volumes_find_cause(
         &eviction->volumes, eviction->scanned.items, eviction->scanned.count, query,
         threshold_of(eviction, query.signal), without(fs.capacity, fs.available));
-    /* The cause may be a layer that has grown since the runtime measured it. */
-    bool awaits_layers = concerns_images(eviction, query.signal) &&
-                         eviction->layers_ms < pressure->onset_ms &&
-                         tt_clock_wall_ms(eviction->config.clock) - pressure->onset_ms < LAYERS_MS;
     if (charge.namespace != NULL) {
-        if (!awaits_layers || charge.amount >= threshold_of(eviction, query.signal)) {
+        if (outweighs_layers(eviction, charge.amount, false)) {
             stop_writers(eviction, charge, query);
         }
-    } else if (chosen != NULL && (!awaits_layers || usage_of(chosen, query) >=
-                                                        threshold_of(eviction, query.signal))) {
+    } else if (chosen != NULL &&
+               outweighs_layers(eviction, usage_of(chosen, query), chosen->is_entitled)) {
         struct pod_usage usage = *chosen;
         usage_add(&usage.images, usage.is_entitled ? usage.uncharged : (struct disk_usage){0});
         count_disk_period(eviction, evict(eviction, &usage, query), usage, query);
@@ -574,35 +585,8 @@ static bool is_scanned(const struct eviction *eviction, const struct pod *pod)
 static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
     struct eviction *eviction = ctx;
-    if (!is_scanned(eviction, pod)) {
-        return;
-    }
-    struct pod_usage *usage = usages_add(&eviction->scanned, pod);
-    usage_select_runtime(usage, observed, eviction->storage.layers);
-    for (size_t i = 0; i < observed->container_count; i++) {
-        const struct rt_container *container = &observed->containers[i];
-        const struct rt_layer none = {0};
-        const struct rt_layer *layer =
-            tt_map_get(eviction->storage.layers, tt_str_c(container->id));
-        size_t index = pod_find(pod, tt_str_c(container->name));
-        layer = layer != NULL ? layer : &none;
-        if (container->state == RT_RUNNING && eviction->scans_all) {
-            deleted_files_add_container(usage, container->id);
-        }
-        if (layer->parent[0] != '\0') {
-            usage_add_image(
-                eviction->scanned.items, eviction->scanned.count, layer, &eviction->storage,
-                tt_map_get(eviction->storage.removable_images, tt_str_c(container->image_ref)));
-        }
-        if (layer->directory[0] != '\0') {
-            continue; /* the pool measures it */
-        }
-        usage->layers.bytes += layer->bytes;
-        usage->layers.inodes += layer->inodes;
-        if (container->state == RT_RUNNING && index < pod->container_count) {
-            usage->container_bytes[index] = layer->bytes;
-            eviction->layers_ms = tt_u64_min(eviction->layers_ms, layer->time_ms);
-        }
+    if (is_scanned(eviction, pod)) {
+        eviction_add_layers(eviction, usages_add(&eviction->scanned, pod), observed);
     }
 }
 
@@ -617,9 +601,10 @@ static void clear_storage(struct rt_storage *storage)
 static void storage_read(struct rt_call *call, const struct tt_err *err)
 {
     struct eviction *eviction = call->ctx;
-    if (err != NULL) {
-        TT_LOG(TT_LOG_DEBUG, "eviction", "failed to read the runtime's disk usage", TT_F_ERR(err));
+    if (err != NULL && !eviction->is_stopped) {
+        eviction_warn_unknown(eviction, err);
     }
+    eviction->has_unknown_layer = false;
     eviction->layers_ms = UINT64_MAX;
     if (!eviction->is_stopped && eviction->storage.layers != NULL) {
         sync_each_present(eviction->config.sync, list_scanned, eviction);
@@ -642,9 +627,8 @@ static void storage_read(struct rt_call *call, const struct tt_err *err)
 static void prepare_layers(void *ctx, struct pod *pod, const struct rt_pod *observed)
 {
     struct eviction *eviction = ctx;
-    (void)observed;
-    if (eviction->storage.layers == NULL && is_scanned(eviction, pod)) {
-        eviction->storage.layers = tt_map_new(LAYERS_MAX, tt_free);
+    if (is_scanned(eviction, pod)) {
+        eviction_request_layers(eviction, observed);
     }
 }
 

@@ -65,7 +65,9 @@ struct eviction {
     enum scan_result result;               /* the pool thread's while `work` runs */
     uint64_t frozen_ms;                    /* see consistent_scan_measure; like result */
     uint64_t freeze_due_ms;                /* monotonic; no pod is frozen until then */
-    uint64_t layers_ms; /* wall time of the oldest measurement of a running container's layer */
+    uint64_t layers_ms;     /* wall time of the oldest measurement of a running container's layer */
+    bool has_unknown_layer; /* of a running container */
+    uint64_t warning_due_ms;             /* monotonic; limits the warnings about unknown usage */
     uint64_t scan_began_ms, scan_due_ms; /* monotonic */
     /* The usage of the volumes when the disk last had ample space: */
     uv_work_t baseline_work;
@@ -101,6 +103,13 @@ bool eviction_is_one_fs(const struct eviction *eviction);
 /* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
  * ample space, measures only the images, which may be the reason. */
 void eviction_refresh_baseline(struct eviction *eviction);
+/* Adds the pod's containers to the next RT_STORAGE call. */
+void eviction_request_layers(struct eviction *eviction, const struct rt_pod *observed);
+/* Adds the result of that call to `usage`, which is the last scanned pod. */
+void eviction_add_layers(struct eviction *eviction, struct pod_usage *usage,
+                         const struct rt_pod *observed);
+/* Logs that disk usage is unknown, at most once a minute. */
+void eviction_warn_unknown(struct eviction *eviction, const struct tt_err *err);
 /* Reports whether the pod is neither finished nor a system pod. */
 bool eviction_is_workload(const struct pod *pod);
 /* Reports whether `ns` shares the node with another namespace, apart from system pods. */

@@ -138,7 +138,7 @@ int cri_image_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Pulls the image of the RT_IMAGE operation `op`, and then checks it. */
 int cri_image_pull(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_STORAGE operation `op`, which fills in op->call->storage: the mount point of the
- * image file system and, unless `layers` is NULL, the usage of each container's writable layer. */
+ * image file system and the requested layers. A layer can remain unknown even on success. */
 int cri_storage_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_COLLECT_IMAGE operation `op`, which removes the least recently used image that the
  * agent pulled. Skips images that are pinned, have a container or were resolved within

@@ -1,7 +1,9 @@
 /* The operations that concern disk space:
- *   storage        ImageFsInfo -> ListContainerStats
- *                  then for each container, with containerd: Mounts -> Stat -> (Usage -> Stat)...
- *                  then ListImages
+ *   storage        ImageFsInfo, then for each container:
+ *                    with containerd: Mounts
+ *                    if that yields no directory: ListContainerStats or ContainerStats
+ *                    for image layers: Stat -> (Usage -> Stat)...
+ *                  then, for image layers, ListImages
  *   collect image  ListContainers -> ListImages -> RemoveImage
  *   reject image   RemoveImage
  * Only images that this agent pulled are removed, because others may not be available from any
@@ -14,6 +16,7 @@
 #include "proto/containerd.pb-c.h"
 
 enum { LIST_MS = 20000, REMOVE_MS = 120000, USER_SIZE_MAX = 256, PULL_PAUSE_MS = 60000 };
+enum { CACHED_STATS_MS = 2000 }; /* containerd measures layers in the background */
 
 struct image_use {       /* monotonic times */
     uint64_t kept_ms;    /* it was last resolved for a container; 0 = not by this agent */
@@ -120,12 +123,74 @@ const char *cri_mounted_path(const struct cri_op *op, const char *prefix)
     return "";
 }
 
+static bool has_snapshots(const struct rt_storage *storage)
+{
+    return strstr(storage->image_fs, CONTAINERD_SNAPSHOTTER_DIR) != NULL;
+}
+
+static bool needs_images(const struct rt_storage *storage)
+{
+    return storage->image_layers != NULL && has_snapshots(storage);
+}
+
+static void describe_image(struct cri_op *op)
+{
+    if (needs_images(op->call->storage)) {
+        read_parent(op);
+    } else {
+        describe_next(op);
+    }
+}
+
+/* Stores the usage of one layer. A failure leaves only that layer unknown. */
+static void stats_read(struct cri_op *op, const struct tt_err *err)
+{
+    const Tutti__Cri__ListContainerStatsResponse *reply = (const void *)op->cri.reply;
+    if (err != NULL && op->driver->closing) {
+        cri_op_end(op, err);
+        return;
+    }
+    op->layer->is_unknown = err != NULL && op->cri.grpc.status != TT_GRPC_NOT_FOUND;
+    if (err == NULL && reply->n_stats == 1 && reply->stats[0]->writable_layer != NULL) {
+        const Tutti__Cri__FilesystemUsage *usage = reply->stats[0]->writable_layer;
+        op->layer->bytes = value_of(usage->used_bytes);
+        op->layer->inodes = value_of(usage->inodes_used);
+        op->layer->time_ms = usage->timestamp > 0 ? (uint64_t)usage->timestamp / 1000000 : 0;
+    }
+    describe_image(op);
+}
+
+/* Requests the usage of the container op->id. Only the list covers a terminated container, but
+ * containerd waits for every shim on the node if the filter matches nothing. */
+static void read_stats(struct cri_op *op, bool may_be_removed)
+{
+    Tutti__Cri__ContainerId id = TUTTI__CRI__CONTAINER_ID__INIT;
+    Tutti__Cri__ListContainerStatsRequest list = TUTTI__CRI__LIST_CONTAINER_STATS_REQUEST__INIT;
+    id.id = op->id;
+    list.filter = &id;
+    op->next = stats_read;
+    cri_op_send(op,
+                may_be_removed ? CRI_RUNTIME "ContainerStats" : CRI_RUNTIME "ListContainerStats",
+                may_be_removed ? &id.base : &list.base,
+                &tutti__cri__list_container_stats_response__descriptor,
+                has_snapshots(op->call->storage) ? CACHED_STATS_MS : LIST_MS);
+}
+
+/* Prefers the layer's directory, because statistics depend on the pod's shim (ADR 0774). */
 static void mounts_read(struct cri_op *op, const struct tt_err *err)
 {
-    if (!has_failed(op, err)) {
+    if (err == NULL) {
         set_directory(op->layer, op->call->storage->image_fs, cri_mounted_path(op, "upperdir="));
-        read_parent(op);
+    } else if (err->code == TT_ETIMEOUT || op->driver->closing) {
+        cri_op_end(op, err);
+        return;
     }
+    if (op->layer->directory[0] == '\0') {
+        read_stats(op, err != NULL);
+        return;
+    }
+    op->layer->is_unknown = false;
+    describe_image(op);
 }
 
 static int add_removable(struct tt_map *images, const char *reference, uint64_t size)
@@ -162,6 +227,10 @@ static void describe_next(struct cri_op *op)
     struct tt_str id;
     void *layer;
     if (!tt_map_next(op->call->storage->layers, &op->cursor, &id, &layer)) {
+        if (!needs_images(op->call->storage)) {
+            cri_op_end(op, NULL);
+            return;
+        }
         Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
         op->next = removable_listed;
         cri_op_send(op, CRI_IMAGES "ListImages", &request.base,
@@ -170,37 +239,13 @@ static void describe_next(struct cri_op *op)
     }
     (void)snprintf(op->id, sizeof op->id, "%.*s", TT_STR_ARG(id));
     op->layer = layer;
+    if (!has_snapshots(op->call->storage)) {
+        read_stats(op, false);
+        return;
+    }
     op->next = mounts_read;
     send_snapshot(op, CONTAINERD_SNAPSHOTS "Mounts",
                   &tutti__containerd__mounts_response__descriptor);
-}
-
-static void layers_listed(struct cri_op *op, const struct tt_err *err)
-{
-    const Tutti__Cri__ListContainerStatsResponse *reply = (const void *)op->cri.reply;
-    for (size_t i = 0; err == NULL && i < reply->n_stats; i++) {
-        const Tutti__Cri__ContainerStats *stats = reply->stats[i];
-        const Tutti__Cri__FilesystemUsage *usage = stats->writable_layer;
-        if (stats->attributes == NULL || usage == NULL) {
-            continue;
-        }
-        struct rt_layer *layer = TT_NEW(struct rt_layer);
-        *layer = (struct rt_layer){
-            .bytes = value_of(usage->used_bytes),
-            .inodes = value_of(usage->inodes_used),
-            .time_ms = usage->timestamp > 0 ? (uint64_t)usage->timestamp / 1000000 : 0};
-        if (tt_map_set(op->call->storage->layers, tt_str_c(stats->attributes->id), layer, NULL) !=
-            TT_OK) {
-            tt_free(layer);
-        }
-    }
-    const struct rt_storage *storage = op->call->storage;
-    if (err == NULL && storage->image_layers != NULL &&
-        strstr(storage->image_fs, CONTAINERD_SNAPSHOTTER_DIR)) {
-        describe_next(op);
-    } else {
-        cri_op_end(op, err);
-    }
 }
 
 const char *cri_image_fs(const struct cri_op *op)
@@ -221,10 +266,7 @@ static void image_fs_read(struct cri_op *op, const struct tt_err *err)
         cri_op_end(op, err);
         return;
     }
-    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
-    op->next = layers_listed;
-    cri_op_send(op, CRI_RUNTIME "ListContainerStats", &request.base,
-                &tutti__cri__list_container_stats_response__descriptor, LIST_MS);
+    describe_next(op);
 }
 
 int cri_storage_start(struct cri_op *op, struct tt_err *err)

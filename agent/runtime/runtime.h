@@ -69,14 +69,17 @@ struct rt_layer {
     uint64_t time_ms;        /* Unix time; 0 = not measured yet */
     char directory[32];      /* of a writable layer, relative to image_fs; "" = unknown */
     char parent[RT_ID_SIZE]; /* the image layer below it; "" = none or unknown */
+    bool is_unknown;         /* the runtime has reported neither its usage nor its directory */
     size_t mark;             /* for the caller's use; initially 0 */
 };
 struct tt_map;
 struct rt_storage {
-    char image_fs[512];    /* a directory on the file system of images and layers, or "" */
-    struct tt_map *layers; /* receives struct rt_layer by container ID; NULL = not requested */
-    /* Receives the containers' image layers by name, and requests `directory` and `parent`. Stays
-     * empty unless the runtime is containerd. NULL = not requested. */
+    char image_fs[512]; /* a directory on the file system of images and layers, or "" */
+    /* The caller adds an unknown struct rt_layer for each container ID, or passes NULL. A layer
+     * receives its directory, which the caller measures, or else its usage. */
+    struct tt_map *layers;
+    /* Receives the containers' image layers by name, and requests `parent`. Stays empty unless the
+     * runtime is containerd. NULL = not requested. */
     struct tt_map *image_layers;
     /* Required with image_layers. Receives by ID and digest a struct rt_layer for the blobs of each
      * image that RT_COLLECT_IMAGE may remove once it has no container. */

@@ -2,12 +2,14 @@
 collection. The node's disk is a small tmpfs or ext4 image, and its memory is small because most is
 reserved.
 """
+import contextlib
 import glob
 import gzip
 import io
 import json
 import os
 import re
+import signal
 import socketserver
 import subprocess
 import sys
@@ -20,7 +22,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import lan  # noqa: E402
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
 from network_test import pod  # noqa: E402
-from nodes import Nodes, skip_reason  # noqa: E402
+from nodes import Nodes, processes_below, skip_reason  # noqa: E402
 from tenant_pods_test import LOGIN, PrivateRegistry, digest_of, private_blobs  # noqa: E402
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -459,7 +461,24 @@ class PressureTest(PressureCase):
         self.cluster.ctl("delete", "pod", "large")
         self.restart_agent()
 
+    @contextlib.contextmanager
+    def stuck_shims(self):
+        """Suspends the shims of the existing pods, so that requests for their statistics hang."""
+        shims = [int(line.split(":")[0]) for line in processes_below(self.node.runtime_dir)
+                 if "containerd-shim" in line]  # fmt: skip
+        self.assertTrue(shims)
+        with contextlib.ExitStack() as stack:
+            for pid in shims:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGSTOP)
+                    stack.callback(os.kill, pid, signal.SIGCONT)
+            yield
+
     def test_storage_limits_are_enforced(self):
+        with self.stuck_shims():
+            self.check_storage_limits()
+
+    def check_storage_limits(self):
         limit = {"limits": {"ephemeral-storage": "2Mi"}}
         self.create(with_volume("volume", f"{write('/v/f', 3)}; {SLEEP}", {"sizeLimit": "2Mi"}))
         deep = "cd /v; mkdir -p $(yes d | head -n 300 | tr '\\n' /)"

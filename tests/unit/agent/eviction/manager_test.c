@@ -35,6 +35,7 @@
 #include "agent/eviction/consistent_scan.c" // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/disk_ranking.c"    // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/eviction.c"        // NOLINT(bugprone-suspicious-include)
+#include "agent/eviction/layers.c"          // NOLINT(bugprone-suspicious-include)
 #include "agent/eviction/recurrence.c"      // NOLINT(bugprone-suspicious-include)
 
 #define MI        (INT64_C(1) << 20)
@@ -52,6 +53,7 @@ struct sim_pod {
     uint64_t refill_ms;
     bool is_frozen;
     bool is_evicted;
+    bool is_stuck; /* it is running, and the runtime does not report its layer */
 };
 static struct {
     struct eviction eviction;
@@ -119,8 +121,10 @@ void fake_each_present(const struct sync *sync,
     for (size_t i = 0; i < sim.count; i++) {
         const struct sim_pod *pod = &sim.pods[i];
         const struct rt_sandbox sandbox = {.id = "s", .ready = true};
-        const struct rt_container container = {
-            .id = pod->pod->uid, .name = "c", .image_ref = pod->image};
+        const struct rt_container container = {.id = pod->pod->uid,
+                                               .name = "c",
+                                               .image_ref = pod->image,
+                                               .state = pod->is_stuck ? RT_RUNNING : RT_CREATED};
         if (!pod->is_evicted) {
             each(ctx, pod->pod, &(struct rt_pod){&sandbox, 1, &container, 1});
         }
@@ -247,7 +251,9 @@ static int start_call(struct rt_driver *driver, struct rt_call *call, struct tt_
     }
     for (size_t i = 0; storage->image_layers != NULL && i < sim.count; i++) {
         const char *image = sim.pods[i].image;
-        put_layer(storage->layers, sim.pods[i].pod->uid, 0, image);
+        if (!sim.pods[i].is_stuck) {
+            put_layer(storage->layers, sim.pods[i].pod->uid, 0, image);
+        }
         if (image[0] != '\0') {
             put_layer(storage->image_layers, image, sim.image_size, "");
         }
@@ -629,6 +635,21 @@ static void small_pull_is_canceled_before_a_request_is_revoked(void **state)
     assert_false(sim.has_backoff);
 }
 
+static void unknown_layer_does_not_shift_the_eviction_to_another_pod(void **state)
+{
+    (void)state;
+    add_pod("a", "0")->is_stuck = true;
+    add_pod("b", "1Gi")->files = 950 * MI;
+    run(60);
+    add_pod("c", "0")->files = 30 * MI;
+    run(60);
+    assert_int_equal(sim.evictions, 0);
+    assert_true(sim.eviction.warning_due_ms > 0);
+    struct sim_pod *writer = add_pod("d", "0");
+    writer->files = THRESHOLD;
+    assert_only_eviction(writer);
+}
+
 /* ---- recurring pressure ---- */
 
 static void pod_that_releases_its_files_during_each_scan_is_evicted(void **state)
@@ -711,6 +732,7 @@ int main(void)
         TEST(large_request_is_revoked_before_small_pods_and_images),
         TEST(pod_with_a_large_image_is_evicted_before_a_request_is_revoked),
         TEST(small_pull_is_canceled_before_a_request_is_revoked),
+        TEST(unknown_layer_does_not_shift_the_eviction_to_another_pod),
         TEST(observations_have_jitter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
