@@ -252,8 +252,8 @@ run_stages() {
     return "$status"
 }
 
-# run_concurrently NICENESS "STAGE..." STAGE...: runs the first list of stages in the background while
-# the others run, and then prints its output.
+# run_concurrently NICENESS "STAGE..." STAGE...: runs the first list of stages in the background
+# while the others run, and then prints its output.
 run_concurrently() {
     local log background status=0
     log=$(mktemp)

@@ -14,7 +14,7 @@ static inline unsigned test_seed_count(unsigned full)
     return getenv("TT_FULL") != NULL ? full : full / 3;
 }
 
-/* ThreadSanitizer makes a single-threaded test twenty times slower and cannot find anything in it. */
+/* ThreadSanitizer makes a single-threaded test twenty times slower and finds nothing in it. */
 #ifdef __SANITIZE_THREAD__
 #define TEST_EFFORT(full, under_tsan) (under_tsan)
 #else
