@@ -30,7 +30,7 @@ struct accumulator {
 
 struct metrics_workload {
     struct metrics_namespace *space; /* owner */
-    size_t refs;
+    size_t refs;                     /* one for each pod or node whose samples have not expired */
     struct accumulator *parts;
     size_t part_count;
     struct tt_usage_hour *pending;
@@ -221,7 +221,7 @@ void metrics_workloads_sweep(struct tt_metric_store *store, struct metrics_names
 }
 
 bool tt_metric_store_current_hour(struct tt_metric_store *store, const struct tt_workload_ref *ref,
-                                  struct tt_usage_hour *ret_hour)
+                                  uint64_t replicas_min, struct tt_usage_hour *ret_hour)
 {
     TT_AUTO_FREE char *key =
         tt_xasprintf("%.*s/%.*s", TT_STR_ARG(ref->kind), TT_STR_ARG(ref->name));
@@ -232,7 +232,7 @@ bool tt_metric_store_current_hour(struct tt_metric_store *store, const struct tt
                                                   : NULL;
     /* The first part is that of the whole pods. */
     bool is_known =
-        workload != NULL && workload->part_count > 0 &&
+        workload != NULL && workload->part_count > 0 && workload->refs >= replicas_min &&
         tt_clock_ms(store->clock) - workload->parts[0].covered_until_ms <= SAMPLE_AGE_MS_MAX;
     if (is_known) {
         *ret_hour = summarize(&workload->parts[0], store->hour);

@@ -49,9 +49,10 @@ bool tt_usage_row_merge(struct tt_str row, const struct tt_usage_hour *hours, si
                         struct tt_buf *out);
 
 /* Copies the summary of the workload's whole pods, or of the node, for the unfinished hour to
- * *ret_hour. Returns false if that hour has no sample from the last two minutes. */
+ * *ret_hour. Returns false if that hour has no sample from the last two minutes, or if fewer than
+ * `replicas_min` pods of the workload currently have samples. */
 bool tt_metric_store_current_hour(struct tt_metric_store *store, const struct tt_workload_ref *ref,
-                                  struct tt_usage_hour *ret_hour);
+                                  uint64_t replicas_min, struct tt_usage_hour *ret_hour);
 /* Calls `each` with the summaries that await storage, one workload at a time. `each` returns 1 to
  * discard them, 0 to keep them, or a negative value to keep them and stop. It runs under the mutex
  * of `store`, so it must not call that store. */

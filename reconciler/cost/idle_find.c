@@ -67,12 +67,14 @@ static int classify(struct idle_pass *idle, struct tt_workload_ref workload,
     size_t count = 0;
     int r = tt_pass_usage(idle->pass, &query, hours, &count, err);
     struct tt_usage_hour current;
+    /* The samples of an adopted pod still count toward its former workload. */
+    uint64_t ready_count = (uint64_t)tt_view_i64(candidate->view, "status.readyReplicas", 0);
     candidate->activity = idle_classify(hours, count, now_hour, &limits);
     candidate->has_stale_scan = false;
-    candidate->is_idle_now = count > 0 && idle->metrics != NULL &&
-                             tt_metric_store_current_hour(idle->metrics, &workload, &current) &&
-                             current.hour == hours[count - 1].hour + 1 &&
-                             idle_is_confirmed(&current, &limits);
+    candidate->is_idle_now =
+        count > 0 && idle->metrics != NULL &&
+        tt_metric_store_current_hour(idle->metrics, &workload, ready_count, &current) &&
+        current.hour == hours[count - 1].hour + 1 && idle_is_confirmed(&current, &limits);
     return r;
 }
 

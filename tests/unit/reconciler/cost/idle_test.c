@@ -329,6 +329,22 @@ static void a_stop_requires_samples_of_all_ready_replicas(void **state)
     assert_step(world, "Stopped", 1, 0);
 }
 
+static void set_two_ready(struct tt_object *object)
+{
+    const int64_t count = 2;
+    assert_true(tt_json_set(
+        object->doc, object->root, "status",
+        TT_JSON_BUILD(object->doc, "{replicas: %, readyReplicas: %}", TT_IN(count), TT_IN(count))));
+}
+
+static void a_stop_requires_that_the_summary_covers_all_ready_replicas(void **state)
+{
+    struct world *world = *state;
+    world_edit(world, web(), set_two_ready);
+    pass_hours(world, IDLE_HOURS + 6, QUIET);
+    assert_step(world, "Reported", 0, 0);
+}
+
 static void select_aws(struct tt_object *policy)
 {
     assert_true(tt_json_set_str(policy->doc, policy->root, "spec.stopAfter", TT_STR("30m")));
@@ -483,6 +499,7 @@ int main(void)
         WORLD_TEST(an_admission_policy_prevents_an_approved_deletion),
         WORLD_TEST(a_stop_requires_low_current_usage),
         WORLD_TEST(a_stop_requires_samples_of_all_ready_replicas),
+        WORLD_TEST(a_stop_requires_that_the_summary_covers_all_ready_replicas),
         WORLD_TEST(an_instance_is_measured_again_before_its_stop),
         WORLD_TEST(waking_a_workload_cancels_its_approved_deletion),
         WORLD_TEST(a_claim_is_orphaned_only_if_no_template_names_it),
