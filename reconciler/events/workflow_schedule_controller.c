@@ -380,7 +380,12 @@ static int advance(struct schedule_pass *rec, struct tt_rbac **rbac, struct tt_e
     }
     int64_t restored =
         tt_pass_restored_cursor(rec->pass, rec->view, next_tick(rec, rec->processed));
-    rec->processed = restored > rec->processed ? restored : rec->processed;
+    if (restored > rec->processed) {
+        tt_pass_event(rec->pass, rec->view, TT_EVENT_WARNING, "ClockRestored",
+                      "Skipped the ticks from %s to %s, the position before the clock moved back",
+                      text_of(rec, rec->processed), text_of(rec, restored));
+        rec->processed = restored;
+    }
     int r = resolve(rec, rbac, err);
     if (r == TT_OK && !is_blocked(rec)) {
         skip_missed(rec);

@@ -141,6 +141,7 @@ static void a_corrected_backward_step_starts_no_past_tick(void **state)
     at(world, "2026-01-01T00:30:00Z");
     at(world, "2026-01-01T01:00:00Z");
     at(world, "2026-01-01T21:10:00Z");
+    assert_true(world_has_event(world, "Warning ClockRestored"));
     finish(world, "01T01:00 01T21:00 ");
 }
 
