@@ -33,6 +33,7 @@
 #include "agent/server/port.h"
 #include "agent/server/sessions.h"
 #include "agent/volumes/claims.h"
+#include "agent/volumes/subpaths.h"
 #include "api/client/informer.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -562,6 +563,7 @@ static int open_components(struct agent *agent, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
+    subpaths_remove_all(o->root);
     open_node(agent, capacity);
     const struct rt_events events = {
         .changed = runtime_changed, .condition = runtime_condition, .ctx = agent};

@@ -732,6 +732,7 @@ struct sync *sync_new(const struct sync_config *config)
     (void)snprintf(sync->node_name, sizeof sync->node_name, "%s", config->node_name);
     sync->host_ip = tt_xstrndup(config->host_ip, strlen(config->host_ip));
     files_init(&sync->files, config->loop, claims_lane(config->claims));
+    files_init(&sync->subpaths, config->loop, NULL);
     sync->pods = tt_map_new(PODS_MAX, pod_free);
     sync->shares = tt_share_pool_new(SHARED_PODS_MAX);
     sync->cpu = tt_cpu_share_new(config->clock, TT_CPU_ALWAYS_CONTENDED);

@@ -1,4 +1,5 @@
-/* File operations outside of steps: refreshing volume contents and cleaning up after a pod. */
+/* File operations outside of steps: refreshing volume contents, removing subPath mounts and
+ * cleaning up after a pod. */
 #include "agent/pod/sync_node.h"
 
 #include <stdio.h>
@@ -11,7 +12,9 @@
 
 enum {
     CLEAN_RETRY_MS = 10000,
+    SUBPATH_CHECK_MS = 50,
     PROJECT_RETRY_MS = 10000,
+    SUBPATHS_MAX = 1024,   /* per namespace; each can hold a descriptor */
     PASS_NS_MAX = 5000000, /* per namespace, for planning volumes */
     REFRESHES_MAX = 4,     /* per namespace; each holds the content of a pod's volumes */
     CLAIM_JOBS_MAX = 8,    /* per namespace; the same applies to a job that waits for the lane */
@@ -229,6 +232,121 @@ void sync_refresh_volumes(struct sync_pod *sp)
     files_run(&sp->sync->files, &work->job);
 }
 
+/* ---- subPath mounts during a container's start ---- */
+
+struct sync_subpaths {
+    struct work *work;      /* owned; its job checks or removes the mounts */
+    struct subpaths mounts; /* owns its sources */
+    char *directory;        /* owned; mounts.directory */
+    struct tt_timer timer;  /* starts the next job; stopped while is_busy */
+    bool is_busy;
+    bool is_released; /* the start attempt has ended */
+};
+
+static int check_subpaths(struct files_job *job, struct tt_err *err)
+{
+    struct subpaths *mounts = &((struct sync_subpaths *)job->ctx)->mounts;
+    for (size_t i = 0; i < mounts->source_count; i++) {
+        if (subpaths_is_too_long(mounts->sources[i])) {
+            int r = subpaths_detach(mounts, err);
+            return r != TT_OK ? r
+                              : TT_FAIL(err, TT_EBADREQUEST,
+                                        "a subPath was moved to a path that is too long");
+        }
+    }
+    return TT_OK;
+}
+
+static int remove_subpaths(struct files_job *job, struct tt_err *err)
+{
+    return subpaths_remove(&((struct sync_subpaths *)job->ctx)->mounts, err);
+}
+
+static void run_subpaths_job(struct tt_timer *timer)
+{
+    struct sync_subpaths *watch = TT_CONTAINER_OF(timer, struct sync_subpaths, timer);
+    tt_timer_stop(timer);
+    watch->is_busy = true;
+    watch->work->job.work = watch->is_released ? remove_subpaths : check_subpaths;
+    files_run(&watch->work->sp->sync->subpaths, &watch->work->job);
+}
+
+static void subpaths_closed(struct tt_timer *timer)
+{
+    struct sync_subpaths *watch = TT_CONTAINER_OF(timer, struct sync_subpaths, timer);
+    watch->work->sp->subpath_count -= watch->mounts.mount_count;
+    work_free(watch->work);
+    tt_free(watch->mounts.sources);
+    tt_free(watch->directory);
+    tt_free(watch);
+}
+
+static void subpaths_job_done(struct files_job *job, const struct tt_err *err)
+{
+    struct sync_subpaths *watch = job->ctx;
+    watch->is_busy = false;
+    if (err != NULL) { /* the pod's cleanup and the next agent remove any remaining mount */
+        TT_LOG(TT_LOG_WARN, "sync", "error in a pod's subPath mounts",
+               TT_F_C("namespace", job->namespace), TT_F_C("uid", job->pod), TT_F_ERR(err));
+    }
+    if (job->work == remove_subpaths) {
+        tt_timer_close(&watch->timer, subpaths_closed);
+    } else if (watch->is_released) {
+        run_subpaths_job(&watch->timer);
+    } else if (watch->mounts.source_count > 0) {
+        tt_timer_start(&watch->timer, SUBPATH_CHECK_MS, 0);
+    }
+}
+
+int sync_reserve_subpaths(struct sync_pod *sp, const struct subpaths *subpaths,
+                          struct sync_subpaths **ret_watch, struct tt_err *err)
+{
+    size_t count = subpaths->mount_count, total = count;
+    struct tt_str uid;
+    void *value;
+    if (count == 0) {
+        return TT_OK;
+    }
+    for (size_t cursor = 0; tt_map_next(sp->sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *other = value;
+        total += strcmp(other->namespace, sp->namespace) == 0 ? other->subpath_count : 0;
+    }
+    if (total > SUBPATHS_MAX) {
+        return TT_FAIL(err, TT_EBUSY, "waiting for other containers with subPath mounts to start");
+    }
+    sp->subpath_count += count;
+    struct sync_subpaths *watch = TT_NEW(struct sync_subpaths);
+    watch->directory = tt_xstrdup(subpaths->directory);
+    watch->mounts = (struct subpaths){.directory = watch->directory,
+                                      .sources = tt_xcalloc(count, sizeof(int)),
+                                      .mount_count = count};
+    watch->work = work_new(sp);
+    watch->work->job.ctx = watch;
+    watch->work->job.done = subpaths_job_done;
+    tt_timer_init(&watch->timer, sp->sync->config.loop, run_subpaths_job);
+    *ret_watch = watch;
+    return TT_OK;
+}
+
+void sync_watch_subpaths(struct sync_subpaths *watch, const struct subpaths *subpaths)
+{
+    if (watch != NULL) {
+        watch->mounts.source_count = subpaths->source_count;
+        memcpy(watch->mounts.sources, subpaths->sources, subpaths->source_count * sizeof(int));
+        run_subpaths_job(&watch->timer);
+    }
+}
+
+void sync_release_subpaths(struct sync_subpaths *watch)
+{
+    if (watch != NULL) {
+        watch->is_released = true;
+        if (!watch->is_busy) {
+            run_subpaths_job(&watch->timer);
+        }
+    }
+}
+
 /* ---- cleanup ---- */
 
 static int unmount_volumes(struct files_job *job, struct tt_err *err)
@@ -237,9 +355,9 @@ static int unmount_volumes(struct files_job *job, struct tt_err *err)
     char path[VOLUMES_PATH_SIZE];
     int r = volumes_pod_path(work->sp->sync->root, job->pod, path, err);
     if (r == TT_OK) {
-        r = unmount_all_below(path, err);
+        r = mounts_remove(work->sp->sync->root, job->pod, err);
     }
-    return r == TT_OK ? mounts_remove(work->sp->sync->root, job->pod, err) : r;
+    return r == TT_OK ? unmount_all_below(path, err) : r;
 }
 
 static void unmounted(struct files_job *job, const struct tt_err *err)

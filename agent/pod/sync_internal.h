@@ -66,6 +66,7 @@ struct sync_pod {
     size_t container_count;       /* never shrinks; at least the pod's count */
     size_t reserved_count;        /* containers within the namespace's share; 0 = unknown */
     size_t steps;                 /* running steps, which pin this entry */
+    size_t subpath_count;         /* subPath mounts of its starting containers */
     size_t check_count;           /* how many of those are probes */
     uint64_t next_sync_ms;        /* monotonic time of the next sync; 0 = none */
     bool is_cached;               /* known only from the on-disk cache */
@@ -111,7 +112,7 @@ struct sync {
     char root[VOLUMES_PATH_SIZE]; /* absolute data directory */
     char node_name[256];          /* copied */
     char *host_ip;                /* owned; may be a host name of any length */
-    struct files files;           /* queue of file jobs */
+    struct files files, subpaths; /* job queues; slow file jobs must not delay unmounts */
     struct tt_share_pool *shares; /* owned; divides `pods` among namespaces */
     struct tt_cpu_share *cpu;     /* owned; divides the time of probes among namespaces */
     struct tt_map *pods;          /* uid -> struct sync_pod */
@@ -244,7 +245,5 @@ void sync_reject(struct sync_pod *sp, const char *reason);
 void sync_advance_eviction(struct sync_pod *sp);
 /* Saves the current status as sp->final_status, the only one reported during PLAN_PURGING. */
 void sync_freeze_status(struct sync_pod *sp);
-/* Starts releasing the in-memory volumes of a finished pod, once. */
-void sync_unmount(struct sync_pod *sp);
 
 #endif

@@ -478,3 +478,9 @@ void sync_reject_reduced(struct sync_pod *sp)
     sp->is_admitted = true;
     sync_reject(sp, "PodTooLarge");
 }
+
+struct guards sync_guards(const struct sync *sync)
+{
+    const struct sync_config *config = &sync->config;
+    return (struct guards){sync->root, config->unsafe_sysctls, config->has_seccomp_default};
+}

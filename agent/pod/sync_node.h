@@ -7,7 +7,9 @@
 #ifndef AGENT_POD_SYNC_NODE_H
 #define AGENT_POD_SYNC_NODE_H
 
+#include "agent/pod/guards.h"
 #include "agent/pod/sync_internal.h"
+#include "agent/volumes/subpaths.h"
 
 /* Updates the symbolic links to container logs in config.log_dir (log_links.h) if the snapshot's
  * containers of desired pods have changed. Does nothing if log_dir is NULL. */
@@ -69,6 +71,19 @@ bool sync_defer_volumes(struct sync_pod *sp);
 bool sync_defer_claims(const struct sync_pod *sp);
 /* Records the memory of the applied `volumes`, and a warning if one has no size limit. */
 void sync_report_volumes(struct sync_pod *sp, const struct volumes *volumes);
+/* Starts releasing the in-memory volumes of a finished pod, once. */
+void sync_unmount(struct sync_pod *sp);
+struct sync_subpaths;
+/* Counts the planned mounts of a start attempt against the namespace's limit, and returns TT_EBUSY
+ * beyond it. Sets *ret_watch only if there are mounts. */
+int sync_reserve_subpaths(struct sync_pod *sp, const struct subpaths *subpaths,
+                          struct sync_subpaths **ret_watch, struct tt_err *err) TT_MUST_USE;
+/* Takes the applied mounts, and detaches them early if the path of a source becomes too long.
+ * Accepts a NULL `watch`. */
+void sync_watch_subpaths(struct sync_subpaths *watch, const struct subpaths *subpaths);
+/* Starts removing the mounts, and then frees `watch`. Accepts NULL. */
+void sync_release_subpaths(struct sync_subpaths *watch);
+struct guards sync_guards(const struct sync *sync);
 void sync_reset_volume_time(struct sync *sync);
 void sync_checks_cancel(struct sync *sync);
 /* Cancels the network probes of one pod. A connection can stay open after the pod has stopped. */

@@ -40,6 +40,7 @@ struct step {
     struct files_job job;                  /* file work between calls */
     struct volumes *volumes;               /* owned; input of the job */
     struct mount_parts parts;              /* PLAN_START: also created by the job */
+    struct sync_subpaths *subpaths;        /* PLAN_START: owned; NULL = none mounted */
     /* PLAN_START: the Service variables; PLAN_STOP: the wait for draining. */
     struct network_request services;
     struct hook hook;         /* PLAN_START, PLAN_STOP */
@@ -89,6 +90,7 @@ static void release_inputs(struct step *step)
 {
     /* The step may have written the files after the purge. */
     step->sp->has_files |= step->sp->eviction == PLAN_PURGING && step->volumes != NULL;
+    sync_release_subpaths(TT_TAKE(step->subpaths));
     pod_unref(TT_TAKE(step->pod));
     volumes_free(TT_TAKE(step->volumes));
     tt_buf_fini(&step->services.variables);
@@ -212,7 +214,7 @@ static void record_stop(const struct step *step)
 
 static int apply_volumes(struct files_job *job, struct tt_err *err)
 {
-    const struct step *step = job->ctx;
+    struct step *step = job->ctx;
     int r = volumes_apply(step->volumes, err);
     return r == TT_OK ? mounts_apply(&step->parts, err) : r;
 }
@@ -440,6 +442,7 @@ static void config_failed(struct step *step, const struct tt_err *err)
 static void files_ready(struct files_job *job, const struct tt_err *err)
 {
     struct step *step = job->ctx;
+    sync_watch_subpaths(step->subpaths, &step->parts.subpaths);
     sync_report_volumes(step->sp, step->volumes);
     if (err != NULL) {
         config_failed(step, err);
@@ -450,12 +453,6 @@ static void files_ready(struct files_job *job, const struct tt_err *err)
         .verb = RT_START, .container = &step->container, .done = container_started, .ctx = step};
     step->call.found = step->image; /* for its user */
     start_call(step, "CreateContainerError");
-}
-
-static struct guards guards_of(const struct sync *sync)
-{
-    const struct sync_config *config = &sync->config;
-    return (struct guards){sync->root, config->unsafe_sysctls, config->has_seccomp_default};
 }
 
 static void start_container(struct step *step)
@@ -485,14 +482,15 @@ static void start_container(struct step *step)
         r = mounts_plan(sync->root, &context, step->arena, &step->container, &step->parts, &err);
     }
     if (r == TT_OK) {
-        const struct guards guards = guards_of(sync);
+        const struct guards guards = sync_guards(sync);
         r = guards_container(&guards, &step->image, &step->container, step->arena, &err);
     }
     if (r == TT_OK) {
         r = volumes_log_path(sync->root, step->pod->namespace, step->pod->name, step->pod->uid,
                              step->log_directory, &err);
     }
-    if (r != TT_OK) {
+    if (r != TT_OK ||
+        sync_reserve_subpaths(step->sp, &step->parts.subpaths, &step->subpaths, &err) != TT_OK) {
         config_failed(step, &err);
         return;
     }
@@ -616,7 +614,7 @@ static void begin_prepare(struct step *step)
     struct env_context context = sync_env_context(sp);
     struct tt_err err;
     tt_err_init(&err);
-    const struct guards guards = guards_of(sp->sync);
+    const struct guards guards = sync_guards(sp->sync);
     const char *handler = "";
     if (guards_pod(&guards, step->pod, &err) != TT_OK ||
         ref_handler(&context.refs, step->pod, step->arena, &handler, &err) != TT_OK) {

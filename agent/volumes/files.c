@@ -159,10 +159,10 @@ static void start_next(struct files *files)
 void files_size_pool(void)
 {
     /* One tenant can occupy libuv's default of 4 threads. The pool serves the queues of pods,
-     * claims, image checks and container deletions, the lane, two scans of disk usage, the scan of
-     * tracked connections, the memory monitor, and lookups. */
-    _Static_assert(4 * FILES_THREADS + 7 == 19, "the pool has a thread for each user");
-    (void)setenv("UV_THREADPOOL_SIZE", "19", 0); /* fails only without memory */
+     * subPath mounts, claims, image checks and container deletions, the lane, two scans of disk
+     * usage, the scan of tracked connections, the memory monitor, and lookups. */
+    _Static_assert(5 * FILES_THREADS + 7 == 22, "the pool has a thread for each user");
+    (void)setenv("UV_THREADPOOL_SIZE", "22", 0); /* fails only without memory */
 }
 
 void files_lane_init(struct files_lane *lane)

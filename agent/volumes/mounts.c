@@ -124,9 +124,13 @@ static int add_part(const struct planner *planner, yyjson_val *item, yyjson_val 
                     const char *sub_path, struct rt_mount *mount, struct tt_err *err)
 {
     struct mount_parts *parts = planner->parts;
-    const char *target = tt_arena_printf(
-        planner->arena, "%s/%s.%zu", parts->directory,
-        planner->context->pod->containers[planner->config->index].name, parts->count);
+    const char **directory = &parts->subpaths.directory;
+    if (*directory == NULL) {
+        *directory = subpaths_new_directory(planner->arena, parts->directory);
+    }
+    const char *target = *directory != NULL
+                             ? tt_arena_printf(planner->arena, "%s/%zu", *directory, parts->count)
+                             : NULL;
     const char *shown = tt_arena_printf(planner->arena, "%.*s",
                                         TT_STR_ARG(TT_ELIDED(unexpanded_sub_path(item), 128)));
     if (target == NULL || shown == NULL) {
@@ -138,6 +142,7 @@ static int add_part(const struct planner *planner, yyjson_val *item, yyjson_val 
                             .sub_path = sub_path,
                             .shown = shown,
                             .may_create = collect_source(volume) == NULL};
+    parts->subpaths.mount_count++;
     mount->host_path = target;
     return TT_OK;
 }
@@ -288,7 +293,8 @@ static int plan_all(const struct planner *planner, yyjson_val *list, struct tt_e
     struct rt_mount *mounts = tt_arena_alloc(planner->arena, capacity * sizeof *mounts);
     struct mount_parts *parts = planner->parts;
     parts->parts = tt_arena_alloc(planner->arena, capacity * sizeof *parts->parts);
-    if (mounts == NULL || parts->parts == NULL) {
+    parts->subpaths.sources = tt_arena_alloc(planner->arena, capacity * sizeof(int));
+    if (mounts == NULL || parts->parts == NULL || parts->subpaths.sources == NULL) {
         return too_many(err);
     }
     size_t index;
@@ -404,7 +410,7 @@ static int create_beneath(int directory, const char *path, mode_t mode)
 /* Unmounts and removes `target`. Never recurses, since mounted content belongs to a volume. */
 static int remove_target(const char *target, struct tt_err *err)
 {
-    int r = unmount_all_at(target, err); /* a killed agent may have mounted twice */
+    int r = unmount_all_at(target, err);
     if (r == TT_OK && unlink(target) != 0 && errno != ENOENT && rmdir(target) != 0) {
         r = TT_FAIL_ERRNO(err, errno, "remove %s", target);
     }
@@ -486,7 +492,23 @@ static int create_sub_path(const char *parts, const struct mount_part *part, int
     return failed != 0 ? failed : create_beneath(volume, part->sub_path, st.st_mode & 07777);
 }
 
-static int apply_part(const char *parts, const struct mount_part *part, struct tt_err *err)
+/* Mounts the part's open subPath. Takes `fd`. */
+static int bind_source(struct subpaths *subpaths, const struct mount_part *part, int fd,
+                       struct tt_err *err)
+{
+    /* Symbolic links can make the real path much longer than the subPath. */
+    int r = subpaths_is_too_long(fd)
+                ? TT_FAIL_ERRNO(err, ENAMETOOLONG, "subPath \"%s\"", part->shown)
+                : bind_fd(fd, part->target, err);
+    if (r == TT_OK && part->may_create) { /* containers cannot write to the other volumes */
+        subpaths->sources[subpaths->source_count++] = fd;
+    } else {
+        (void)close(fd); /* O_PATH only */
+    }
+    return r;
+}
+
+static int apply_part(struct mount_parts *parts, const struct mount_part *part, struct tt_err *err)
 {
     if (part->volume == NULL) {
         const struct atomic_writer_file file = {.bytes = part->text, .mode = HOSTS_MODE};
@@ -500,28 +522,33 @@ static int apply_part(const char *parts, const struct mount_part *part, struct t
     int fd = open_beneath(directory, part->sub_path);
     int failed = fd < 0 ? errno : 0;
     if (failed == ENOENT) {
-        failed = create_sub_path(parts, part, directory);
+        failed = create_sub_path(parts->directory, part, directory);
         fd = failed == 0 ? open_beneath(directory, part->sub_path) : -1;
         failed = failed == 0 && fd < 0 ? errno : failed;
     }
-    int r = fd >= 0 ? bind_fd(fd, part->target, err)
+    int r = fd >= 0 ? bind_source(&parts->subpaths, part, fd, err)
             : failed == EXDEV
                 ? TT_FAIL(err, TT_EBADREQUEST, "subPath \"%s\" escapes its volume", part->shown)
             : failed == ENOENT ? TT_FAIL(err, TT_ENOTFOUND,
                                          "subPath \"%s\" does not exist in its volume", part->shown)
                                : TT_FAIL_ERRNO(err, failed, "subPath \"%s\"", part->shown);
-    if (fd >= 0) {
-        (void)close(fd); /* the mount keeps a reference */
-    }
     (void)close(directory); /* nothing was written */
     return r;
 }
 
-int mounts_apply(const struct mount_parts *parts, struct tt_err *err)
+int mounts_apply(struct mount_parts *parts, struct tt_err *err)
 {
     int r = parts->count > 0 ? tt_dir_create(parts->directory, PRIVATE_MODE, err) : TT_OK;
+    if (r == TT_OK && parts->subpaths.source_count > 0) { /* applied before */
+        r = subpaths_remove(&parts->subpaths, err);
+    }
+    if (r == TT_OK && parts->subpaths.directory != NULL) {
+        r = tt_dir_create(parts->subpaths.directory, PRIVATE_MODE, err);
+    }
+    /* The files are listed last but written first, so that no mount waits for the disk. */
+    size_t first = parts->subpaths.mount_count;
     for (size_t i = 0; r == TT_OK && i < parts->count; i++) {
-        r = apply_part(parts->directory, &parts->parts[i], err);
+        r = apply_part(parts, &parts->parts[(first + i) % parts->count], err);
     }
     return r;
 }
@@ -532,6 +559,9 @@ int mounts_remove(const char *root, const char *uid, struct tt_err *err)
     char path[VOLUMES_PATH_SIZE + 8];
     int r = volumes_pod_path(root, uid, pod, err);
     (void)snprintf(path, sizeof path, "%s/parts", r == TT_OK ? pod : "");
+    if (r == TT_OK) {
+        r = subpaths_remove_pod(root, uid, err);
+    }
     DIR *dir = r == TT_OK ? opendir(path) : NULL;
     if (dir == NULL) {
         return r != TT_OK || errno == ENOENT ? r : TT_FAIL_ERRNO(err, errno, "%s", path);

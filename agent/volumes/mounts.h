@@ -2,7 +2,7 @@
  *
  * The kernel resolves a subPath beneath its volume, so symlinks cannot escape. The opened file is
  * then bind-mounted under ROOT/pods/UID/parts, so the pod's other containers cannot swap it after
- * the check.
+ * the check. The mount lasts for one start attempt (subpaths.h).
  *
  * Ownership: everything is allocated in the arena.
  * Thread: mounts_plan on the loop; mounts_apply and mounts_remove on a pool thread.
@@ -11,7 +11,7 @@
 #ifndef AGENT_VOLUMES_MOUNTS_H
 #define AGENT_VOLUMES_MOUNTS_H
 
-#include "agent/volumes/volumes.h"
+#include "agent/volumes/subpaths.h"
 
 struct mount_part {       /* created before its container */
     const char *target;   /* host path that the container mounts */
@@ -22,9 +22,10 @@ struct mount_part {       /* created before its container */
     struct tt_str text;   /* file content; empty = keep the existing content */
 };
 struct mount_parts {
-    const char *directory;    /* parent of all targets */
+    const char *directory;    /* contains all targets */
     struct mount_part *parts; /* in spec order */
     size_t count;             /* at most the number of volumeMounts plus two */
+    struct subpaths subpaths;
 };
 
 /* Computes a container's mounts: sets config->mounts and config->message_path, and lists in
@@ -33,8 +34,9 @@ struct mount_parts {
 int mounts_plan(const char *root, const struct env_context *context, struct tt_arena *arena,
                 struct rt_container_config *config, struct mount_parts *ret_parts,
                 struct tt_err *err) TT_MUST_USE;
-/* Creates the files and subPath bind mounts that mounts_plan listed. Call volumes_apply first. */
-int mounts_apply(const struct mount_parts *parts, struct tt_err *err) TT_MUST_USE;
+/* Creates the files and subPath bind mounts that mounts_plan listed. Call volumes_apply first.
+ * If there are subPaths, call subpaths_remove later, even after a failure. */
+int mounts_apply(struct mount_parts *parts, struct tt_err *err) TT_MUST_USE;
 /* Unmounts and removes what mounts_apply created in ROOT/pods/UID/parts: the subPath bind mounts
  * and the hosts file, but not the termination messages. Never touches a volume's files. */
 int mounts_remove(const char *root, const char *uid, struct tt_err *err) TT_MUST_USE;

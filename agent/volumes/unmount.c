@@ -12,13 +12,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/file.h"
+#include "base/str.h"
 
 enum {
     LAYERS_MAX = 64,
-    ROUNDS_MAX = 64,           /* unmounting may reveal hidden mounts */
-    LIST_SIZE_MAX = 256 << 20, /* 100,000 mounts with the longest names */
-    MOUNT_POINT_FIELD = 4,     /* zero-based field of a mountinfo line */
+    MOUNT_POINT_SIZE = 2 * PATH_MAX,
+    ROUNDS_MAX = 64,       /* unmounting may reveal hidden mounts */
+    MOUNT_POINT_FIELD = 4, /* zero-based field of a mountinfo line */
 };
 
 /* Unmounts `fd`. Returns 0 or errno, which is EINVAL if it is not a mount point. The tree is made
@@ -49,23 +49,31 @@ int unmount_all_at(const char *path, struct tt_err *err)
     return TT_FAIL(err, TT_EBUSY, "%s keeps being remounted", path);
 }
 
-/* Extracts the mount point from a mountinfo line, decoding its three-digit octal escapes. */
-static void read_mount_point(struct tt_str line, struct tt_buf *mount_point)
+/* Reads the three digits of an octal escape. */
+static int read_escape(FILE *list)
 {
-    struct tt_str field = TT_STR_NONE;
-    for (int i = 0; i <= MOUNT_POINT_FIELD; i++) {
-        (void)tt_str_cut(&line, ' ', &field); /* all fields are always present */
+    int value = 0;
+    for (int i = 0; i < 3; i++) {
+        value = value * 8 + (getc_unlocked(list) - '0');
     }
-    tt_buf_reset(mount_point);
-    while (field.len > 0) {
-        bool is_escaped = field.ptr[0] == '\\' && field.len >= 4;
-        const char *c = field.ptr;
-        tt_buf_char(mount_point, is_escaped
-                                     ? (char)((c[1] - '0') * 64 + (c[2] - '0') * 8 + (c[3] - '0'))
-                                     : c[0]);
-        field = tt_str_skip(field, is_escaped ? 4 : 1);
+    return value;
+}
+
+/* Reads a mountinfo line of any length and stores its mount point, or "" if that does not fit.
+ * Returns false at the end of the file. */
+static bool read_mount_point(FILE *list, char path[MOUNT_POINT_SIZE])
+{
+    size_t field = 0, size = 0;
+    int c;
+    while ((c = getc_unlocked(list)) != EOF && c != '\n') {
+        if (c == ' ') {
+            field++;
+        } else if (field == MOUNT_POINT_FIELD && size < MOUNT_POINT_SIZE) {
+            path[size++] = (char)(c == '\\' ? read_escape(list) : c);
+        }
     }
-    tt_buf_char(mount_point, '\0');
+    path[size < MOUNT_POINT_SIZE ? size : 0] = '\0';
+    return c != EOF;
 }
 
 static bool unmount_beneath(int directory, const char *path)
@@ -84,21 +92,21 @@ static bool unmount_beneath(int directory, const char *path)
 /* Makes one pass over mountinfo. An unreachable mount point may be hidden by another mount. */
 static int unmount_listed(int directory, struct tt_str top, size_t *ret_count, struct tt_err *err)
 {
-    TT_AUTO_BUF struct tt_buf mount_point;
-    TT_AUTO_BUF struct tt_buf list;
-    tt_buf_init(&mount_point, (size_t)2 * PATH_MAX);
-    int r = tt_file_read("/proc/self/mountinfo", LIST_SIZE_MAX, &list, err);
-    struct tt_str rest = tt_buf_view(&list);
-    struct tt_str line;
+    char mount_point[MOUNT_POINT_SIZE];
+    FILE *list = fopen("/proc/self/mountinfo", "re");
+    if (list == NULL) {
+        return TT_FAIL_ERRNO(err, errno, "open /proc/self/mountinfo");
+    }
     *ret_count = 0;
-    while (r == TT_OK && tt_str_cut(&rest, '\n', &line)) {
-        read_mount_point(line, &mount_point);
-        struct tt_str path = tt_buf_view(&mount_point);
+    while (read_mount_point(list, mount_point)) {
+        struct tt_str path = tt_str_c(mount_point);
         if (tt_str_starts(path, top) && path.len > top.len && path.ptr[top.len] == '/' &&
             unmount_beneath(directory, path.ptr + top.len + 1)) {
             (*ret_count)++;
         }
     }
+    int r = ferror(list) ? TT_FAIL_ERRNO(err, errno, "read /proc/self/mountinfo") : TT_OK;
+    (void)fclose(list); /* nothing was written */
     return r;
 }
 

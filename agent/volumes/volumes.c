@@ -742,10 +742,10 @@ int volumes_remove(const char *root, const char *uid, struct tt_err *err)
     char path[VOLUMES_PATH_SIZE];
     int r = volumes_pod_path(root, uid, path, err);
     if (r == TT_OK) {
-        r = unmount_all_below(path, err);
+        r = mounts_remove(root, uid, err);
     }
     if (r == TT_OK) {
-        r = mounts_remove(root, uid, err);
+        r = unmount_all_below(path, err);
     }
     if (r == TT_OK) {
         r = tt_dir_remove_tree(path, err);

@@ -153,6 +153,9 @@ static void sim_stop(struct sim *sim, const char *id)
 
 static bool sim_hangs(struct sim *sim, const struct rt_call *call)
 {
+    if (call->verb == RT_START) {
+        return sim->starts_hang;
+    }
     if (call->verb == RT_STOP) {
         const struct sim_object *object = sim_find(sim, call->id);
         return call->grace_s >= SIM_ENDLESS_S && object != NULL && object->is_up;

@@ -51,6 +51,7 @@ struct sim {
     unsigned execs_at_stop; /* value of execs at the last container stop */
     int exec_code;          /* exit code of subsequent execs */
     bool execs_hang;        /* subsequent execs never complete */
+    bool starts_hang;       /* the same for container starts */
     const char *stalled;    /* namespace whose new sandboxes and resizes hang; may be NULL */
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;

@@ -1,0 +1,118 @@
+/* The directory is renamed before anything is unmounted, so a concurrent start finds either the
+ * mounted subPath or no path, but never an empty mount point. */
+#include "agent/volumes/subpaths.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/volumes/unmount.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/rng.h"
+
+#define PREFIX ".subpaths-"
+
+const char *subpaths_new_directory(struct tt_arena *arena, const char *parts)
+{
+    return tt_arena_printf(arena, "%s/" PREFIX "%016" PRIx64, parts, tt_random_u64());
+}
+
+bool subpaths_is_too_long(int source)
+{
+    char link[64], path[PATH_MAX];
+    (void)snprintf(link, sizeof link, "/proc/self/fd/%d", source);
+    ssize_t size = readlink(link, path, sizeof path);
+    return size < 0 ? errno == ENAMETOOLONG : size == PATH_MAX;
+}
+
+/* Calls `visit` with the path of each entry, if `directory` exists. Returns the first failure. */
+static int visit_entries(const char *directory, int (*visit)(const char *path, struct tt_err *err),
+                         struct tt_err *err)
+{
+    DIR *dir = opendir(directory);
+    if (dir == NULL) {
+        return errno == ENOENT || errno == ENOTDIR ? TT_OK
+                                                   : TT_FAIL_ERRNO(err, errno, "%s", directory);
+    }
+    int r = TT_OK;
+    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
+            TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", directory, entry->d_name);
+            int result = visit(path, r == TT_OK ? err : NULL);
+            r = r == TT_OK ? result : r;
+        }
+    }
+    (void)closedir(dir);
+    return r;
+}
+
+static int remove_directory(const char *directory, struct tt_err *err)
+{
+    int r = visit_entries(directory, unmount_all_at, err);
+    return r == TT_OK ? tt_dir_remove_tree(directory, err) : r; /* never enters a mount */
+}
+
+int subpaths_detach(struct subpaths *subpaths, struct tt_err *err)
+{
+    TT_AUTO_FREE char *old = tt_xasprintf("%s.old", subpaths->directory);
+    bool is_renamed = rename(subpaths->directory, old) == 0; /* can fail on a full disk */
+    int r = is_renamed ? TT_OK : remove_directory(subpaths->directory, err);
+    (void)mknod(subpaths->directory, S_IFREG, 0); /* containerd would create a missing path */
+    if (r == TT_OK) {
+        r = remove_directory(old, err);
+    }
+    while (subpaths->source_count > 0) {
+        (void)close(subpaths->sources[--subpaths->source_count]); /* O_PATH only */
+    }
+    return r;
+}
+
+int subpaths_remove(struct subpaths *subpaths, struct tt_err *err)
+{
+    int r = subpaths_detach(subpaths, err);
+    return r == TT_OK ? remove_directory(subpaths->directory, err) : r;
+}
+
+/* Removes an entry of a pod's parts if it is the directory of a start attempt, or a mount point
+ * CONTAINER.INDEX of an earlier release. */
+static int remove_part(const char *path, struct tt_err *err)
+{
+    const char *name = strrchr(path, '/') + 1;
+    const char *dot = strchr(name, '.');
+    if (tt_str_starts(tt_str_c(name), TT_STR(PREFIX))) {
+        return subpaths_remove(&(struct subpaths){.directory = path}, err);
+    }
+    if (dot == NULL || dot[1] < '0' || dot[1] > '9') {
+        return TT_OK;
+    }
+    int r = unmount_all_at(path, err);
+    return r == TT_OK ? tt_dir_remove_tree(path, err) : r;
+}
+
+static int remove_parts(const char *pod, struct tt_err *err)
+{
+    TT_AUTO_FREE char *parts = tt_xasprintf("%s/parts", pod);
+    return visit_entries(parts, remove_part, err);
+}
+
+int subpaths_remove_pod(const char *root, const char *uid, struct tt_err *err)
+{
+    char pod[VOLUMES_PATH_SIZE];
+    int r = volumes_pod_path(root, uid, pod, err);
+    return r == TT_OK ? remove_parts(pod, err) : r;
+}
+
+void subpaths_remove_all(const char *root)
+{
+    TT_AUTO_FREE char *pods = tt_xasprintf("%s/pods", root);
+    struct tt_err err;
+    tt_err_init(&err);
+    if (visit_entries(pods, remove_parts, &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "agent", "failed to remove subPath mounts", TT_F_ERR(&err));
+    }
+}
