@@ -83,6 +83,9 @@ int sync_reserve_subpaths(struct sync_pod *sp, const struct subpaths *subpaths,
 void sync_watch_subpaths(struct sync_subpaths *watch, const struct subpaths *subpaths);
 /* Starts removing the mounts, and then frees `watch`. Accepts NULL. */
 void sync_release_subpaths(struct sync_subpaths *watch);
+/* Records the deadline and a BackOff Event, once for each instance whose restart is delayed. */
+void sync_record_backoff(struct sync_pod *sp, uint64_t now_ms);
+/* Returns the node's settings for the checks in guards.h. */
 struct guards sync_guards(const struct sync *sync);
 void sync_reset_volume_time(struct sync *sync);
 void sync_checks_cancel(struct sync *sync);

@@ -116,3 +116,27 @@ void sync_heavy_release(struct sync_heavy *heavy)
         sync_requeue_all(heavy->sp->sync); /* another heavy step may start */
     }
 }
+
+void sync_record_backoff(struct sync_pod *sp, uint64_t now_ms)
+{
+    const struct pod *pod = sp->pod;
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    bool is_active = !pod->is_deleting && sp->eviction == PLAN_NOT_EVICTED &&
+                     plan_outcome_of(pod, &observed) == PLAN_ACTIVE;
+    for (size_t i = 0; i < pod->container_count && is_active; i++) {
+        const struct rt_container *newest =
+            rt_pod_container(&observed, tt_str_c(pod->containers[i].name), 0);
+        struct sync_slot *slot = &sp->containers[i];
+        if (newest == NULL || newest->state != RT_EXITED ||
+            plan_restart_remaining_ms(newest, now_ms) == 0 ||
+            !plan_restarts(pod, &pod->containers[i], newest) ||
+            strcmp(slot->backoff_id, newest->id) == 0) {
+            continue;
+        }
+        (void)snprintf(slot->backoff_id, sizeof slot->backoff_id, "%s", newest->id);
+        slot->backoff_end_ms = sync_mono_ms(sp->sync) + plan_restart_remaining_ms(newest, now_ms);
+        events_pod(sp->sync->config.events, (struct events_subject){pod, i}, EVENTS_WARNING,
+                   "BackOff", "Back-off restarting failed container %s in pod %s_%s(%s)",
+                   pod->containers[i].name, pod->name, pod->namespace, pod->uid);
+    }
+}
