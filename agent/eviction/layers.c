@@ -62,7 +62,9 @@ void eviction_add_layers(struct eviction *eviction, struct pod_usage *usage,
         }
         usage->layers.bytes += layer->bytes;
         usage->layers.inodes += layer->inodes;
-        if (container->state == RT_RUNNING && index < pod->container_count) {
+        if (container->state != RT_RUNNING) {
+            usage_mark_terminated(usage, layer->bytes);
+        } else if (index < pod->container_count) {
             usage->container_bytes[index] = layer->bytes;
             eviction->layers_ms = tt_u64_min(eviction->layers_ms, layer->time_ms);
         }

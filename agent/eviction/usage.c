@@ -22,6 +22,8 @@ enum {
     DEPTH_MAX = 256,
     IMAGE_DEPTH_MAX = 500, /* layers; the limit of overlayfs */
     BLOCK_BYTES = 512,
+    VISITED_MAX = 65536,      /* per tree; further inodes can be counted twice */
+    VISITED_BLOCKS_MIN = 128, /* as can smaller files */
     BYTES_MIN = 1 << 20,
     INODES_MIN = 100,
     PIDS_MIN = 10,
@@ -46,6 +48,13 @@ void usage_add(struct disk_usage *sum, struct disk_usage part)
     sum->inodes = add_capped(sum->inodes, part.inodes);
 }
 
+void usage_mark_terminated(struct pod_usage *usage, int64_t bytes)
+{
+    usage->terminated_bytes = add_capped(usage->terminated_bytes, bytes);
+    usage->terminated_bytes_max =
+        bytes > usage->terminated_bytes_max ? bytes : usage->terminated_bytes_max;
+}
+
 /* ---- measuring ---- */
 
 static DIR *open_dir(int parent, const char *name, int flags)
@@ -58,14 +67,30 @@ static DIR *open_dir(int parent, const char *name, int flags)
     return dir;
 }
 
+/* Records a directory or a large file, and reports whether the walk has already counted it, which
+ * happens if the pod renames it. The links of a file each count a share instead. */
+static bool is_revisited(struct tt_map *visited, const struct statx *st)
+{
+    const uint64_t id[] = {st->stx_ino, (uint64_t)st->stx_dev_major << 32 | st->stx_dev_minor};
+    const struct tt_str key = tt_str((const char *)id, sizeof id);
+    if (!S_ISDIR(st->stx_mode) && (st->stx_nlink > 1 || st->stx_blocks < VISITED_BLOCKS_MIN)) {
+        return false;
+    }
+    if (tt_map_get(visited, key) != NULL) {
+        return true;
+    }
+    TT_IGNORE(tt_map_set(visited, key, visited, NULL)); /* the map may be full */
+    return false;
+}
+
 /* Adds a directory entry to `sum`. Returns true if it is a directory to enter. */
-static bool count_entry(DIR *dir, const char *name, struct disk_usage *sum)
+static bool count_entry(DIR *dir, const char *name, struct tt_map *visited, struct disk_usage *sum)
 {
     struct statx st;
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
         statx(dirfd(dir), name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
-              STATX_TYPE | STATX_NLINK | STATX_BLOCKS, &st) != 0 ||
-        (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) {
+              STATX_TYPE | STATX_NLINK | STATX_BLOCKS | STATX_INO, &st) != 0 ||
+        (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 || is_revisited(visited, &st)) {
         return false;
     }
     uint64_t links = S_ISDIR(st.stx_mode) || st.stx_nlink == 0 ? 1 : st.stx_nlink;
@@ -78,6 +103,7 @@ static struct disk_usage measure_tree(const char *path, struct usage_walk *walk)
     struct disk_usage sum = {0};
     DIR *stack[DEPTH_MAX] = {open_dir(AT_FDCWD, path, 0)};
     size_t depth = stack[0] != NULL;
+    struct tt_map *visited = tt_map_new(VISITED_MAX, NULL);
     while (depth > 0) {
         DIR *dir = stack[depth - 1];
         const struct dirent *entry = atomic_load(walk->cancel) ? NULL : readdir(dir);
@@ -91,7 +117,7 @@ static struct disk_usage measure_tree(const char *path, struct usage_walk *walk)
             continue;
         }
         walk->entries_left--;
-        if (!count_entry(dir, entry->d_name, &sum)) {
+        if (!count_entry(dir, entry->d_name, visited, &sum)) {
             continue;
         }
         if (depth == DEPTH_MAX) {
@@ -101,6 +127,7 @@ static struct disk_usage measure_tree(const char *path, struct usage_walk *walk)
             depth += stack[depth] != NULL;
         }
     }
+    tt_map_free(visited);
     return sum;
 }
 
@@ -191,7 +218,7 @@ void usage_select_runtime(struct pod_usage *usage, const struct rt_pod *observed
             layers != NULL ? tt_map_get(layers, tt_str_c(container->id)) : NULL;
         size_t index = container->state == RT_RUNNING
                            ? pod_find(usage->pod, tt_str_c(container->name))
-                           : POD_CONTAINERS_MAX;
+                           : USAGE_TERMINATED;
         add_directory(usage, USAGE_CONTAINERS, container->id, index);
         if (layer != NULL && layer->directory[0] != '\0') {
             add_directory(usage, "", layer->directory, index);
@@ -225,6 +252,8 @@ static void measure_runtime(struct pod_usage *usage, const char *image_fs, struc
         if (directory->container < usage->pod->container_count) {
             int64_t *bytes = &usage->container_bytes[directory->container];
             *bytes = add_capped(*bytes, sum.bytes);
+        } else if (directory->container == USAGE_TERMINATED) {
+            usage_mark_terminated(usage, sum.bytes);
         }
     }
 }
@@ -374,8 +403,9 @@ bool usage_exceeds_limits(const struct pod_usage *usage, char message[USAGE_MESS
         return true;
     }
     int64_t limit = pod_storage(pod, "limits");
-    if (limit > 0 &&
-        add_capped(usage->files.bytes, usage->layers.bytes) - usage->deleted_bytes > limit) {
+    int64_t bytes = add_capped(usage->files.bytes, usage->layers.bytes - usage->terminated_bytes) -
+                    usage->deleted_bytes;
+    if (limit > 0 && (bytes > limit || usage->terminated_bytes_max > limit)) {
         const struct tt_quantity quantity = {limit * TT_QUANTITY_ONE, TT_QUANTITY_BINARY};
         char text[TT_QUANTITY_TEXT_SIZE];
         (void)tt_quantity_format(&quantity, text);

@@ -23,10 +23,11 @@ struct disk_usage {
 #define USAGE_SANDBOXES  "sandboxes/"
 #define USAGE_CONTAINERS "containers/"
 #define USAGE_SNAPSHOTS  "snapshots/"
+enum { USAGE_TERMINATED = POD_CONTAINERS_MAX + 1 };
 /* A directory in which containerd keeps files that a pod can write. */
 struct runtime_directory {
     char name[sizeof USAGE_CONTAINERS + RT_ID_SIZE]; /* begins with one of the three above */
-    size_t container; /* index of the running container to charge too, or POD_CONTAINERS_MAX */
+    size_t container; /* index of a running container, USAGE_TERMINATED or POD_CONTAINERS_MAX */
 };
 struct pod_usage {
     struct pod *pod;
@@ -39,6 +40,8 @@ struct pod_usage {
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */
     int64_t deleted_bytes;          /* the part of `files` and `layers` that is in deleted files */
+    int64_t terminated_bytes;       /* the part of `layers` whose containers are not running */
+    int64_t terminated_bytes_max;   /* the largest such layer */
     char largest_layer[RT_ID_SIZE]; /* of its images; "" = none that is charged */
     int64_t memory, pids;
     char (*running)[RT_ID_SIZE]; /* owned; IDs of the containers to search for deleted files */
@@ -48,6 +51,9 @@ struct pod_usage {
 };
 /* Adds `part` to `sum`, saturating. */
 void usage_add(struct disk_usage *sum, struct disk_usage part);
+/* Records that a layer of `bytes` in usage->layers has no running container. The pod's limit
+ * applies to each such layer separately, so that a restart does not double the usage. */
+void usage_mark_terminated(struct pod_usage *usage, int64_t bytes);
 void usage_fini(struct pod_usage *usage);
 /* Reports whether the pod has an ephemeral-storage limit, or a sizeLimit on a volume on disk. */
 bool usage_has_limits(const struct pod *pod);

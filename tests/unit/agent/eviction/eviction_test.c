@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/eviction/deleted_files.h"
@@ -321,6 +322,57 @@ static void runtime_directories_count_as_layers(void **state)
     assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
 }
 
+static void terminated_containers_are_limited_separately(void **state)
+{
+    char root[] = "/tmp/eviction-XXXXXX", message[USAGE_MESSAGE_SIZE];
+    const atomic_bool cancel = false;
+    const struct rt_container containers[] = {{.id = "c1", .name = "a", .state = RT_EXITED},
+                                              {.id = "c2", .name = "b", .state = RT_EXITED}};
+    (void)state;
+    assert_non_null(mkdtemp(root));
+    TT_AUTO_FREE char *image_fs = tt_xasprintf("%s/snapshotter", root);
+    fill_directory(root, "containers/c1/a");
+    fill_directory(root, "containers/c2/a");
+    for (int is_over = 0; is_over <= 1; is_over++) {
+        struct pod_usage usage = usage_new(0, "{\"limits\":{\"ephemeral-storage\":\"750Ki\"}}", 0);
+        usage_select_runtime(&usage, &(struct rt_pod){NULL, 0, containers, 2}, NULL);
+        usage_measure(&usage, 1, &(struct usage_scan){root, image_fs, SIZE_MAX, &cancel});
+        assert_int_equal(usage_exceeds_limits(&usage, message), is_over);
+        usage_fini(&usage);
+        fill_directory(root, "containers/c1/b");
+    }
+    assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+}
+
+/* Moves an entry named "moving" to the other of the directories a and b after it is examined. */
+__typeof__(statx) __wrap_statx, __real_statx;
+int __wrap_statx(int dir, const char *name, int flags, unsigned mask, struct statx *st)
+{
+    int r = __real_statx(dir, name, flags, mask, st);
+    if (strcmp(name, "moving") == 0 && renameat(dir, "../a/moving", dir, "../b/moving") != 0) {
+        assert_int_equal(renameat(dir, "../b/moving", dir, "../a/moving"), 0);
+    }
+    return r;
+}
+
+static void a_file_that_moves_during_a_scan_counts_once(void **state)
+{
+    const atomic_bool cancel = false;
+    (void)state;
+    for (char start = 'a'; start <= 'b'; start++) { /* either can be read first */
+        char root[] = "/tmp/eviction-XXXXXX";
+        assert_non_null(mkdtemp(root));
+        fill_directory(root, "a");
+        fill_directory(root, "b");
+        TT_AUTO_FREE char *from = tt_xasprintf("%s/io.containerd.grpc.v1.cri/%c/file", root, start);
+        TT_AUTO_FREE char *to = tt_xasprintf("%s/io.containerd.grpc.v1.cri/%c/moving", root, start);
+        assert_int_equal(rename(from, to), 0);
+        struct usage_walk walk = {&cancel, SIZE_MAX};
+        assert_int_equal(usage_measure_directory(root, root, &walk).bytes / MI, 2);
+        assert_int_equal(tt_dir_remove_tree(root, NULL), TT_OK);
+    }
+}
+
 static void add_volume_directory(const char *root, const char *name)
 {
     TT_AUTO_FREE char *dir = tt_xasprintf("%s/volumes/%s", root, name);
@@ -427,6 +479,8 @@ int main(void)
         cmocka_unit_test(volumes_of_a_pod_summary_are_measured),
         cmocka_unit_test(deleted_files_do_not_count_toward_limits),
         cmocka_unit_test(deleted_files_count_once_while_open_or_mapped),
+        cmocka_unit_test(terminated_containers_are_limited_separately),
+        cmocka_unit_test(a_file_that_moves_during_a_scan_counts_once),
         cmocka_unit_test(runtime_directories_count_as_layers),
         cmocka_unit_test(volumes_are_found_on_the_disk),
     };
