@@ -4,7 +4,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/resource.h>
 #include <unistd.h>
+
+uint64_t tt_raise_descriptor_limit(void)
+{
+    struct rlimit limit = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &limit); /* fails only for invalid arguments */
+    const struct rlimit raised = {limit.rlim_max, limit.rlim_max};
+    return setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+}
 
 #ifdef TT_PORTABLE
 int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
@@ -30,7 +39,6 @@ bool tt_thread_set_nice(int value)
 }
 #else
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 
 int tt_wakeup_open(struct tt_wakeup *ret_wakeup, struct tt_err *err)
 {

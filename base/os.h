@@ -29,5 +29,7 @@ void tt_thread_set_name(pthread_t thread, const char *name);
 bool tt_thread_set_nice(int value);
 /* Initializes a condition variable whose timed waits use the monotonic clock. */
 void tt_cond_init_monotonic(pthread_cond_t *cond);
+/* Raises the soft limit on file descriptors to the hard limit if possible, and returns it. */
+uint64_t tt_raise_descriptor_limit(void);
 
 #endif

@@ -2,11 +2,10 @@
  * few descriptors, the totals are exceeded slightly instead of rejecting all clients. */
 #include "server/share.h"
 
-#include <sys/resource.h>
-
 #include "api/routes/features.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "base/os.h"
 
 enum {
     DESCRIPTORS_RESERVED = 512,  /* for files, peers, agent clients and closing sockets */
@@ -29,21 +28,14 @@ enum {
 
 uint64_t server_descriptors(void)
 {
-    struct rlimit limit = {0};
-    int r = getrlimit(RLIMIT_NOFILE, &limit);
-    TT_ASSERT(r == 0);
-    struct rlimit raised = {limit.rlim_max, limit.rlim_max};
-    if (limit.rlim_cur < limit.rlim_max && setrlimit(RLIMIT_NOFILE, &raised) == 0) {
-        limit = raised;
-    }
-    if (limit.rlim_cur <
-        DESCRIPTORS_RESERVED + TUNNELS_MAX + UNAUTHENTICATED_MAX + CONNECTIONS_MAX) {
+    uint64_t limit = tt_raise_descriptor_limit();
+    if (limit < DESCRIPTORS_RESERVED + TUNNELS_MAX + UNAUTHENTICATED_MAX + CONNECTIONS_MAX) {
         TT_LOG(TT_LOG_WARN, "server",
                "the file descriptor limit is low, so fewer clients are accepted (raise LimitNOFILE "
                "or ulimit -n)",
-               TT_F_U64("descriptors", limit.rlim_cur));
+               TT_F_U64("descriptors", limit));
     }
-    return limit.rlim_cur;
+    return limit;
 }
 
 uint64_t server_default_threads(uint64_t cores, uint64_t memory)

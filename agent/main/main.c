@@ -8,6 +8,7 @@
 #include "agent/site/site_agent.h"
 #include "agent/volumes/files.h"
 #include "base/log.h"
+#include "base/os.h"
 #include "lib/tls/seal.h"
 
 enum { EXIT_USAGE = 2, HELP_MAX = 64 << 10, MAPPED_SIZE_MIN = 64 << 10 };
@@ -37,6 +38,7 @@ static int run_agent(int argc, char **argv)
     struct tt_err err;
     tt_err_init(&err);
     files_size_pool();
+    (void)tt_raise_descriptor_limit(); /* the shares of namespaces exceed the usual 1,024 */
     int r = agent_options_parse(argc, argv, options, &err);
     if (r == TT_OK && options->help) {
         agent_options_free(options);

@@ -107,6 +107,7 @@ static struct isolation_target target_of(const struct network *network, struct r
 static int commit_rules(struct network *network, const struct isolation_target *target,
                         uint64_t began_ns, struct tt_err *err)
 {
+    uint64_t helper_began_ns = ruleset_helper_cpu_ns(target->rules);
     int r = throttle_apply(network->throttle, target->rules, target->is_new, err);
     if (r == TT_OK) {
         r = isolation_apply(network->isolation, target, err);
@@ -114,7 +115,8 @@ static int commit_rules(struct network *network, const struct isolation_target *
     if (r == TT_OK) {
         r = ruleset_commit(target->rules, err);
     }
-    uint64_t cpu_ms = target->is_new ? 0 : (tt_clock_thread_ns() - began_ns) / 1000000;
+    uint64_t helper_ns = ruleset_helper_cpu_ns(target->rules) - helper_began_ns;
+    uint64_t cpu_ms = target->is_new ? 0 : (tt_clock_thread_ns() - began_ns + helper_ns) / 1000000;
     uint64_t delay_ms = pacer_commit(network->pacer, cpu_ms);
     network->is_dirty |= r != TT_OK || delay_ms > 0;
     if (delay_ms > 0) {

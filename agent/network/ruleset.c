@@ -7,9 +7,15 @@
 #include "agent/network/ruleset.h"
 
 #include <nftables/libnftables.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
 #include <stdio.h>
+#include <sys/select.h>
+#include <unistd.h>
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/intmath.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -40,6 +46,7 @@ struct ruleset {
     struct tt_map *sections; /* owned; key -> struct section */
     struct tt_list changed;  /* sections awaiting commit */
     struct tt_list rejected; /* sections whose desired rules nftables rejected */
+    uint64_t helper_ns;      /* see ruleset_helper_cpu_ns */
     bool is_in_sync;         /* the kernel's table matches `applied` */
 };
 
@@ -227,9 +234,50 @@ static int run_with(struct nft_ctx *nft, const char *commands, struct tt_err *er
     return TT_FAIL(err, TT_EIO, "nftables: %.*s", TT_STR_ARG(line));
 }
 
-/* Runs `commands` in a temporary nft context. A long-lived context would cache the kernel's rules
- * (at least 0.7 MiB) and still reread them for each change. */
-static int run(const struct tt_buf *commands, bool is_dry, struct tt_err *err)
+struct transaction {
+    const char *commands;
+    bool is_dry;
+    struct tt_err *err;
+    int code;
+    uint64_t cpu_ns;
+};
+
+/* Runs a transaction in a temporary nft context. A long-lived context would cache the kernel's
+ * rules (at least 0.7 MiB) and still reread them for each change. */
+static int run_transaction(const struct transaction *txn)
+{
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    if (nft == NULL) {
+        return TT_FAIL(txn->err, TT_ENOMEM, "failed to initialize nftables");
+    }
+    nft_ctx_set_dry_run(nft, txn->is_dry);
+    int r = run_with(nft, txn->commands, txn->err);
+    nft_ctx_free(nft);
+    return r;
+}
+
+/* Runs a transaction with its own descriptor table, in which the low numbers are free. */
+static void *helper_main(void *ctx)
+{
+    struct transaction *txn = ctx;
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_BLOCK, &all, NULL); /* libuv's handler writes to a descriptor */
+    if (close_range(STDERR_FILENO + 1, UINT32_MAX, CLOSE_RANGE_UNSHARE) != 0 &&
+        unshare(CLONE_FILES) == 0) { /* close_range requires Linux 5.9 */
+        for (int fd = STDERR_FILENO + 1; fd < FD_SETSIZE; fd++) {
+            (void)close(fd); /* may not be open */
+        }
+    }
+    txn->code = run_transaction(txn);
+    txn->cpu_ns = tt_clock_thread_ns();
+    return NULL;
+}
+
+/* Runs `commands` in a helper thread, and waits for it. libnftables terminates the process if it
+ * cannot open its socket, or if that descriptor is not below FD_SETSIZE (ADR 0776). */
+static int run(struct ruleset *ruleset, const struct tt_buf *commands, bool is_dry,
+               struct tt_err *err)
 {
     if (!tt_buf_ok(commands)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the nftables ruleset exceeds the size limit");
@@ -237,14 +285,14 @@ static int run(const struct tt_buf *commands, bool is_dry, struct tt_err *err)
     if (commands->len == 0) {
         return TT_OK;
     }
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
-    if (nft == NULL) {
-        return TT_FAIL(err, TT_ENOMEM, "failed to initialize nftables");
+    struct transaction txn = {.commands = commands->ptr, .is_dry = is_dry, .err = err};
+    pthread_t helper;
+    if (pthread_create(&helper, NULL, helper_main, &txn) != 0) {
+        return run_transaction(&txn); /* a node without free PIDs must still update its rules */
     }
-    nft_ctx_set_dry_run(nft, is_dry);
-    int r = run_with(nft, commands->ptr, err);
-    nft_ctx_free(nft);
-    return r;
+    (void)pthread_join(helper, NULL); /* cannot fail for a joinable thread */
+    ruleset->helper_ns += txn.cpu_ns;
+    return txn.code;
 }
 
 static void write_script(const char *script, struct tt_buf *commands)
@@ -334,7 +382,7 @@ static int replace_table(struct ruleset *ruleset, bool is_dry, struct tt_err *er
     TT_AUTO_BUF struct tt_buf commands;
     tt_buf_init(&commands, TEXT_MAX);
     write_all(ruleset, &commands);
-    return run(&commands, is_dry, err);
+    return run(ruleset, &commands, is_dry, err);
 }
 
 /* ---- rejected sections ---- */
@@ -417,7 +465,7 @@ static void retry_rejected(struct ruleset *ruleset)
         clear_rejection(section);
         write_remove(section, &commands);
         write_add(section, &commands);
-        if (run(&commands, false, NULL) == TT_OK) {
+        if (run(ruleset, &commands, false, NULL) == TT_OK) {
             record_applied(section);
         } else {
             section->uses_fallback = true;
@@ -435,7 +483,7 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
         tt_buf_init(&commands, TEXT_MAX);
         write_changes(ruleset, write_remove, &commands);
         write_changes(ruleset, write_add, &commands);
-        r = run(&commands, false, NULL); /* on any error, try a full replacement */
+        r = run(ruleset, &commands, false, NULL); /* on any error, try a full replacement */
     }
     if (r != TT_OK) {
         r = replace_table(ruleset, false, NULL);
@@ -450,6 +498,11 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
         retry_rejected(ruleset);
     }
     return r;
+}
+
+uint64_t ruleset_helper_cpu_ns(const struct ruleset *ruleset)
+{
+    return ruleset->helper_ns;
 }
 
 /* ---- lifecycle ---- */

@@ -57,5 +57,7 @@ void ruleset_drop_child(struct ruleset *ruleset, const struct ruleset_child *chi
  * table on the first call and if the incremental update fails. On error, the changes stay recorded
  * for the next call. */
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
+/* Returns the CPU time that all commits have used outside the calling thread. */
+uint64_t ruleset_helper_cpu_ns(const struct ruleset *ruleset);
 
 #endif

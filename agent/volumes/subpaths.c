@@ -59,17 +59,14 @@ static int remove_directory(const char *directory, struct tt_err *err)
 
 int subpaths_detach(struct subpaths *subpaths, struct tt_err *err)
 {
+    while (subpaths->source_count > 0) { /* first, because unmounting needs descriptors */
+        (void)close(subpaths->sources[--subpaths->source_count]); /* O_PATH only */
+    }
     TT_AUTO_FREE char *old = tt_xasprintf("%s.old", subpaths->directory);
     bool is_renamed = rename(subpaths->directory, old) == 0; /* can fail on a full disk */
     int r = is_renamed ? TT_OK : remove_directory(subpaths->directory, err);
     (void)mknod(subpaths->directory, S_IFREG, 0); /* containerd would create a missing path */
-    if (r == TT_OK) {
-        r = remove_directory(old, err);
-    }
-    while (subpaths->source_count > 0) {
-        (void)close(subpaths->sources[--subpaths->source_count]); /* O_PATH only */
-    }
-    return r;
+    return r == TT_OK ? remove_directory(old, err) : r;
 }
 
 int subpaths_remove(struct subpaths *subpaths, struct tt_err *err)

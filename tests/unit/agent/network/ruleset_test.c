@@ -6,12 +6,15 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <sys/select.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 #include <nftables/libnftables.h>
 
 #include "agent/network/ruleset.h"
 #include "base/mem.h"
+#include "base/os.h"
 
 static struct ruleset *new_ruleset(void)
 {
@@ -176,11 +179,32 @@ static void children_fall_back_and_recover_with_their_parent(void **state)
     ruleset_free(rules);
 }
 
+static void commit_succeeds_while_the_low_descriptors_are_in_use(void **state)
+{
+    struct ruleset *rules = new_ruleset();
+    int fds[FD_SETSIZE];
+    size_t count = 0;
+    (void)state;
+    (void)tt_raise_descriptor_limit();
+    while (count < FD_SETSIZE && (fds[count] = dup(STDERR_FILENO)) >= 0) {
+        count++;
+    }
+    put(rules, "first", 1, 101);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    while (count > 0) {
+        assert_int_equal(close(fds[--count]), 0);
+    }
+    assert_true(ruleset_helper_cpu_ns(rules) > 0);
+    assert_true(kernel_has(" 1 : 101"));
+    ruleset_free(rules);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rejected_section_falls_back_alone_and_recovers),
         cmocka_unit_test(unguarded_section_fails_the_commit_and_rejects_no_other),
+        cmocka_unit_test(commit_succeeds_while_the_low_descriptors_are_in_use),
         cmocka_unit_test(child_changes_alone_and_follows_its_parent),
         cmocka_unit_test(children_fall_back_and_recover_with_their_parent),
     };
