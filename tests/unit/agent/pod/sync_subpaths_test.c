@@ -146,14 +146,21 @@ static void run(void **state)
     sync_world_run(((struct scenario *)*state)->step);
 }
 
+static void requires_a_mount_namespace(void **state)
+{
+    (void)state;
+    print_message("skipped: cannot create a mount namespace\n");
+    skip();
+}
+
 #define SCENARIO(step) ((struct CMUnitTest){#step, run, NULL, NULL, &(struct scenario){step}})
 
 int main(void)
 {
     /* The pool's threads must share the namespace, so it is created only once. */
     if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
-        print_message("skipped: cannot create a mount namespace\n");
-        return 0;
+        const struct CMUnitTest skipped[] = {cmocka_unit_test(requires_a_mount_namespace)};
+        return cmocka_run_group_tests(skipped, NULL, NULL);
     }
     const struct CMUnitTest tests[] = {
         SCENARIO(successful_start_leaves_no_mount),
