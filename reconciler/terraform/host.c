@@ -25,6 +25,8 @@ enum {
     OVERCOMMIT_MS = 1000, /* between starts beyond the memory budget */
     SETTLE_MS = 5000,     /* added to that during a start; also the idle time beyond the budget */
     RETIRED_MAX = 2,      /* with the same fingerprint */
+    SIBLINGS_MAX = 8,     /* see is_sibling */
+    SIBLINGS_KEPT = 3,    /* beyond this number, a new session stops its idle siblings */
     DESCRIPTIONS_MAX = 32,
     SCHEMA_SIZE_MAX = 64 << 20,
     ARENA_CHUNK = 16 << 10,
@@ -428,13 +430,30 @@ static uint64_t estimate_memory(const struct tf_session_config *desired)
                : 0;
 }
 
+/* Reports whether `session` serves the same Provider and namespaces, with any configuration. */
+static bool is_sibling(const struct tf_session *session, const struct tf_session_config *desired)
+{
+    return session->is_dedicated == desired->needs_isolation &&
+           tt_str_eq_c(desired->provider, session->provider) &&
+           (!session->is_dedicated || tt_str_eq_c(desired->ns, session->ns));
+}
+
+/* Returns `session` if it has been idle for longer than `idle`, which may be NULL, else `idle`. */
+static struct tf_session *least_recently_used(struct tf_session *idle, struct tf_session *session)
+{
+    return session->member_count == 0 && (idle == NULL || session->since_ms < idle->since_ms)
+               ? session
+               : idle;
+}
+
 /* The joinable sessions that are dedicated, or those that are not. */
 struct usage {
     size_t count;
     uint64_t memory_size, busy_memory_size;
     struct tf_session *idle; /* the least recently used without members, or NULL */
     bool is_starting;        /* one is not ready yet */
-    bool has_own;            /* one belongs to the desired Provider and namespace */
+    size_t sibling_count;
+    struct tf_session *idle_sibling; /* like `idle` */
 };
 
 static struct usage usage_of(const struct tf_host *host, const struct tf_session_config *desired)
@@ -450,12 +469,11 @@ static struct usage usage_of(const struct tf_host *host, const struct tf_session
         usage.count++;
         usage.is_starting |= tt_sm_state(&session->sm) != READY;
         usage.memory_size += session->memory_size;
-        usage.has_own |= session->is_dedicated && tt_str_eq_c(desired->ns, session->ns) &&
-                         tt_str_eq_c(desired->provider, session->provider);
-        if (session->member_count > 0) {
-            usage.busy_memory_size += session->memory_size;
-        } else if (usage.idle == NULL || session->since_ms < usage.idle->since_ms) {
-            usage.idle = session;
+        usage.busy_memory_size += session->member_count > 0 ? session->memory_size : 0;
+        usage.idle = least_recently_used(usage.idle, session);
+        if (is_sibling(session, desired)) {
+            usage.sibling_count++;
+            usage.idle_sibling = least_recently_used(usage.idle_sibling, session);
         }
     }
     return usage;
@@ -467,7 +485,8 @@ bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired
         return true;
     }
     struct usage usage = usage_of(host, desired);
-    if (usage.has_own || usage.busy_memory_size + estimate_memory(desired) <= host->budget) {
+    if (usage.sibling_count > 0 ||
+        usage.busy_memory_size + estimate_memory(desired) <= host->budget) {
         return true;
     }
     /* Calls can take hours, so the budget only slows starts. Namespaces take turns. */
@@ -482,8 +501,31 @@ bool tf_host_admit(struct tf_host *host, const struct tf_session_config *desired
     return true;
 }
 
-/* Stops idle sessions until a new one fits. Otherwise the processes of superseded configurations,
- * such as the versions of a Secret, could keep other Providers from starting. */
+/* Limits the processes of one Provider. Each version of its Secret starts a process, and a tenant
+ * that writes the Secret can keep each one running with a slow call. */
+static int limit_siblings(struct tf_host *host, const struct tf_session_config *desired,
+                          struct tt_err *err)
+{
+    struct usage usage = usage_of(host, desired);
+    size_t retired_count = 0;
+    for (const struct tt_list *at = host->retired.next; at != &host->retired; at = at->next) {
+        const struct tf_session *session = TT_CONTAINER_OF(at, const struct tf_session, link);
+        retired_count += session->member_count > 0 && is_sibling(session, desired);
+    }
+    while (usage.idle_sibling != NULL && usage.sibling_count + retired_count >= SIBLINGS_KEPT) {
+        withdraw(usage.idle_sibling);
+        tf_plugin_stop(usage.idle_sibling->plugin);
+        usage = usage_of(host, desired);
+    }
+    return usage.sibling_count + retired_count < SIBLINGS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "%d earlier processes of the Provider still have running calls; change "
+                         "its configuration and Secrets less often",
+                         SIBLINGS_MAX);
+}
+
+/* Stops idle sessions until a new one fits. */
 static int make_room(struct tf_host *host, const struct tf_session_config *desired,
                      uint64_t memory_size, struct tt_err *err)
 {
@@ -505,7 +547,10 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
                        struct tt_err *err)
 {
     uint64_t memory_size = estimate_memory(desired);
-    int r = make_room(host, desired, memory_size, err);
+    int r = limit_siblings(host, desired, err);
+    if (r == TT_OK) {
+        r = make_room(host, desired, memory_size, err);
+    }
     if (r != TT_OK) {
         return r;
     }

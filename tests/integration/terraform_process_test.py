@@ -3,8 +3,12 @@
 
 Usage: terraform_process_test.py [unittest arguments]
 """
+import os
+
 from cluster import wait_for
 from terraform import GROUP, TOKEN, ProvidersTest, processes, run
+
+PROVIDERS = "/apis/infra.tutti.dev/v1/providers"
 
 
 class ProcessIsolationTest(ProvidersTest):
@@ -29,18 +33,62 @@ class ProcessIsolationTest(ProvidersTest):
 class ProcessLimitTest(ProvidersTest):
     @classmethod
     def prepare(cls):
-        cls.provide("fixture", [], configuration={"folder": cls.files}, secrets=[TOKEN])
+        cls.provide("fixture", ["fixture_file", "data.fixture_file"], checkSeconds=3600,
+                    configuration={"folder": cls.files}, secrets=[TOKEN])  # fmt: skip
+        cls.wait_kinds("fixturefiles", "datafixturefiles")
 
-    def test_idle_processes_make_room_for_a_new_configuration(self):
-        path = "/apis/infra.tutti.dev/v1/providers/fixture"
-        for generation in range(2, 36):  # more than the 32 processes of a server
-            spec = {"configuration": {"folder": self.files + "/." * generation}}
-            self.cluster.call("PATCH", path, {"spec": spec},
-                              headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
-            wait_for("it has been configured", lambda n=generation: self.cluster.call(
-                "GET", path).get("status", {}).get("observedGeneration") == n)  # fmt: skip
-        conditions = self.cluster.call("GET", path)["status"]["conditions"]
-        self.assertIn("Running", [condition["reason"] for condition in conditions])
+    def wait_checked(self, name):
+        """Returns the conditions of a Provider's current generation, as text."""
+
+        def conditions():
+            provider = self.cluster.call("GET", f"{PROVIDERS}/{name}")
+            status = provider.get("status", {})
+            is_current = status.get("observedGeneration") == provider["metadata"]["generation"]
+            return is_current and str(status["conditions"])
+
+        return wait_for("the Provider has been checked", conditions)
+
+    def reconfigure(self, index):
+        spec = {"configuration": {"folder": self.files + "/." * index}}
+        self.cluster.call("PATCH", f"{PROVIDERS}/fixture", {"spec": spec},
+                          headers={"Content-Type": "application/merge-patch+json"})  # fmt: skip
+        return self.wait_checked("fixture")
+
+    def start_blocked_call(self, name):
+        """Makes the provider read a FIFO, and returns the descriptor that keeps it waiting."""
+
+        def writer():
+            try:
+                return os.open(f"{self.files}/{name}", os.O_WRONLY | os.O_NONBLOCK)
+            except OSError:
+                return None
+
+        os.mkfifo(f"{self.files}/{name}")
+        self.make("DataFixtureFile", name, {"name": name})
+        return wait_for("the provider reads the FIFO", writer)
+
+    def test_a_provider_has_a_limited_number_of_processes(self):
+        before = set(processes())
+        for index in range(1, 6):
+            self.assertIn("Running", self.reconfigure(index))
+        wait_for("idle processes have stopped", lambda: len(set(processes()) - before) <= 3)
+        writers = {}
+        for index in range(6, 14):
+            self.assertIn("Running", self.reconfigure(index))
+            writers[f"fifo-{index}"] = self.start_blocked_call(f"fifo-{index}")
+        self.assertIn("8 earlier processes", self.reconfigure(14))
+        delayed = self.make("FixtureFile", "delayed", {"name": "delayed", "content": "one"})
+        wait_for("the creation is delayed", lambda: self.ready(delayed)[0] == "False")
+        for name, writer in writers.items():
+            self.write(name, "text")
+            os.close(writer)
+        self.wait_ready(delayed)
+
+    def test_idle_processes_make_room_for_another_provider(self):
+        for index in range(33):  # more than the 32 processes of a server
+            self.provide("fixture", [], f"other-{index}", checkSeconds=3600,
+                         configuration={"folder": self.files}, secrets=[TOKEN])  # fmt: skip
+            self.assertIn("Running", self.wait_checked(f"other-{index}"))
 
 
 class QuotaTest(ProvidersTest):
