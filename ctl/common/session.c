@@ -11,6 +11,7 @@
 #include "ctl/common/output.h"
 #include "ctl/common/proxy_env.h"
 #include "lib/http/uri.h"
+#include "lib/json/find.h"
 #include "lib/tls/pki.h"
 
 enum { TIMEOUT_MS_DEFAULT = 30000 };
@@ -261,6 +262,14 @@ int ctl_send(struct ctl_session *session, const struct ctl_request *request,
     return TT_OK;
 }
 
+yyjson_doc *ctl_parse_response(struct tt_str text)
+{
+    enum { DEPTH_MAX = 512 }; /* Kubernetes sites store deeper objects than tutti does */
+    return text.len == 0 || tt_json_exceeds_depth(text, DEPTH_MAX)
+               ? NULL
+               : yyjson_read(text.ptr, text.len, YYJSON_READ_NUMBER_AS_RAW);
+}
+
 int ctl_send_json(struct ctl_session *session, const struct ctl_request *request,
                   struct ctl_response *ret, struct tt_err *err)
 {
@@ -268,11 +277,12 @@ int ctl_send_json(struct ctl_session *session, const struct ctl_request *request
     if (r != TT_OK) {
         return r;
     }
-    const char *text = ret->body.ptr != NULL ? ret->body.ptr : "";
-    ret->doc = yyjson_read(text, ret->body.len, YYJSON_READ_NUMBER_AS_RAW);
-    return ret->doc != NULL ? TT_OK
-                            : TT_FAIL(err, TT_EPROTO, "%.*s: the response is not valid JSON",
-                                      TT_STR_ARG(request->path));
+    ret->doc = ctl_parse_response(tt_buf_view(&ret->body));
+    return ret->doc != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EPROTO,
+                         "%.*s: the response is not valid JSON, or is nested too deeply",
+                         TT_STR_ARG(request->path));
 }
 
 int ctl_get(struct ctl_session *session, struct tt_str path, struct ctl_response *ret,

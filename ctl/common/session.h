@@ -56,6 +56,9 @@ static inline void ctl_response_auto_(struct ctl_response *response)
  * server's warnings to standard error. */
 int ctl_send(struct ctl_session *session, const struct ctl_request *request,
              struct ctl_response *ret, struct tt_err *err) TT_MUST_USE;
+/* Parses a response or a watch event, which can come from an untrusted site. Returns NULL if it is
+ * not JSON, or is nested too deeply to be printed. The caller frees the document. */
+yyjson_doc *ctl_parse_response(struct tt_str text);
 /* Sends the request like ctl_send and parses the 2xx response body as JSON into ret->doc, which is
  * never NULL on success. Any other status is returned as an error. `ret` must be zeroed or hold an
  * earlier response; release it even on failure. */

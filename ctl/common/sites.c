@@ -18,6 +18,7 @@ enum {
     CONCURRENCY_MAX = 24, /* a server allows 32 per user */
     TIMEOUT_MS = 1000,
     PAGE_SIZE = 500,
+    LIST_MIB_MAX = 256, /* of one site's parsed pages, each rounded up */
     PATH_SIZE_MAX = 32 << 10,
     MAILBOX_MAX = 16,
     TICK_MS = 2000,
@@ -35,6 +36,7 @@ struct site {
     struct tt_buf path;       /* path of `call` */
     struct page *pages;       /* owned; in order of arrival */
     struct page **end;        /* tail pointer of `pages` */
+    size_t pages_mib;         /* memory of `pages` */
     struct ctl_events events; /* decodes the watch that follows the list */
     struct tt_buf version;    /* last resourceVersion seen; empty: must list */
     bool is_waiting;          /* resumes at the next tick */
@@ -105,19 +107,39 @@ static void start_lists(struct fanout *fanout)
     }
 }
 
+static void free_pages(struct site *site)
+{
+    while (site->pages != NULL) {
+        struct page *page = site->pages;
+        site->pages = page->next;
+        yyjson_doc_free(page->doc);
+        tt_free(page);
+    }
+    site->end = &site->pages;
+    site->pages_mib = 0;
+}
+
 /* Stores a page and returns its continue token, which is "" after the last page. */
 static struct tt_str store_page(struct site *site, struct tt_str text)
 {
-    yyjson_doc *doc =
-        yyjson_read(text.ptr != NULL ? text.ptr : "", text.len, YYJSON_READ_NUMBER_AS_RAW);
+    yyjson_doc *doc = ctl_parse_response(text);
     if (doc == NULL) {
-        (void)TT_FAIL(&site->failure, TT_EPROTO, "the response is not valid JSON");
+        (void)TT_FAIL(&site->failure, TT_EPROTO,
+                      "the response is not valid JSON, or is nested too deeply");
         return TT_STR("");
     }
     struct page *page = TT_NEW(struct page);
     page->doc = doc;
     *site->end = page;
     site->end = &page->next;
+    site->pages_mib += 1 + ((text.len + yyjson_doc_get_val_count(doc) * sizeof(yyjson_val)) >> 20);
+    if (site->pages_mib > LIST_MIB_MAX) {
+        free_pages(site);
+        (void)TT_FAIL(&site->failure, TT_ETOOLARGE,
+                      "the list is too large for --sites; use a selector, or --site %s",
+                      site->name);
+        return TT_STR("");
+    }
     return tt_json_get_str(yyjson_doc_get_root(doc), "metadata.continue");
 }
 
@@ -173,17 +195,6 @@ static void deliver_pages(struct site *site)
     if (site->failure.code != TT_OK) {
         mark_unavailable(site, &site->failure);
     }
-}
-
-static void free_pages(struct site *site)
-{
-    while (site->pages != NULL) {
-        struct page *page = site->pages;
-        site->pages = page->next;
-        yyjson_doc_free(page->doc);
-        tt_free(page);
-    }
-    site->end = &site->pages;
 }
 
 /* ---- watching ---- */

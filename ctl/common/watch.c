@@ -30,9 +30,10 @@ void ctl_events_fini(struct ctl_events *events)
 /* Decodes and delivers one event. Returns false to stop the watch. */
 static bool decode_line(struct ctl_events *events, struct tt_str line)
 {
-    yyjson_doc *doc = yyjson_read(line.ptr, line.len, YYJSON_READ_NUMBER_AS_RAW);
+    yyjson_doc *doc = ctl_parse_response(line);
     if (doc == NULL) {
-        (void)TT_FAIL(&events->err, TT_EPROTO, "watch event is not valid JSON");
+        (void)TT_FAIL(&events->err, TT_EPROTO,
+                      "watch event is not valid JSON, or is nested too deeply");
         return false;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);

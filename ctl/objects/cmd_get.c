@@ -250,6 +250,7 @@ static void annotate_site(struct get *get, const char *site)
     if (annotations == NULL) {
         annotations = yyjson_mut_obj_add_obj(doc, metadata, "annotations");
     }
+    (void)yyjson_mut_obj_remove_key(annotations, SITE_ANNOTATION); /* the site could forge it */
     /* Rejects NULL, which means out of memory. */
     (void)yyjson_mut_obj_add_strcpy(doc, annotations, SITE_ANNOTATION, site);
 }
