@@ -106,7 +106,7 @@ uint64_t unreachable_evaluate(yyjson_val *placement, yyjson_val *site, yyjson_va
         bool is_rejected = !has_waves && is_rejected_now(delivery, was_moved);
         state.is_rejected = is_rejected && is_reachable && state.is_assigned;
         state.is_lost =
-            was_moved ? !is_reachable || !is_ready_now(delivery) : state.is_lost || is_rejected;
+            is_rejected || (was_moved ? !is_reachable || !is_ready_now(delivery) : state.is_lost);
     }
     *ret_state = state;
     return again_ms;

@@ -36,6 +36,10 @@ static void rejecting_site_is_lost_if_failover_is_enabled(void **state)
     /* It rejected an older generation. */
     assert_false(evaluate(MOVES, REACHABLE, REJECTED("1")).is_lost);
     assert_false(evaluate(WAITS, REACHABLE, REJECTED("2")).is_lost);
+    /* A contradictory report does not cause a failback. */
+    const char *settled =
+        "{\"spec\":{\"moved\":true},\"status\":{\"state\":\"Refused\",\"settled\":true}}";
+    assert_true(evaluate(MOVES, REACHABLE, settled).is_lost);
 }
 
 static void unreachable_site_gets_no_new_work(void **state)
