@@ -192,6 +192,16 @@ class Kubelets(PoolTest):
         self.patch(self.pool_path, spec={"nodeAutoscaling": {"maxReplicas": 2}})  # starts a pass
         self.until("the template is updated", lambda: memory() == ["7Gi"])
 
+    def test_template_is_learned_from_a_node_with_the_current_software(self):
+        self.create_pool({"maxReplicas": 1}, software={"provider": "cloud", "playbook": "old"})
+        self.deploy("web", 1, "100m")
+        self.until("the member serves", lambda: self.status().get("serving") == 1)
+        self.patch(self.pool_path, spec={"software": {"playbook": "new"}})
+        wait_for("the replacement is created", lambda: len(self.servers()) == 2)
+        (name,) = set(self.servers()) - set(self.items(NODES))
+        self.register(name, 3, self.ns)
+        self.until("the new size is learned", lambda: "'cpu': '3'" in str(self.status()))
+
     def test_another_namespace_does_not_stop_growth(self):
         other = "/namespaces/a-neighbour"
         self.create("/api/v1/namespaces", "a-neighbour")

@@ -74,6 +74,13 @@ yyjson_val *template_of(const struct node_pool *pool, int64_t location)
     return item != NULL ? item : find(yyjson_obj_get(pool->settings, "templates"), location);
 }
 
+/* Reports whether the member's Node is ready and resembles the next one of the location. */
+static bool is_representative(const struct pool_node *member, int64_t location)
+{
+    return member->location == location && member->node != NULL && member->node->is_ready &&
+           !yyjson_is_true(yyjson_obj_get(member->member, "outdated"));
+}
+
 /* Returns a ready Node of the location that is small enough to be copied, or NULL. */
 static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
 {
@@ -83,7 +90,7 @@ static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
     }
     for (size_t i = 0; i < pool->count; i++) {
         const struct pool_node *member = &pool->nodes[i];
-        if (member->location != location || member->node == NULL || !member->node->is_ready) {
+        if (!is_representative(member, location)) {
             continue;
         }
         yyjson_val *root = member->node->view.root;
@@ -102,7 +109,7 @@ static struct tt_str newest_memory(const struct node_pool *pool, int64_t locatio
     struct tt_str memory = TT_STR(""), newest = TT_STR("");
     for (size_t i = 0; i < pool->count; i++) {
         const struct node_info *node = pool->nodes[i].node;
-        if (pool->nodes[i].location != location || node == NULL || !node->is_ready) {
+        if (!is_representative(&pool->nodes[i], location)) {
             continue;
         }
         struct tt_str created = tt_view_str(&node->view, "metadata.creationTimestamp");

@@ -95,6 +95,7 @@ static bool report_update(struct pool *pool, const struct member *member, yyjson
     }
     return (!member->is_surge || !pool_has_unfinished_update(pool) ||
             yyjson_mut_obj_add_true(doc, entry, "surge")) &&
+           (!member->state.is_outdated || yyjson_mut_obj_add_true(doc, entry, "outdated")) &&
            (member->drain_generation == 0 ||
             yyjson_mut_obj_add_sint(doc, entry, "drainGeneration", member->drain_generation));
 }
