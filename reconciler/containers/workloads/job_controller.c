@@ -314,7 +314,8 @@ static void restore_outcome(struct job_pass *rec)
         yyjson_val *condition = tt_view_condition(&rec->job, targets[i][0]);
         if (tt_view_condition_true(&rec->job, targets[i][0], NULL)) {
             /* Stored strings are NUL-terminated. */
-            set_outcome(rec, targets[i][1], yyjson_get_str(yyjson_obj_get(condition, "reason")),
+            const char *reason = yyjson_get_str(yyjson_obj_get(condition, "reason"));
+            set_outcome(rec, targets[i][1], reason != NULL ? reason : targets[i][0],
                         yyjson_get_str(yyjson_obj_get(condition, "message")));
         }
     }

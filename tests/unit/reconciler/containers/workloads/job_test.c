@@ -1,6 +1,7 @@
 /* Tests the user-visible behaviour of Jobs and CronJobs. The test acts as the nodes. */
 #include "tests/unit/reconciler/settle.h"
 
+#include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/workloads/indexes.h"
 
@@ -242,6 +243,22 @@ static void restarts_of_init_containers_are_failures(void **state)
     world_commit(world, pass);
     world_settle(world);
     assert_true(job_is(world, "FailureTarget", "BackoffLimitExceeded"));
+}
+
+static void add_target_without_reason(struct tt_object *job)
+{
+    yyjson_mut_val *conditions = TT_JSON_BUILD(
+        job->doc, "[{type: %, status: %}, {type: %, status: %, reason: %}]", TT_IN("FailureTarget"),
+        TT_IN("True"), TT_IN("Failed"), TT_IN("False"), TT_IN("Other"));
+    assert_true(tt_json_set(job->doc, job->root, "status.conditions", conditions));
+}
+
+static void a_failure_target_needs_no_reason(void **state)
+{
+    add_job(*state, "\"suspend\":true,");
+    world_edit(*state, world_ref("batch", "jobs", NS, "work"), add_target_without_reason);
+    world_settle(*state);
+    assert_true(job_is(*state, "Failed", "FailureTarget"));
 }
 
 static void resume(struct tt_object *job)
@@ -576,6 +593,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(pod_is_counted_when_its_successor_fills_the_pass, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_failure_target_needs_no_reason, setup, teardown),
         cmocka_unit_test(index_sets_round_trip),
         cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(placed_job_does_not_expire, setup, teardown),
