@@ -105,6 +105,17 @@ static void *thread_main(void *arg)
     return NULL;
 }
 
+bool tt_pool_ensure_thread(struct tt_pool *pool)
+{
+    pthread_mutex_lock(&pool->lock);
+    if (pool->thread_count == 0) {
+        start_thread(pool);
+    }
+    bool has_thread = pool->thread_count > 0;
+    pthread_mutex_unlock(&pool->lock);
+    return has_thread;
+}
+
 struct tt_pool *tt_pool_new(size_t thread_max, int nice, size_t queue_max)
 {
     TT_ASSERT(thread_max > 0 && thread_max <= 1024);
@@ -117,9 +128,7 @@ struct tt_pool *tt_pool_new(size_t thread_max, int nice, size_t queue_max)
     pool->nice = nice;
     pool->queue_max = queue_max;
     pool->thread_max = thread_max;
-    pthread_mutex_lock(&pool->lock);
-    start_thread(pool);
-    pthread_mutex_unlock(&pool->lock);
+    (void)tt_pool_ensure_thread(pool); /* tt_pool_submit tries again */
     return pool;
 }
 

@@ -56,6 +56,9 @@ void gitops_fetches_attach(struct gitops_fetches *fetches, struct tt_loop *loop,
         tt_timer_init(&fetches->retry, loop, on_retry);
     } else if (fetches->running_count == 0) {
         close_fetcher(&fetches->closer);
+    } else {
+        /* Keeps the loop running, which a pool job does not. The last fetch restarts the timer. */
+        tt_timer_start(&fetches->closer, UINT64_MAX, 0);
     }
 }
 

@@ -86,6 +86,12 @@ static void start_job(struct server_backups *backups, const struct tt_api *api)
         backups->phase = FINISHED;
         return;
     }
+    if (!tt_pool_ensure_thread(backups->pool)) {
+        backups->code = TT_FAIL(&backups->err, TT_EBUSY,
+                                "the server cannot create a thread; raise its task limit");
+        backups->phase = FINISHED;
+        return;
+    }
     job->scheduled_s = scheduled_s(backups, job->now_s);
     api_store_id(api, version, job->store_id);
     cluster->status(cluster, &job->status);

@@ -193,7 +193,9 @@ static void submit_cleanup(struct tt_git_fetcher *fetcher, struct tt_str key, co
 
 void tt_git_fetcher_remove_cache(struct tt_git_fetcher *fetcher, struct tt_str cache_key)
 {
-    submit_cleanup(fetcher, cache_key, NULL);
+    if (tt_pool_ensure_thread(fetcher->disk)) { /* otherwise a later fetch evicts the cache */
+        submit_cleanup(fetcher, cache_key, NULL);
+    }
 }
 
 /* ---- completion ---- */
@@ -269,7 +271,7 @@ static int start_job(struct tt_git_fetch *fetch)
     fetch->work = (struct tt_work){
         .work = run_job, .done = job_done, .reply = tt_loop_mailbox(fetcher->loop)};
     int r = tt_pool_submit(pool, &fetch->work);
-    TT_ASSERT(r == TT_OK); /* the queues have room for every fetch */
+    TT_ASSERT(r == TT_OK); /* each pool has a thread, and room for every fetch */
     return TT_OK;
 }
 
@@ -642,6 +644,10 @@ int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_reque
     TT_ASSERT(request->done != NULL && request->timeout_ms > 0);
     if (fetcher->fetch_count == fetcher->config.fetches_max) {
         return TT_FAIL(err, TT_EBUSY, "too many Git fetches are running");
+    }
+    if (!tt_pool_ensure_thread(fetcher->workers) || !tt_pool_ensure_thread(fetcher->parsers) ||
+        !tt_pool_ensure_thread(fetcher->disk)) {
+        return TT_FAIL(err, TT_EBUSY, "the server cannot create a thread; raise its task limit");
     }
     struct tt_git_fetch *fetch = TT_NEW(struct tt_git_fetch);
     fetch->fetcher = fetcher;

@@ -112,6 +112,30 @@ static void namespace_beyond_its_share_waits(void **state)
     tt_free(fetches);
 }
 
+static void shutdown_waits_for_a_running_fetch(void **state)
+{
+    struct tt_loop *loop =
+        tt_loop_new(&(struct tt_loop_config){.name = "test", .mailbox_max = 4}, NULL);
+    TT_AUTO_FREE struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
+    struct gitops_fetch_owner owner = {.key = TT_STR("shop/a")};
+    (void)state;
+    tt_list_init(&owner.link);
+    gitops_fetches_init(fetches, &(struct tt_domain_env){.data_dir = "."});
+    gitops_fetches_attach(fetches, loop, NULL);
+    assert_true(gitops_fetch_reserve(fetches, &owner));
+    gitops_fetch_start(owner.fetch, &(struct tt_git_request){.timeout_ms = 1});
+    gitops_fetch_release(fetches, &owner);
+    unsigned active_count = tt_loop_uv(loop)->active_handles;
+    gitops_fetches_attach(fetches, NULL, NULL);
+    (void)uv_run(tt_loop_uv(loop), UV_RUN_NOWAIT);
+    assert_true(tt_loop_uv(loop)->active_handles > active_count);
+    const struct tt_git_request *request = &fetches->fetcher->request;
+    request->done(request->ctx, &(struct tt_git_outcome){.code = TT_ECANCELED});
+    tt_loop_free(loop);
+    assert_null(fetches->fetcher);
+    gitops_fetches_fini(fetches);
+}
+
 static void assert_namespace_slots(uint64_t memory_mib, size_t count)
 {
     TT_AUTO_FREE struct gitops_fetches *fetches = TT_NEW(struct gitops_fetches);
@@ -225,6 +249,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(namespace_beyond_its_share_waits),
+        cmocka_unit_test(shutdown_waits_for_a_running_fetch),
         cmocka_unit_test(large_commits_keep_their_permits),
         cmocka_unit_test(namespace_slots_depend_on_memory),
         cmocka_unit_test(cancelled_fetch_passes_on_its_permit),
