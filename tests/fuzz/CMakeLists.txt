@@ -6,6 +6,17 @@
 add_custom_target(fuzzers)
 add_library(fuzz_replay OBJECT EXCLUDE_FROM_ALL replay.c)
 target_link_libraries(fuzz_replay PRIVATE tt_flags tt_base)
+
+# Writes the string literals that match LITERAL, in the lines that match LINE, to dictionary/NAME.inc.
+function(fuzz_dictionary name line literal)
+  execute_process(COMMAND grep -rhE --include=*.[ch] "${line}" api model reconciler store
+    COMMAND grep -oE "\"${literal}\"" COMMAND env LC_ALL=C sort -u COMMAND sed "s/$/,/"
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} OUTPUT_VARIABLE words COMMAND_ERROR_IS_FATAL ANY)
+  file(CONFIGURE OUTPUT dictionary/${name}.inc CONTENT "${words}")
+endfunction()
+fuzz_dictionary(keys "(dev|io)/" "[a-z.-]*(tutti.dev|kubernetes.io|k8s.io)/[a-zA-Z.-]+")
+fuzz_dictionary(conditions "ondition|CONDITION|target|\"(True|False)\"" "[A-Z][a-z][A-Za-z]+")
+
 file(GLOB fuzzers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_fuzz.c)
 foreach(fuzzer ${fuzzers})
   get_filename_component(name ${fuzzer} NAME_WE)
@@ -15,6 +26,7 @@ foreach(fuzzer ${fuzzers})
   tt_precompile(${name})
   if(name MATCHES "^controllers_")
     target_link_libraries(${name} PRIVATE PkgConfig::cmocka) # for the unit tests' world
+    target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
   add_dependencies(fuzzers ${name})

@@ -259,9 +259,68 @@ static void mutate(struct fuzz *fuzz, yyjson_mut_doc *doc, const struct tt_type 
     }
 }
 
-/* Mutates one value of the object, mostly in the parts that controllers read. */
+/* Returns a text, number, time, quantity or JSON document, as annotations contain them. */
+static yyjson_mut_val *generate_annotation(struct fuzz *fuzz, yyjson_mut_doc *doc)
+{
+    static const enum tt_type_kind kinds[] = {TT_TYPE_STRING, TT_TYPE_STRING, TT_TYPE_TIME,
+                                              TT_TYPE_QUANTITY, TT_TYPE_DURATION};
+    if (below(fuzz, 3) > 0) {
+        return generate_scalar(fuzz, doc, PICK(fuzz, kinds));
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_json_mut_write(&text, generate(fuzz, doc, NULL, 0));
+    return string(doc, tt_buf_view(&text));
+}
+
+/* Sets labels or annotations whose keys occur in the product's source. */
+static void add_known_keys(struct fuzz *fuzz, const struct tt_object *object)
+{
+    static const char *const keys[] = {
+#include "dictionary/keys.inc"
+    };
+    static const char *const labels[] = {"", "a", "0", "true", "default", "9223372036854775807"};
+    yyjson_mut_doc *doc = object->doc;
+    bool is_label = below(fuzz, 4) == 0;
+    const char *path = is_label ? "metadata.labels" : "metadata.annotations";
+    TT_IGNORE(yyjson_mut_is_obj(tt_json_mut_get(object->root, path)) ||
+              tt_json_set(doc, object->root, path, yyjson_mut_obj(doc)));
+    for (size_t i = (size_t)8 << below(fuzz, 5); i > 0; i--) {
+        struct tt_str key = tt_str_c(PICK(fuzz, keys));
+        TT_IGNORE(tt_json_put(doc, tt_json_mut_get(object->root, path), key,
+                              is_label ? yyjson_mut_str(doc, PICK(fuzz, labels))
+                                       : generate_annotation(fuzz, doc)));
+    }
+}
+
+/* Replaces the conditions with many whose types and reasons occur in the product's source. */
+static void add_known_conditions(struct fuzz *fuzz, const struct tt_object *object)
+{
+    static const char *const words[] = {
+#include "dictionary/conditions.inc"
+    };
+    yyjson_mut_doc *doc = object->doc;
+    yyjson_mut_val *list = yyjson_mut_arr(doc);
+    size_t stride = (size_t)2 << below(fuzz, 3);
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i += 1 + below(fuzz, stride)) {
+        yyjson_mut_val *item = yyjson_mut_arr_add_obj(doc, list);
+        (void)yyjson_mut_obj_add_str(doc, item, "type", words[i]);
+        (void)yyjson_mut_obj_add_str(doc, item, "status", below(fuzz, 2) ? "True" : "False");
+        TT_IGNORE(below(fuzz, 2) || yyjson_mut_obj_add_str(doc, item, "reason", PICK(fuzz, words)));
+        TT_IGNORE(below(fuzz, 2) || tt_json_set_str(doc, item, "lastTransitionTime",
+                                                    any_formatted(fuzz, TT_TYPE_TIME)));
+    }
+    TT_IGNORE(tt_json_set(doc, object->root, "status.conditions", list));
+}
+
+/* Mutates the object, mostly in one value of the parts that controllers read. */
 static void mutate_object(struct fuzz *fuzz, const struct tt_object *object)
 {
+    size_t choice = below(fuzz, 16);
+    if (choice < 2) {
+        (choice == 0 ? add_known_keys : add_known_conditions)(fuzz, object);
+        return;
+    }
     static const char *const parts[] = {"spec", "spec", "spec", "status", "status", ""};
     struct tt_str name = tt_str_c(PICK(fuzz, parts));
     const struct tt_type *type = object->kind->type;
