@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/server/log_line.h"
+#include "agent/volumes/regular_file.h"
 #include "base/mem.h"
 
 enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_MAX = 32 << 10 };
@@ -15,7 +16,7 @@ enum { FILE_SIZE_MAX = 4096, LOG_TEXT_MAX = 2048, LOG_LINES_MAX = 80, LOG_READ_M
 static ssize_t read_tail(int fd, char *out, size_t out_size)
 {
     struct stat st;
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+    if (fstat(fd, &st) != 0) {
         return -1;
     }
     int64_t capacity = (int64_t)out_size;
@@ -24,7 +25,7 @@ static ssize_t read_tail(int fd, char *out, size_t out_size)
 
 static int open_file(const char *path)
 {
-    return open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return regular_file_open(AT_FDCWD, path, O_RDONLY, 0);
 }
 
 static char *sanitize(struct tt_str text)

@@ -18,6 +18,7 @@
 
 #include "agent/runtime/cri_config.h"
 #include "agent/server/log_line.h"
+#include "agent/volumes/regular_file.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/share.h"
@@ -72,7 +73,7 @@ static int open_beneath(struct log_server *server, const char *path)
         (void)snprintf(logs, sizeof logs, "%s/logs", server->config.root);
         server->logs_fd = open(logs, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     }
-    struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK,
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC,
                            .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS};
     return (int)syscall(SYS_openat2, server->logs_fd, path, &how, sizeof how);
 }
@@ -80,14 +81,8 @@ static int open_beneath(struct log_server *server, const char *path)
 /* Opens the log file with `suffix`. Returns false if it is missing or not a regular file. */
 static bool open_log(struct stream *stream, const char *suffix)
 {
-    struct stat st;
     TT_AUTO_FREE char *path = tt_xasprintf("%s%s", stream->path, suffix);
-    stream->fd = open_beneath(stream->server, path);
-    if (stream->fd >= 0 && (fstat(stream->fd, &st) != 0 || !S_ISREG(st.st_mode))) {
-        (void)close(stream->fd);
-        stream->fd = -1;
-        errno = EINVAL; /* for example a FIFO */
-    }
+    stream->fd = regular_file_reopen(open_beneath(stream->server, path), O_RDONLY);
     return stream->fd >= 0;
 }
 

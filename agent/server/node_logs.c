@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "agent/volumes/regular_file.h"
 #include "base/loop.h"
 
 enum { RESPONSE_SIZE_MAX = 4 << 20, PATH_SIZE_MAX = 4096, CHUNK_SIZE = 8 << 10 };
@@ -54,7 +55,7 @@ static bool read_tail(int fd, off_t size, struct tt_buf *text)
 static void read_path(uv_work_t *work)
 {
     struct reading *reading = work->data;
-    struct open_how how = {.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC,
                            .resolve = RESOLVE_BENEATH};
     struct stat file;
     int root = open("/var/log", O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -68,12 +69,16 @@ static void read_path(uv_work_t *work)
     }
     bool is_known = fstat(fd, &file) == 0;
     if (is_known && S_ISDIR(file.st_mode)) {
-        reading->is_found = list_directory(fd, &reading->text);
+        int directory = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        close(fd);
+        reading->is_found = directory >= 0 && list_directory(directory, &reading->text);
         return;
     }
-    reading->is_found =
-        is_known && S_ISREG(file.st_mode) && read_tail(fd, file.st_size, &reading->text);
-    close(fd);
+    fd = regular_file_reopen(fd, O_RDONLY);
+    if (fd >= 0) {
+        reading->is_found = is_known && read_tail(fd, file.st_size, &reading->text);
+        close(fd);
+    }
 }
 
 static void respond(uv_work_t *work, int status)

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/volumes/regular_file.h"
 #include "base/buf.h"
 #include "base/file.h"
 #include "base/hash.h"
@@ -59,9 +60,7 @@ static int path_of(char out[PATH_SIZE], struct tt_err *err, const char *director
 static int write_file_at(int parent, const char *path, const struct atomic_writer_file *file,
                          struct tt_err *err)
 {
-    /* Without O_NONBLOCK, a container's lease on the file would block the thread for 45 s. */
-    int fd = openat(parent, path,
-                    O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, file->mode);
+    int fd = regular_file_open(parent, path, O_WRONLY | O_CREAT | O_TRUNC, file->mode);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }

@@ -23,7 +23,7 @@ struct atomic_writer_file {
 int atomic_writer_commit(const char *directory, const struct atomic_writer_file *files,
                          size_t count, struct tt_err *err) TT_MUST_USE;
 /* Creates or overwrites the file at `path` with the content, mode and owners of `file`; file->path
- * is ignored. The write is neither atomic nor synced, and fails if `path` is a symlink. */
+ * is ignored. The write is neither atomic nor synced, and fails if `path` is not a regular file. */
 int atomic_writer_write_file(const char *path, const struct atomic_writer_file *file,
                              struct tt_err *err) TT_MUST_USE;
 /* Reports whether `directory` has the ..data symlink that atomic_writer_commit creates. */

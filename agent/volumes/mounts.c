@@ -18,6 +18,7 @@
 #include "agent/volumes/collect.h"
 #include "agent/volumes/hosts_file.h"
 #include "agent/volumes/unmount.h"
+#include "agent/volumes/regular_file.h"
 #include "base/elided.h"
 #include "base/file.h"
 
@@ -466,7 +467,7 @@ static int remove_target(const char *target, struct tt_err *err)
 
 static int create_file(const char *path, struct tt_err *err)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, MESSAGE_MODE);
+    int fd = regular_file_open(AT_FDCWD, path, O_WRONLY | O_CREAT, MESSAGE_MODE);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "%s", path);
     }
@@ -509,7 +510,7 @@ static int count_created(const char *parts, size_t depth)
 {
     struct stat st;
     TT_AUTO_FREE char *path = tt_xasprintf("%s/.created", parts);
-    int fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    int fd = regular_file_open(AT_FDCWD, path, O_WRONLY | O_CREAT, 0600);
     if (fd < 0) {
         return errno;
     }

@@ -7,10 +7,12 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <linux/magic.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -242,6 +244,18 @@ static void write_does_not_wait_for_a_lease(void **state)
     assert_int_equal(atomic_writer_write_file(path, &file, NULL), TT_OK);
 }
 
+static void special_files_are_not_opened(void **state)
+{
+    const struct fixture *f = *state;
+    const struct atomic_writer_file file = {.bytes = TT_STR("x"), .mode = 0644};
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/null", f->root);
+    assert_int_equal(mkfifo(path, 0600), 0);
+    struct pollfd reader = {.fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)};
+    assert_int_not_equal(atomic_writer_write_file(path, &file, NULL), TT_OK);
+    assert_int_equal(poll(&reader, 1, 0), 0); /* any writer would have caused POLLHUP */
+    assert_int_equal(close(reader.fd), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +268,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_token_rotates_next_to_many_restricted_secrets, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(write_does_not_wait_for_a_lease, setup, teardown),
+        cmocka_unit_test_setup_teardown(special_files_are_not_opened, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
