@@ -626,26 +626,55 @@ static int create_file_beneath(int directory, const char *path)
     return failed;
 }
 
-/* Creates `path` in a generated volume as a mount point for `source`, unless it exists. The runtime
- * reports a mount point that is still missing. The volume may have hostile symlinks (ADR 0778). */
-static void create_mount_point(const char *parts, const char *volume, const char *path,
-                               const char *source)
+/* Creates `path` in the open generated `volume` as a mount point for `source`, unless it exists.
+ * Returns 0 or errno. The volume may have hostile symlinks (ADR 0778). */
+static int ensure_mount_point(const char *parts, int volume, const char *path, const char *source)
 {
     struct stat st;
-    int directory =
-        atomic_writer_path_valid(path) ? open(volume, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (directory < 0) {
-        return;
-    }
-    int existing = open_beneath(directory, path);
+    bool is_file = stat(source, &st) == 0 && !S_ISDIR(st.st_mode);
+    int existing = open_beneath(volume, path);
     if (existing >= 0) {
+        bool has_other_type = fstat(existing, &st) == 0 && S_ISDIR(st.st_mode) == is_file;
         (void)close(existing); /* O_PATH only */
-    } else if (errno == ENOENT && count_created(parts, depth_of(path)) == 0) {
-        bool is_file = stat(source, &st) == 0 && !S_ISDIR(st.st_mode);
-        (void)(is_file ? create_file_beneath(directory, path)
-                       : create_beneath(directory, path, PUBLIC_MODE));
+        return !has_other_type ? 0 : is_file ? EISDIR : ENOTDIR;
     }
-    (void)close(directory); /* O_PATH only */
+    int failed = errno == ENOENT ? count_created(parts, depth_of(path)) : errno;
+    if (failed != 0) {
+        return failed;
+    }
+    return is_file ? create_file_beneath(volume, path) : create_beneath(volume, path, PUBLIC_MODE);
+}
+
+static int fail_mount_point(int failed, struct tt_err *err)
+{
+    switch (failed) {
+    case ENOTDIR:
+        return TT_FAIL(err, TT_EBADREQUEST, "the volume has a file where a directory is required");
+    case EISDIR:
+        return TT_FAIL(err, TT_EBADREQUEST, "the volume has a directory where a file is required");
+    case EXDEV:
+        return TT_FAIL(err, TT_EBADREQUEST, "a symbolic link escapes the volume");
+    case EDQUOT:
+        return TT_FAIL(err, TT_ENOSPACE, "the pod's mount points and subPaths exceed %d path components", CREATED_COUNT_MAX);
+    default:
+        return TT_FAIL_ERRNO(err, failed, "file system error");
+    }
+}
+
+static int create_mount_point(const char *parts, const struct mount_point *parent,
+                              const struct mount_point *point, struct tt_err *err)
+{
+    const char *path = point->path + strlen(parent->path) + 1;
+    if (!atomic_writer_path_valid(path)) {
+        return TT_OK; /* the runtime resolves ".." and "..data" */
+    }
+    int volume = open(parent->source, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int failed = volume < 0 ? errno : ensure_mount_point(parts, volume, path, point->source);
+    if (volume >= 0) {
+        (void)close(volume); /* O_PATH only */
+    }
+    int r = failed == 0 ? TT_OK : fail_mount_point(failed, err);
+    return r == TT_OK ? TT_OK : TT_WRAP(err, r, "create mount point \"%s\" in the volume at /%s", path, parent->path);
 }
 
 /* Returns the innermost mount that contains `path`, at most CREATED_DEPTH_MAX levels up, or
@@ -675,8 +704,7 @@ static int create_nested_mount_points(const struct mount_parts *parts, struct tt
         const struct mount_point *point = &parts->points[i];
         const struct mount_point *parent = find_parent(points, point->path);
         if (parent != NULL && parent->is_generated) {
-            create_mount_point(parts->directory, parent->source,
-                               point->path + strlen(parent->path) + 1, point->source);
+            r = create_mount_point(parts->directory, parent, point, err);
         }
     }
     tt_map_free(points);

@@ -411,16 +411,32 @@ static void nested_mount_points_are_created_and_survive_updates(void **state)
     assert_int_equal(type_of(volume, "../out"), 0);
 }
 
+/* Mounts `sub_path` of the host's root at `path` in a configMap volume. */
+static void apply_nested(struct fixture *f, const char *path, const char *sub_path, int expected)
+{
+    const char *mounts = tt_arena_printf(f->arena, "{\"name\":\"c\",\"mountPath\":\"/c\"},"
+        "{\"name\":\"root\",\"mountPath\":\"/c/%s\",\"subPath\":\"%s\"}", path, sub_path);
+    (void)apply_with_config_map(f, mounts, false, expected);
+}
+
+static void conflicting_mount_points_are_reported(void **state)
+{
+    for (int restart = 0; restart < 2; restart++) {
+        apply_nested(*state, "d/f", "dev/null", TT_OK);
+        apply_nested(*state, "d", "", TT_OK);
+    }
+    apply_nested(*state, "d", "dev/null", TT_EBADREQUEST);
+    apply_nested(*state, "d/f", "", TT_EBADREQUEST);
+    apply_nested(*state, "d/f/below", "", TT_EBADREQUEST);
+}
+
 static void mount_points_are_not_created_through_symlinks(void **state)
 {
     struct fixture *f = *state;
     const char *volume = apply_with_config_map(f, "", false, TT_OK);
     assert_int_equal(symlink(f->host, tt_arena_printf(f->arena, "%s/fd", volume)), 0);
-    (void)apply_with_config_map(
-        f,
-        "{\"name\":\"c\",\"mountPath\":\"/c\"},{\"name\":\"root\",\"mountPath\":\"/c/fd/d\"},"
-        "{\"name\":\"root\",\"mountPath\":\"/c/fd/f\",\"subPath\":\"dev/null\"}",
-        false, TT_OK);
+    apply_nested(f, "fd/d", "", TT_EBADREQUEST);
+    apply_nested(f, "fd/f", "dev/null", TT_EBADREQUEST);
     assert_int_equal(type_of(f->host, "d"), 0);
     assert_int_equal(type_of(f->host, "f"), 0);
 }
@@ -506,6 +522,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(dns_config_extends_or_replaces_node_resolver, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(conflicting_mount_points_are_reported, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
