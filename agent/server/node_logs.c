@@ -55,8 +55,7 @@ static bool read_tail(int fd, off_t size, struct tt_buf *text)
 static void read_path(uv_work_t *work)
 {
     struct reading *reading = work->data;
-    struct open_how how = {.flags = O_PATH | O_CLOEXEC,
-                           .resolve = RESOLVE_BENEATH};
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_BENEATH};
     struct stat file;
     int root = open("/var/log", O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (root < 0) {

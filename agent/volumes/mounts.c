@@ -17,8 +17,8 @@
 #include "agent/volumes/atomic_writer.h"
 #include "agent/volumes/collect.h"
 #include "agent/volumes/hosts_file.h"
-#include "agent/volumes/unmount.h"
 #include "agent/volumes/regular_file.h"
+#include "agent/volumes/unmount.h"
 #include "base/elided.h"
 #include "base/file.h"
 
@@ -655,7 +655,9 @@ static int fail_mount_point(int failed, struct tt_err *err)
     case EXDEV:
         return TT_FAIL(err, TT_EBADREQUEST, "a symbolic link escapes the volume");
     case EDQUOT:
-        return TT_FAIL(err, TT_ENOSPACE, "the pod's mount points and subPaths exceed %d path components", CREATED_COUNT_MAX);
+        return TT_FAIL(err, TT_ENOSPACE,
+                       "the pod's mount points and subPaths exceed %d path components",
+                       CREATED_COUNT_MAX);
     default:
         return TT_FAIL_ERRNO(err, failed, "file system error");
     }
@@ -674,7 +676,9 @@ static int create_mount_point(const char *parts, const struct mount_point *paren
         (void)close(volume); /* O_PATH only */
     }
     int r = failed == 0 ? TT_OK : fail_mount_point(failed, err);
-    return r == TT_OK ? TT_OK : TT_WRAP(err, r, "create mount point \"%s\" in the volume at /%s", path, parent->path);
+    return r == TT_OK ? TT_OK
+                      : TT_WRAP(err, r, "create mount point \"%s\" in the volume at /%s", path,
+                                parent->path);
 }
 
 /* Returns the innermost mount that contains `path`, at most CREATED_DEPTH_MAX levels up, or

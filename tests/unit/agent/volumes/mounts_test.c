@@ -414,8 +414,11 @@ static void nested_mount_points_are_created_and_survive_updates(void **state)
 /* Mounts `sub_path` of the host's root at `path` in a configMap volume. */
 static void apply_nested(struct fixture *f, const char *path, const char *sub_path, int expected)
 {
-    const char *mounts = tt_arena_printf(f->arena, "{\"name\":\"c\",\"mountPath\":\"/c\"},"
-        "{\"name\":\"root\",\"mountPath\":\"/c/%s\",\"subPath\":\"%s\"}", path, sub_path);
+    const char *mounts =
+        tt_arena_printf(f->arena,
+                        "{\"name\":\"c\",\"mountPath\":\"/c\"},"
+                        "{\"name\":\"root\",\"mountPath\":\"/c/%s\",\"subPath\":\"%s\"}",
+                        path, sub_path);
     (void)apply_with_config_map(f, mounts, false, expected);
 }
 
