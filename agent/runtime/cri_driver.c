@@ -523,7 +523,10 @@ static void executed(struct cri_op *op, const struct tt_err *err)
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
-    int r = cri_op_take_share(op, op->driver->execs, "exec probes and hooks", err);
+    int r = cri_check_execs(op, true, err);
+    if (r == TT_OK) {
+        r = cri_op_take_share(op, op->driver->execs, "exec probes and hooks", err);
+    }
     if (r != TT_OK) {
         return r;
     }

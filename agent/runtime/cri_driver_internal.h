@@ -42,6 +42,7 @@ struct cri_driver {
     struct files checks, deletions;              /* run the jobs of cri_op_run */
     uint64_t image_round;                        /* counts image collections */
     char sandbox_image[320];                     /* as last reported by the runtime, or "" */
+    char state_dir[512];                         /* of containerd's CRI plugin, or "" */
     struct rt_events events;                     /* all NULL until watch is called */
     struct tt_unary version_call;                /* health poll; one at a time */
     struct tt_unary event_call;                  /* event stream; only its grpc field is used */
@@ -131,6 +132,15 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err);
 int cri_recover_start(struct cri_driver *driver, struct rt_call *call,
                       struct tt_err *err) TT_MUST_USE;
 void cri_details_free(void *detail);
+/* The execs that containerd holds for a container. Zeroed for a sandbox. */
+struct cri_execs {
+    char namespace[64], pod[254];
+    size_t count;
+    uint64_t expire_ms; /* of the cached count */
+};
+struct cri_execs *cri_details_execs(void *detail);
+/* Returns TT_EBUSY if containerd holds too many execs for the namespace of the container op->id. */
+int cri_check_execs(const struct cri_op *op, bool has_priority, struct tt_err *err) TT_MUST_USE;
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_IMAGE operation `op`, which pulls the image if its policy requires that. */

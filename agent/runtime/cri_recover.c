@@ -32,6 +32,7 @@ struct detail {
     char *reason;  /* owned; at most TEXT_MAX; NULL for a sandbox */
     char *message; /* owned; termination or runtime message, or NULL */
     char *ip;      /* owned; NULL unless a sandbox with a network */
+    struct cri_execs execs;
 };
 struct recover;
 struct status_call {
@@ -60,13 +61,18 @@ static void detail_clear(struct detail *detail)
     tt_free(detail->reason);
     tt_free(detail->message);
     tt_free(detail->ip);
-    *detail = (struct detail){.round = detail->round};
+    *detail = (struct detail){.round = detail->round, .execs = detail->execs};
 }
 
 void cri_details_free(void *value)
 {
     detail_clear(value);
     tt_free(value);
+}
+
+struct cri_execs *cri_details_execs(void *detail)
+{
+    return &((struct detail *)detail)->execs;
 }
 
 static struct detail *detail_of(struct cri_driver *driver, const char *id)
@@ -158,10 +164,20 @@ static void add_sandbox(struct recover *recover, struct rt_snapshot *snapshot,
     };
 }
 
+static void set_owner(struct cri_execs *execs, const Tutti__Cri__Container *item)
+{
+    const char *ns = lookup(item->labels, item->n_labels, CRI_LABEL_NAMESPACE);
+    const char *pod = lookup(item->labels, item->n_labels, CRI_LABEL_POD);
+    if (ns != NULL && pod != NULL) {
+        (void)snprintf(execs->namespace, sizeof execs->namespace, "%s", ns);
+        (void)snprintf(execs->pod, sizeof execs->pod, "%s", pod);
+    }
+}
+
 static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
                           const Tutti__Cri__Container *item)
 {
-    const struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
+    struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
     if (!is_managed_container(item) || (detail != NULL && detail->is_gone)) {
         return; /* without its status, an exited container would appear to have succeeded */
     }
@@ -180,6 +196,7 @@ static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
         .image_ref = copy_string(snapshot, item->image_ref),
     };
     if (detail != NULL && detail->valid) {
+        set_owner(&detail->execs, item);
         out->started_ms = detail->started_ms;
         out->finished_ms = detail->finished_ms;
         out->exit_code = detail->exit_code;

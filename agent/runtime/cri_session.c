@@ -23,6 +23,10 @@ static int request_url(struct cri_op *op, const char *path, const ProtobufCMessa
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
+    int r = cri_check_execs(op, op->call->session.has_priority, err);
+    if (r != TT_OK) {
+        return r;
+    }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_call *call = op->call;
     Tutti__Cri__ExecRequest request;

@@ -95,7 +95,7 @@ static void report_ready(struct cri_driver *driver)
     }
 }
 
-/* Reads the CNI directories from info["config"], which runtimes other than containerd may omit. */
+/* Reads the directories from info["config"], which runtimes other than containerd may omit. */
 static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusResponse *reply)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
@@ -107,6 +107,8 @@ static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusRespons
         }
         (void)snprintf(driver->sandbox_image, sizeof driver->sandbox_image, "%.*s",
                        TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "sandboxImage")));
+        (void)snprintf(driver->state_dir, sizeof driver->state_dir, "%.*s",
+                       TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "stateDir")));
         yyjson_val *cni = tt_json_get(yyjson_doc_get_root(doc), "cni");
         /* containerd 2.1 has replaced binDir with a list. */
         yyjson_val *plugins = yyjson_arr_get_first(yyjson_obj_get(cni, "binDirs"));

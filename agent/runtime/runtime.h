@@ -113,6 +113,7 @@ struct rt_session {
     enum rt_session_kind kind;
     bool has_stdin, has_stdout, has_tty;  /* EXEC, ATTACH */
     bool has_stderr;                      /* EXEC, ATTACH; never with a TTY */
+    bool has_priority;                    /* EXEC: the client is an administrator */
     uint16_t ports[RT_SESSION_PORTS_MAX]; /* PORTS; for WebSocket channels */
     size_t port_count;
 };

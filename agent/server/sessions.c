@@ -24,7 +24,6 @@ enum {
     REQUESTS_MAX = 192, /* limit for /connect; the rest is for interactive use */
     STREAMS_MAX = 8192, /* of port forwarding, which uses two for each connection */
     ATTACHES_MAX = 256, /* including abandoned ones, which do not count toward SESSIONS_MAX */
-    ABANDONED_EXEC_MS = 60000, /* how long an abandoned exec counts toward SESSIONS_MAX */
     HOST_SIZE = 64
 };
 
@@ -52,8 +51,9 @@ struct session {
     struct tt_http_splice *splice; /* NULL until connected */
     struct session_filter *filter; /* owned; NULL for /connect and until admitted */
     struct channels channels;      /* WebSocket translation; zeroed if unused */
-    bool is_opening;               /* the runtime call is in flight */
-    bool is_accepted;              /* 101 has been sent, and the response has not ended */
+    bool is_unobservable; /* the socket cannot show when the runtime releases the session */
+    bool is_opening;      /* the runtime call is in flight */
+    bool is_accepted;     /* 101 has been sent, and the response has not ended */
 };
 
 static void free_when_done(struct sessions *sessions)
@@ -78,6 +78,7 @@ static void end_input(struct session *session)
         (ioctl(fd, SIOCOUTQNSD, &unsent) < 0 || unsent > 0 || shutdown(fd, SHUT_WR) < 0)) {
         (void)close(fd); /* the session has ended */
         session->runtime_fd = -1;
+        session->is_unobservable = unsent > 0;
     }
 }
 
@@ -88,7 +89,7 @@ static void abandon(struct session *session)
     bool is_attach = session->attach_share != NULL;
     struct tt_share **share = is_attach ? &session->attach_share : &session->share;
     abandoned_add(&sessions->abandoned, sessions->config.loop, session->runtime_fd, *share,
-                  is_attach ? 0 : ABANDONED_EXEC_MS);
+                  is_attach ? session->target.id : NULL);
     *share = NULL;
 }
 
@@ -97,7 +98,7 @@ static void session_free(struct session *session)
     struct sessions *sessions = session->sessions;
     tt_list_remove(&session->link);
     sessions->count--;
-    if (session->runtime_fd >= 0) {
+    if (session->runtime_fd >= 0 || (session->is_unobservable && session->attach_share != NULL)) {
         abandon(session);
     }
     tt_share_release(session->share);
@@ -157,7 +158,12 @@ static void runtime_accepted(void *ctx, const struct tt_http_header *headers, si
     struct session *session = ctx;
     const struct tt_http_upgrade upgrade = {headers, header_count, client_data, client_drained};
     session->is_accepted = true;
-    if (session->filter != NULL && session->call.session.kind != RT_SESSION_PORTS) {
+    /* The runtime closes a WebSocket even if it retains the session. */
+    session->is_unobservable =
+        session->channels.protocol == NULL &&
+        tt_str_eq_nocase(tt_http_request(session->ex)->upgrade, TT_STR("websocket"));
+    if (session->filter != NULL && session->call.session.kind != RT_SESSION_PORTS &&
+        !session->is_unobservable) {
         session->runtime_fd = fcntl(tt_http_splice_fd(session->splice), F_DUPFD_CLOEXEC, 0);
     }
     tt_http_upgrade(session->ex, &upgrade);
@@ -308,6 +314,21 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
 
 /* ---- requests ---- */
 
+static int take_attach_share(struct session *session, struct tt_str ns, struct tt_err *err)
+{
+    struct sessions *sessions = session->sessions;
+    if (!tt_share_has_room(sessions->attach_shares, ns)) {
+        abandoned_prune(&sessions->abandoned, sessions->config.sync);
+    }
+    session->attach_share = tt_share_take(sessions->attach_shares, ns);
+    return session->attach_share != NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "namespace %.*s has used its share of this node's attach sessions: "
+                         "an interrupted session can count until its container exits",
+                         TT_STR_ARG(ns));
+}
+
 static int open_session(struct session *session, enum rt_session_kind kind,
                         const struct tt_uri_path *path, struct tt_err *err)
 {
@@ -335,13 +356,9 @@ static int open_session(struct session *session, enum rt_session_kind kind,
         return r;
     }
     if (kind == RT_SESSION_ATTACH) {
-        session->attach_share = tt_share_take(sessions->attach_shares, target.namespace);
-        if (session->attach_share == NULL) {
-            return TT_FAIL(err, TT_EBUSY,
-                           "namespace %.*s has used its share of this node's attach sessions: "
-                           "an interrupted session counts until its container writes to stdout and "
-                           "stderr, or exits",
-                           TT_STR_ARG(target.namespace));
+        r = take_attach_share(session, target.namespace, err);
+        if (r != TT_OK) {
+            return r;
         }
         /* The container's TTY setting overrides the client's. */
         query.session.has_tty = session->target.has_tty;

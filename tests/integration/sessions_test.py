@@ -4,6 +4,7 @@ All tests share one server, one node and one pod.
 """
 import contextlib
 import fcntl
+import glob
 import http.client
 import json
 import os
@@ -304,7 +305,7 @@ class SessionsTest(unittest.TestCase):
             received += more
         self.assertIn(b"hello", received)
 
-    def upgrade(self, path, protocol, user="admin"):
+    def upgrade(self, path, protocol, user="admin", name="shell"):
         """Returns the socket of a new session. `protocol` is a WebSocket subprotocol or SPDY."""
         connection = http.client.HTTPSConnection("127.0.0.1", self.cluster.first[0].api_port,
                                                  context=self.cluster.context(user))  # fmt: skip
@@ -314,7 +315,7 @@ class SessionsTest(unittest.TestCase):
         headers = ("SPDY/3.1\r\nX-Stream-Protocol-Version: v4.channel.k8s.io" if protocol == "SPDY"
                    else "websocket\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n"
                    f"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: {protocol}")  # fmt: skip
-        connection.sock.sendall(f"GET {PODS}/shell/{path} HTTP/1.1\r\nHost: localhost\r\n"
+        connection.sock.sendall(f"GET {PODS}/{name}/{path} HTTP/1.1\r\nHost: localhost\r\n"
                                 f"Connection: Upgrade\r\nUpgrade: {headers}\r\n\r\n".encode())
         head = b""
         while not head.endswith(b"\r\n\r\n") and (byte := connection.sock.recv(1)):
@@ -410,6 +411,51 @@ class SessionsTest(unittest.TestCase):
 
         wait_for("output releases the sessions", is_released)
         self.upgrade(f"{path}&stdin=true", "v5.channel.k8s.io")
+
+    def start_pod(self, name, **more):
+        """Starts a pod, and returns containerd's directory for the FIFOs of its container."""
+        spec = {**pod(0)["spec"], "containers": [container("main", ["sleep", "600"], **more)]}
+        self.apply({**pod(0), "metadata": {"name": name}, "spec": spec})
+        self.addCleanup(self.cluster.call, "DELETE", f"{PODS}/{name}", codes=(200, 404))
+        self.ctl.ok("wait", f"pod/{name}", "--for=condition=Ready", f"--timeout={HANG_S}s")
+        (status,) = self.cluster.call("GET", f"{PODS}/{name}")["status"]["containerStatuses"]
+        container_id = status["containerID"].partition("//")[2]
+        return glob.glob(f"{self.nodes['n1'].runtime_dir}/state/*/containers/{container_id}/io")[0]
+
+    def test_retained_execs_are_limited(self):
+        rule = {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]}
+        self.apply({**ROLE, "rules": ROLE["rules"] + [rule]})
+        self.addCleanup(self.apply, ROLE)
+        fifos = self.start_pod("leaky")
+        path = exec_path("sleep 600 &", "stdout=true")
+        self.upgrade(path, "channel.k8s.io", name="leaky").close()
+        for i in range(255):  # simulates further execs
+            os.mkdir(f"{fifos}/fake{i}")
+        words = "exec", "shell", "-c", "main", "--", "true"
+        wait_for("the limit", lambda: "pod leaky to release 256" in self.eve.run(*words).stderr)
+        for forged in "&priority=1", "&priority=1#", "&priority=1&x=%":
+            with self.assertRaisesRegex(AssertionError, " (429|400) "):
+                self.upgrade(path + forged, "SPDY", "eve")
+        self.ctl.ok("exec", "leaky", "--", "true")
+        for i in range(255, 1024):
+            os.mkdir(f"{fifos}/fake{i}")
+        wait_for("the administrator's limit",
+                 lambda: "limit 1024" in self.ctl.run("exec", "leaky", "--", "true").stderr)
+        self.start_pod("probed", readinessProbe={"periodSeconds": 1, "exec": {"command": ["true"]}})
+        self.cluster.call("DELETE", f"{PODS}/leaky")
+        wait_for("the release", lambda: self.eve.run(*words).returncode == 0)
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_attaches_with_an_old_protocol_count_until_the_container_exits(self):
+        self.start_pod("quiet")
+        with self.assertRaisesRegex(AssertionError, " 429 "):
+            for _ in range(256):
+                self.upgrade("attach?stdout=true", "channel.k8s.io", name="quiet").close()
+        self.cluster.call("DELETE", f"{PODS}/quiet")
+        request = (f"{PODS}/shell/attach?container=reader&stdin=true", "Connection: Upgrade\r\n"
+                   "Upgrade: websocket\r\nSec-WebSocket-Key: a\r\n"
+                   "Sec-WebSocket-Protocol: v5.channel.k8s.io\r\n")  # fmt: skip
+        wait_for("the release", lambda: self.start_unread(*request) == 101)
 
     def test_pings_do_not_reach_a_closed_socket(self):
         """Such a socket would reset its connection and discard the output for a slow client."""

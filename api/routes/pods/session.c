@@ -57,8 +57,23 @@ static void agent_ended(void *ctx, const struct tt_err *err)
 
 /* ---- start ---- */
 
-/* Builds the path on the agent. The query is forwarded unchanged, but the server resolves the
- * container. */
+/* Reports whether the client may use exec in all namespaces (ADR 0789). */
+static bool is_administrator(struct api_request *rq)
+{
+    const struct tt_auth_basis basis = {.rbac = api_rbac_index(rq->worker)};
+    const struct tt_rbac_request request = {.verb = TT_STR("create"),
+                                            .group = TT_STR(""),
+                                            .resource = TT_STR("pods"),
+                                            .subresource = TT_STR("exec"),
+                                            .ns = TT_STR(""),
+                                            .name = TT_STR(""),
+                                            .every_name = true};
+    struct tt_rbac_grant rows;
+    return tt_auth_allows(&rq->subject, &request, &basis, &rows);
+}
+
+/* Builds the path on the agent. The server resolves the container, and appends `priority` to the
+ * client's query, which overrides any earlier value. */
 static int write_path(struct api_request *rq, struct tt_str container, struct tt_buf *path,
                       struct tt_err *err)
 {
@@ -74,6 +89,7 @@ static int write_path(struct api_request *rq, struct tt_str container, struct tt
     }
     tt_buf_char(path, '?');
     tt_buf_str(path, rq->http->query);
+    tt_buf_printf(path, "&priority=%d", is_administrator(rq));
     return tt_buf_ok(path) ? TT_OK : api_no_memory(err);
 }
 
