@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "base/cpu_share.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/share.h"
 
@@ -119,6 +120,9 @@ static struct sync_pod *entry_of(struct sync *sync, struct tt_str uid)
     memcpy(sp->uid, uid.ptr, uid.len);
     tt_buf_init(&sp->sent, 1 << 20);
     sp->start_ms = sync_wall_ms(sync);
+    /* After an agent restart, only a refresh of the volumes resumes the renewal of their tokens. */
+    TT_AUTO_FREE char *volumes = tt_xasprintf("%s/pods/%s/volumes", sync->root, sp->uid);
+    sp->volumes_stale = sp->has_files = tt_path_exists(volumes);
     return sp;
 }
 
@@ -165,7 +169,9 @@ static void set_pod(struct sync_pod *sp, struct pod *pod)
     if (sp->pod != NULL) {
         handle_ending(sp, pod);
     }
-    if (pod != NULL && sp->pod != NULL && !pod_has_same_metadata(sp->pod, pod)) {
+    /* The tokens of an unlisted pod were dropped. */
+    if (pod != NULL && sp->pod != NULL &&
+        (sp->is_unlisted || !pod_has_same_metadata(sp->pod, pod))) {
         inputs_changed(sp);
     }
     if (pod != NULL && sp->container_count < pod->container_count) {
@@ -568,7 +574,7 @@ static void before_plan(struct sync_pod *sp, struct plan_record *records)
             sync_admit(sp);
         }
         check_deadline(sp, sync_wall_ms(sp->sync));
-        if (sp->volumes_stale && !sp->pod->is_deleting && !sp->pod->is_finished) {
+        if (sp->volumes_stale) {
             sync_refresh_volumes(sp);
         }
         sync_check_pod(sp);

@@ -198,6 +198,15 @@ int sync_plan_volumes(struct sync_pod *sp, const struct env_context *context,
     return r;
 }
 
+/* Reports whether the pod ends before any of its tokens can expire. */
+static bool is_ending(const struct sync_pod *sp, uint64_t now_ms)
+{
+    enum { RENEWAL_LEAD_MS_MIN = 120000 }; /* 20% of the shortest lifetime of a token */
+    return sp->pod->is_finished ||
+           (sp->pod->is_deleting &&
+            (sp->is_cleaning || !sp->has_files || sp->grace_end_ms < now_ms + RENEWAL_LEAD_MS_MIN));
+}
+
 void sync_refresh_volumes(struct sync_pod *sp)
 {
     struct tt_err err;
@@ -205,6 +214,9 @@ void sync_refresh_volumes(struct sync_pod *sp)
     struct env_context context = sync_env_context(sp);
     uint64_t now_ms = sync_mono_ms(sp->sync);
     tt_err_init(&err);
+    if (is_ending(sp, now_ms)) {
+        return;
+    }
     if (sp->pod->form != POD_COMPLETE) {
         return; /* the downward API files would lose the labels and annotations */
     }
