@@ -37,9 +37,10 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                        TT_STR_ARG(container), TT_STR_ARG(query->pod));
     }
     if (instance == NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "container \"%.*s\" in pod \"%.*s\" is waiting to start",
-                       TT_STR_ARG(container), TT_STR_ARG(query->pod));
+        return TT_FAIL(err, TT_EBADREQUEST, "container \"%.*s\" in pod \"%.*s\" is %s",
+                       TT_STR_ARG(container), TT_STR_ARG(query->pod),
+                       found->pod->is_finished ? "terminated, and the node has no log of it"
+                                               : "waiting to start");
     }
     ret_log->attempt = instance->attempt;
     ret_log->is_running = instance->state == RT_RUNNING;

@@ -26,13 +26,15 @@ enum {
 static void add_link(const char *dir, const struct pod *pod, const struct rt_container *container,
                      struct tt_map *links)
 {
-    char log[CRI_LOG_PATH_SIZE];
+    char log[CRI_LOG_PATH_SIZE], logs[VOLUMES_PATH_SIZE];
+    if (volumes_log_path("", pod->namespace, pod->name, pod->uid, logs, NULL) != TT_OK) {
+        return;
+    }
     cri_log_path(container->name, container->attempt, log);
     TT_AUTO_FREE char *stem =
         tt_xasprintf("%s_%s_%s-%s", pod->name, pod->namespace, container->name, container->id);
     TT_AUTO_FREE char *name = tt_xasprintf("%.*s.log", LINK_STEM_MAX, stem);
-    char *target =
-        tt_xasprintf("%s/pods/%s_%s_%s/%s", dir, pod->namespace, pod->name, pod->uid, log);
+    char *target = tt_xasprintf("%s/pods%s/%s", dir, strrchr(logs, '/'), log);
     if (tt_map_set(links, tt_str_c(name), target, NULL) != TT_OK) {
         tt_free(target);
     }

@@ -50,7 +50,7 @@ struct stream {
     struct tt_http_exchange *ex; /* its user pointer is this stream */
     struct sync_log_query query; /* in the exchange's arena */
     struct sync_log log;         /* location at the time of the request */
-    char path[320];              /* relative to ROOT/logs */
+    char path[384];              /* relative to ROOT/logs */
     struct log_filter filter;
     struct tt_buf in;    /* read, not yet filtered */
     struct tt_buf out;   /* filtered, not yet written */

@@ -113,7 +113,8 @@ int volumes_log_path(const char *root, const char *ns, const char *pod, const ch
     if (r == TT_OK) {
         r = check_segment(uid, err);
     }
-    return r != TT_OK ? r : format(out, err, "%s/logs/%s_%s_%s", root, ns, pod, uid);
+    int room = NAME_MAX - (int)(strlen(ns) + strlen(uid) + 2); /* for the pod's name */
+    return r != TT_OK ? r : format(out, err, "%s/logs/%s_%.*s_%s", root, ns, room, pod, uid);
 }
 
 /* Reports whether `name` is that of a symlink in /dev. A pod can make the runtime create those in
@@ -537,18 +538,21 @@ static int mount_linked(const struct volumes *plan, const char *link, struct tt_
     return plan->is_in_lane ? disk_image_mount(target, err) : check_accessible(target, err);
 }
 
-static int link_to(const char *target, const char *link, struct tt_err *err)
+static int create_parent(const char *path, struct tt_err *err)
 {
     char parent[VOLUMES_PATH_SIZE];
+    int r = parent_of(path, parent, err);
+    return r != TT_OK ? r : tt_dir_create(parent, PROJECTED_MODE, err);
+}
+
+static int link_to(const char *target, const char *link, struct tt_err *err)
+{
     char current[PATH_MAX];
     ssize_t size = readlink(link, current, sizeof current);
     if (size > 0 && tt_str_eq_c(tt_str(current, (size_t)size), target)) {
         return TT_OK;
     }
-    int r = parent_of(link, parent, err);
-    if (r == TT_OK) {
-        r = tt_dir_create(parent, PROJECTED_MODE, err);
-    }
+    int r = create_parent(link, err);
     if (r == TT_OK && ((size > 0 && unlink(link) != 0) || symlink(target, link) != 0)) {
         r = TT_FAIL_ERRNO(err, errno, "%s", link);
     }
@@ -569,27 +573,32 @@ static int apply_claim(struct volumes *plan, const struct item *item, struct tt_
     }
     int r = claimed->is_provisioned ? provision(plan, claimed, err)
                                     : apply_host_path(claimed->directory, item->type, err);
-    if (r == TT_OK && claimed->is_provisioned) {
+    /* The link exists after the first time, from which the pod may change the mode. */
+    if (r == TT_OK && claimed->is_provisioned && !tt_path_exists(item->directory)) {
         r = apply_fs_group(claimed->directory, item->group, err);
     }
     return r == TT_OK ? link_to(claimed->directory, item->directory, err) : r;
 }
 
+/* Creates an emptyDir, and keeps any later change of its mode. The mode 0 marks it as new. */
 static int apply_empty(const struct item *item, struct tt_err *err)
 {
-    const struct memory_fs_options options = {.size_max = item->size_max, .mode = SHARED_MODE};
-    int r = tt_dir_create(item->directory, SHARED_MODE, err);
+    const struct memory_fs_options options = {.size_max = item->size_max, .mode = 0};
+    struct stat st;
+    int r = create_parent(item->directory, err);
+    if (r == TT_OK) {
+        r = tt_dir_create(item->directory, 0, err);
+    }
     if (r == TT_OK && item->in_memory) {
         r = memory_fs_mount(item->directory, &options, err);
     }
-    if (r == TT_OK && item->group > 0 && chown(item->directory, (uid_t)-1, item->group) != 0) {
-        r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
+    if (r != TT_OK || (stat(item->directory, &st) == 0 && (st.st_mode & SHARED_MODE) != 0)) {
+        return r;
     }
     mode_t mode = SHARED_MODE | (item->group > 0 ? S_ISGID : 0) | (item->in_memory ? S_ISVTX : 0);
-    if (r == TT_OK && chmod(item->directory, mode) != 0) {
-        r = TT_FAIL_ERRNO(err, errno, "%s", item->directory);
-    }
-    return r;
+    bool ok = (item->group == 0 || chown(item->directory, (uid_t)-1, item->group) == 0) &&
+              chmod(item->directory, mode) == 0;
+    return ok ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", item->directory);
 }
 
 /* Returns the memory that a volume with secrets occupies. It includes the replaced files that

@@ -29,8 +29,8 @@ enum {
  * Returns TT_EBADREQUEST if `uid` is not a valid path segment or the path is too long. */
 int volumes_pod_path(const char *root, const char *uid, char out[VOLUMES_PATH_SIZE],
                      struct tt_err *err) TT_MUST_USE;
-/* Formats the pod's log directory, ROOT/logs/NAMESPACE_POD_UID, without accessing it. `root` must
- * be absolute. Returns TT_EBADREQUEST for an invalid path segment or a path that is too long. */
+/* Formats the pod's log directory, ROOT/logs/NAMESPACE_POD_UID, without accessing it. Truncates POD
+ * to fit a file name. Returns TT_EBADREQUEST for an invalid path segment or too long a path. */
 int volumes_log_path(const char *root, const char *ns, const char *pod, const char *uid,
                      char out[VOLUMES_PATH_SIZE], struct tt_err *err) TT_MUST_USE;
 /* Reports whether `entry` is a file of /dev, which a pod can make the runtime create in any host
