@@ -455,10 +455,10 @@ static int open_reconcilers(struct server *server, struct tt_err *err)
     const struct server_crashes_config crashes = {server->options.name, server->options.data_dir,
                                                   common, &server->reconcilers};
     server->reconcilers.selection = server->options.controllers;
-    server->state_metrics = server_state_metrics_new(
-        &common, server_reconcilers_enables(&server->reconcilers, SERVER_STATE_METRICS_CONTROLLER));
     server->crashes = server_crashes_new(&crashes);
     common.crash_guard = server_crashes_guard(server->crashes);
+    server->state_metrics = server_state_metrics_new(
+        &common, server_reconcilers_enables(&server->reconcilers, SERVER_STATE_METRICS_CONTROLLER));
     if (server_reconcilers_enables(&server->reconcilers, TT_COMPLIANCE_CONTROLLER)) {
         server->scanner = server_crashes_new_scanner(server->crashes);
     }

@@ -20,8 +20,10 @@
 #include "model/kinds/workloads/node_pressure.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
+#include "reconciler/engine/quarantine.h"
 #include "server/cost_metrics.h"
 #include "server/event_metrics.h"
+#include "server/reconcilers.h"
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 enum { FAILING_SOURCES_MAX = 10000 };
@@ -90,6 +92,7 @@ struct server_state_metrics {
     struct tt_cell *counts;           /* owned; struct counts */
     struct server_cost_metrics *cost; /* owned */
     atomic_bool is_counting, is_cancelled;
+    uint64_t barrier_term, barrier_index; /* see has_applied_earlier_terms */
     /* The pool's thread owns the rest while is_counting is set. */
     struct tt_work work;
     uint64_t term, revision, kinds_generation; /* of the last count */
@@ -383,16 +386,15 @@ static void count_kind(struct count *count, const struct tt_kind *kind)
     struct kind_count *row = row_of(&count->counts, label);
     const struct tt_item *item;
     while (scan != NULL && !count->collector->is_cancelled && (item = tt_scan_next(scan)) != NULL) {
+        tt_crash_set_object(item->key);
         add_object(count, row, read_state(count, kind, label, item));
     }
+    tt_crash_set_object(TT_STR(""));
 }
 
-static void count_all(struct tt_work *work)
+static void count_all(struct server_state_metrics *collector, struct tt_version *version)
 {
-    struct server_state_metrics *collector =
-        TT_CONTAINER_OF(work, struct server_state_metrics, work);
     uint64_t began_ns = tt_clock_thread_ns();
-    TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
     TT_AUTO(tt_kinds) kinds = tt_registry_get(collector->config.registry);
     struct count count = {.collector = collector,
                           .version = version,
@@ -421,7 +423,42 @@ static void count_all(struct tt_work *work)
     collector->revision = tt_version_revision(version);
     uint64_t pause_ms = (tt_clock_thread_ns() - began_ns) * PAUSE_FACTOR / 1000000;
     collector->next_ms = tt_clock_ms(collector->config.clock) + tt_u64_max(pause_ms, PAUSE_MS_MIN);
+}
+
+/* Counts unless a Quarantine exists. A crash pauses all counts, and no controller (ADR 0792). */
+static void run_count(struct tt_work *work)
+{
+    struct server_state_metrics *collector =
+        TT_CONTAINER_OF(work, struct server_state_metrics, work);
+    struct tt_crash_guard *guard = collector->config.crash_guard;
+    TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
+    const struct tt_crash_site site = {.controller = SERVER_STATE_METRICS_CONTROLLER,
+                                       .key = TT_STR(TT_QUARANTINE_ANY_KEY),
+                                       .revision = tt_version_revision(version)};
+    if (tt_quarantine_blocks_effect(collector->config.store, guard, tt_str_c(site.controller),
+                                    site.key)) {
+        tt_cell_write(collector->counts, &(struct counts){.term = 0});
+        collector->term = 0; /* the next tick checks again */
+    } else {
+        tt_crash_thread_start_untimed(guard != NULL ? &guard->handler : NULL);
+        tt_crash_enter(site);
+        count_all(collector, version);
+        tt_crash_leave();
+        tt_crash_thread_stop();
+    }
     atomic_store(&collector->is_counting, false);
+}
+
+/* Reports whether the store has the entries of earlier leaders, which may include a Quarantine. */
+static bool has_applied_earlier_terms(struct server_state_metrics *collector)
+{
+    struct tt_cluster_status status;
+    collector->config.cluster->status(collector->config.cluster, &status);
+    if (collector->barrier_term != status.term) {
+        collector->barrier_term = status.term;
+        collector->barrier_index = status.last_index;
+    }
+    return status.applied_index >= collector->barrier_index;
 }
 
 /* Returns the term in which this server leads, or 0. */
@@ -435,7 +472,8 @@ static uint64_t leading_term(const struct server_state_metrics *collector)
 void server_state_metrics_tick(struct server_state_metrics *collector)
 {
     uint64_t term = leading_term(collector);
-    if (collector->pool == NULL || term == 0 || atomic_load(&collector->is_counting)) {
+    if (collector->pool == NULL || term == 0 || atomic_load(&collector->is_counting) ||
+        !has_applied_earlier_terms(collector)) {
         return;
     }
     TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
@@ -444,7 +482,7 @@ void server_state_metrics_tick(struct server_state_metrics *collector)
         return;
     }
     collector->term = term;
-    collector->work = (struct tt_work){.work = count_all};
+    collector->work = (struct tt_work){.work = run_count};
     atomic_store(&collector->is_counting, true);
     if (tt_pool_submit(collector->pool, &collector->work) != TT_OK) {
         atomic_store(&collector->is_counting, false);
@@ -455,7 +493,7 @@ void server_state_metrics_count(struct server_state_metrics *collector)
 {
     TT_ASSERT(collector->pool == NULL);
     collector->term = leading_term(collector);
-    count_all(&collector->work);
+    run_count(&collector->work);
 }
 
 /* ---- metrics ---- */

@@ -10,15 +10,15 @@
 #include "reconciler/engine/engine.h"
 
 struct server_state_metrics;
-/* Creates the collector. Uses the store, cluster, registry, clock and seal of `config`.
- * Unless `has_thread` is set, server_state_metrics_tick does nothing. */
+/* Creates the collector. Uses the store, cluster, registry, clock, seal and crash guard of
+ * `config`. Unless `has_thread` is set, server_state_metrics_tick does nothing. */
 struct server_state_metrics *server_state_metrics_new(const struct tt_engine_config *config,
                                                       bool has_thread);
 /* Cancels a count in progress and frees the collector. Accepts NULL. */
 void server_state_metrics_free(struct server_state_metrics *collector);
 /* Starts a background count if this server is the leader and no count is running. The first count
- * of a Raft term starts immediately. Later ones require a new store revision and a pause that grows
- * with the CPU time of the last count. Call it periodically. */
+ * of a Raft term starts once the earlier entries are applied. Later ones require a new store
+ * revision and a pause that grows with the CPU time of the last count. Call it periodically. */
 void server_state_metrics_tick(struct server_state_metrics *collector);
 /* Counts on the calling thread, for tests. The collector must have no thread. */
 void server_state_metrics_count(struct server_state_metrics *collector);
