@@ -11,6 +11,13 @@
 enum { SIGNAL_STACK_SIZE = 64 << 10 };
 enum { TICK_S = 10, TICKS_MAX = 30 }; /* the slowest passes take seconds (ADR 0690) */
 
+struct tt_crash_context {
+    atomic_uint refs;
+    struct tt_crash_handler *handler;
+    struct tt_crash_site site; /* borrows from `text` */
+    char text[];
+};
+
 _Thread_local struct tt_crash_site tt_crash_current_site;
 static _Thread_local struct tt_crash_handler *thread_handler;
 static _Thread_local void *signal_stack; /* owned; NULL if a sanitizer provides one */
@@ -57,6 +64,17 @@ static void start_cpu_timer(void)
     }
 }
 
+static void attach_handler(struct tt_crash_handler *handler)
+{
+    thread_handler = handler;
+    stack_t stack;
+    if (sigaltstack(NULL, &stack) == 0 && (stack.ss_flags & SS_DISABLE) != 0) {
+        signal_stack = tt_xmalloc(SIGNAL_STACK_SIZE);
+        stack = (stack_t){.ss_sp = signal_stack, .ss_size = SIGNAL_STACK_SIZE};
+        (void)sigaltstack(&stack, NULL); /* without it, only stack overflows are missed */
+    }
+}
+
 void tt_crash_thread_start_untimed(struct tt_crash_handler *handler)
 {
 #ifdef __SANITIZE_ADDRESS__
@@ -67,13 +85,7 @@ void tt_crash_thread_start_untimed(struct tt_crash_handler *handler)
     if (handler == NULL) {
         return;
     }
-    thread_handler = handler;
-    stack_t stack;
-    if (sigaltstack(NULL, &stack) == 0 && (stack.ss_flags & SS_DISABLE) != 0) {
-        signal_stack = tt_xmalloc(SIGNAL_STACK_SIZE);
-        stack = (stack_t){.ss_sp = signal_stack, .ss_size = SIGNAL_STACK_SIZE};
-        (void)sigaltstack(&stack, NULL); /* without it, only stack overflows are missed */
-    }
+    attach_handler(handler);
     struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK};
     (void)sigfillset(&action.sa_mask);
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
@@ -102,9 +114,77 @@ void tt_crash_thread_stop(void)
     }
 }
 
-struct tt_crash_site tt_crash_exchange(const struct tt_crash_site *site)
+/* Copies `text` to the zeroed memory at *at, and advances *at beyond its terminator. */
+static struct tt_str copy_text(char **at, struct tt_str text)
 {
-    struct tt_crash_site previous = tt_crash_current_site;
-    tt_crash_enter(site != NULL ? *site : (struct tt_crash_site){.controller = NULL});
-    return previous;
+    struct tt_str copy = tt_str(*at, text.len);
+    if (text.len > 0) {
+        memcpy(*at, text.ptr, text.len);
+    }
+    *at += text.len + 1;
+    return copy;
+}
+
+struct tt_crash_context *tt_crash_context_new(struct tt_crash_handler *handler,
+                                              const struct tt_crash_site *site)
+{
+    if (handler == NULL || site->controller == NULL) {
+        return NULL;
+    }
+    struct tt_str controller = tt_str_c(site->controller);
+    struct tt_crash_context *context =
+        tt_xcalloc(1, sizeof *context + controller.len + site->key.len + site->object.len + 3);
+    char *at = context->text;
+    atomic_init(&context->refs, 1);
+    context->handler = handler;
+    context->site.controller = copy_text(&at, controller).ptr;
+    context->site.key = copy_text(&at, site->key);
+    context->site.object = copy_text(&at, site->object);
+    context->site.revision = site->revision;
+    return context;
+}
+
+struct tt_crash_context *tt_crash_capture(void)
+{
+    return tt_crash_context_new(thread_handler, &tt_crash_current_site);
+}
+
+struct tt_crash_context *tt_crash_context_ref(struct tt_crash_context *context)
+{
+    if (context != NULL) {
+        atomic_fetch_add(&context->refs, 1);
+    }
+    return context;
+}
+
+void tt_crash_context_unref(struct tt_crash_context *context)
+{
+    if (context != NULL && atomic_fetch_sub(&context->refs, 1) == 1) {
+        tt_free(context);
+    }
+}
+
+struct tt_crash_scope tt_crash_scope_begin(struct tt_crash_context *context)
+{
+    struct tt_crash_scope scope = {.outer = tt_crash_current_site,
+                                   .context = tt_crash_context_ref(context)};
+    if (context == NULL) {
+        tt_crash_leave();
+        return scope;
+    }
+    if (thread_handler == NULL) {
+        scope.has_attached_handler = true;
+        attach_handler(context->handler);
+    }
+    tt_crash_enter(context->site);
+    return scope;
+}
+
+void tt_crash_scope_end(const struct tt_crash_scope *scope)
+{
+    tt_crash_enter(scope->outer);
+    if (scope->has_attached_handler) {
+        tt_crash_thread_stop();
+    }
+    tt_crash_context_unref(scope->context);
 }

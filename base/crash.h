@@ -51,17 +51,31 @@ static inline void tt_crash_leave(void)
     tt_crash_current_site.controller = NULL;
 }
 
-/* Sets the calling thread's site, or clears it if `site` is NULL. Returns the previous one. */
-struct tt_crash_site tt_crash_exchange(const struct tt_crash_site *site);
-/* Attributes a crash to `site`, or to nothing if it is NULL, until the enclosing block ends. */
-#define TT_CRASH_SCOPE(site)                                                                       \
-    __attribute__((cleanup(tt_crash_restore), unused)) const struct tt_crash_site outer_site_ =    \
-        tt_crash_exchange(site)
+/* An immutable, reference-counted copy of a site and its handler, which an asynchronous operation
+ * carries to its callbacks on any thread (ADR 0791). NULL is the context without a site. */
+struct tt_crash_context;
+/* Copies `site`. Returns NULL if `handler` is NULL or the site names no controller. */
+struct tt_crash_context *tt_crash_context_new(struct tt_crash_handler *handler,
+                                              const struct tt_crash_site *site);
+/* Copies the calling thread's site. Use it only for an operation that serves no other site. */
+struct tt_crash_context *tt_crash_capture(void);
+struct tt_crash_context *tt_crash_context_ref(struct tt_crash_context *context);
+void tt_crash_context_unref(struct tt_crash_context *context);
 
-static inline void tt_crash_restore(const struct tt_crash_site *site)
-{
-    tt_crash_enter(*site);
-}
+/* Attributes a crash to `context` until the enclosing block ends. The block may free the context's
+ * owner. The thread need not have called tt_crash_thread_start, if another thread has. */
+#define TT_CRASH_SCOPE(context)                                                                    \
+    __attribute__((cleanup(tt_crash_scope_end), unused)) const struct tt_crash_scope scope_ =      \
+        tt_crash_scope_begin(context)
+
+struct tt_crash_scope {
+    struct tt_crash_site outer;
+    struct tt_crash_context *context;
+    bool has_attached_handler;
+};
+/* Implement TT_CRASH_SCOPE. */
+struct tt_crash_scope tt_crash_scope_begin(struct tt_crash_context *context);
+void tt_crash_scope_end(const struct tt_crash_scope *scope);
 
 /* Names the controller that does the current work, and keeps the rest of the site. */
 static inline void tt_crash_set_controller(const char *controller)

@@ -48,6 +48,7 @@ struct tt_webhook_call {
     void (*done)(struct tt_webhook_call *call); /* called once, on the thread that drains reply */
     void *ctx;                                  /* for done */
     uint64_t ns_hash;                           /* of the namespace that is charged for the call */
+    struct tt_crash_context *crash_context;     /* owned; set by the webhook caller; may be NULL */
     /* Set by admission, to match the response to a later attempt. */
     uint64_t webhook_id; /* tt_webhook.id */
     size_t uid_end;      /* offset in body after the random uid */

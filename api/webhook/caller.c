@@ -3,6 +3,7 @@
 #include "api/webhook/caller.h"
 
 #include "api/webhook/exchange.h"
+#include "base/crash.h"
 #include "base/log.h"
 #include "base/share.h"
 
@@ -40,6 +41,7 @@ struct running {
 static void deliver(struct tt_msg *msg)
 {
     struct tt_webhook_call *call = TT_CONTAINER_OF(msg, struct tt_webhook_call, msg);
+    TT_CRASH_SCOPE(call->crash_context);
     call->done(call);
 }
 
@@ -116,6 +118,7 @@ static bool reserve(void *ctx, size_t size)
 static void begin(struct tt_msg *msg)
 {
     struct tt_webhook_call *call = TT_CONTAINER_OF(msg, struct tt_webhook_call, msg);
+    TT_CRASH_SCOPE(call->crash_context);
     struct caller *caller = TT_CONTAINER_OF(call->caller, struct caller, base);
     if (caller->is_stopping || !has_room(caller, call)) {
         call->code = TT_EBUSY;
@@ -144,6 +147,8 @@ static int submit(struct tt_webhook_caller *base, struct tt_webhook_call *call)
 {
     struct caller *caller = TT_CONTAINER_OF(base, struct caller, base);
     call->caller = base;
+    tt_crash_context_unref(call->crash_context); /* of a rejected submission */
+    call->crash_context = tt_crash_capture();
     call->msg.run = begin;
     return tt_loop_post(caller->loop, &call->msg);
 }

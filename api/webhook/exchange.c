@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "api/resolver/pod.h"
+#include "base/crash.h"
 #include "base/egress.h"
 #include "base/elide.h"
 #include "base/host_port.h"
@@ -248,6 +249,7 @@ static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_
     (void)header_count;
     struct webhook_exchange *exchange = ctx;
     if (!exchange->is_ending) {
+        TT_CRASH_SCOPE(exchange->call->crash_context);
         advance(exchange, TT_STR_NONE);
     }
 }
@@ -255,6 +257,7 @@ static void tunnel_opened(void *ctx, const struct tt_http_header *headers, size_
 static void tunnel_data(void *ctx, struct tt_str bytes)
 {
     struct webhook_exchange *exchange = ctx;
+    TT_CRASH_SCOPE(exchange->call->crash_context);
     /* The limit on the body does not cover interim responses, chunk extensions or TLS records
      * without data, with which a pod could occupy the thread until the timeout. */
     exchange->received_size += bytes.len;
@@ -276,6 +279,7 @@ static void tunnel_writable(void *ctx)
 static void tunnel_closed(void *ctx, const struct tt_err *err)
 {
     struct webhook_exchange *exchange = ctx;
+    TT_CRASH_SCOPE(exchange->call->crash_context);
     exchange->tunnel = NULL;
     if (!exchange->is_ending && err == NULL &&
         tt_http_response_end(exchange->response) == TT_HTTP_RESPONSE_DONE) {
@@ -399,6 +403,7 @@ static void connect_to_address(struct webhook_exchange *exchange, const struct s
 static void resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
 {
     struct webhook_exchange *exchange = resolve->data;
+    TT_CRASH_SCOPE(exchange->call->crash_context);
     exchange->is_resolving = false;
     if (status < 0) {
         end(exchange, TT_ENOTFOUND, uv_strerror(status));

@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/networks.h"
 #include "base/share.h"
@@ -22,6 +23,7 @@
 #include "lib/curl/loader.h"
 #include "lib/curl/lookups.h"
 #include "lib/curl/sockets.h"
+#include "lib/curl/syntax.h"
 #include "lib/tls/address.h"
 #include "lib/tls/pem/reader.h"
 
@@ -50,8 +52,9 @@ struct tt_web_client {
 };
 
 struct watcher {
-    uv_poll_t poll;               /* polls one curl socket */
-    struct tt_web_client *client; /* borrowed */
+    uv_poll_t poll;                         /* polls one curl socket */
+    struct tt_web_client *client;           /* borrowed */
+    struct tt_crash_context *crash_context; /* owned; of the call that uses the socket */
 };
 
 struct tt_web_call {
@@ -78,6 +81,7 @@ struct tt_web_call {
     struct tt_msg cancelled; /* posted to the loop on cancel */
     void (*done)(void *ctx, const struct tt_web_result *end);
     void *ctx;
+    struct tt_crash_context *crash_context; /* owned; may be NULL */
 };
 
 static bool invariant(const struct tt_sm *sm, uint32_t state)
@@ -110,6 +114,7 @@ static void call_free(struct tt_web_call *call)
     tt_buf_fini(&call->body);
     tt_free(call->tenant);
     tt_free(call->networks);
+    tt_crash_context_unref(call->crash_context);
     tt_free(call);
 }
 
@@ -132,6 +137,7 @@ static void release_response(struct tt_web_call *call)
         struct tt_web_call *next = TT_CONTAINER_OF(at, struct tt_web_call, wait_link);
         at = at->next;
         if (reserve_response(next)) {
+            TT_CRASH_SCOPE(next->crash_context);
             tt_list_remove(&next->wait_link);
             /* finished() reports any rejection by on_body. */
             (void)client->curl.easy_pause(next->easy, CURLPAUSE_CONT);
@@ -209,6 +215,7 @@ static bool follow_redirect(struct tt_web_call *call)
 
 static void finished(struct tt_web_call *call, CURLcode result)
 {
+    TT_CRASH_SCOPE(call->crash_context);
     const struct curl *curl = &call->client->curl;
     long status = 0;
     CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
@@ -262,12 +269,13 @@ static void drive_curl(struct tt_web_client *client, curl_socket_t fd, int event
     tt_loop_mark(client->loop, "http");
     CURLMcode r = client->curl.multi_socket_action(client->multi, fd, events, &running);
     TT_ASSERT(r == CURLM_OK);
-    collect(client);
 }
 
 static void on_timer(struct tt_timer *timer)
 {
-    drive_curl(TT_CONTAINER_OF(timer, struct tt_web_client, timer), CURL_SOCKET_TIMEOUT, 0);
+    struct tt_web_client *client = TT_CONTAINER_OF(timer, struct tt_web_client, timer);
+    drive_curl(client, CURL_SOCKET_TIMEOUT, 0);
+    collect(client);
 }
 
 static int set_timer(CURLM *multi, long delay_ms, void *ctx)
@@ -288,10 +296,16 @@ static void on_socket(uv_poll_t *poll, int status, int events)
     uv_os_fd_t fd;
     int r = uv_fileno((uv_handle_t *)poll, &fd);
     TT_ASSERT(r == 0);
-    drive_curl(watcher->client, fd,
-               status < 0 ? CURL_CSELECT_ERR
-                          : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
-                                ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
+    /* Every action also runs the expired timers of other calls, so run those outside the scope. */
+    drive_curl(watcher->client, CURL_SOCKET_TIMEOUT, 0);
+    if (!uv_is_closing((uv_handle_t *)poll)) {
+        TT_CRASH_SCOPE(watcher->crash_context);
+        drive_curl(watcher->client, fd,
+                   status < 0 ? CURL_CSELECT_ERR
+                              : ((events & UV_READABLE) != 0 ? CURL_CSELECT_IN : 0) |
+                                    ((events & UV_WRITABLE) != 0 ? CURL_CSELECT_OUT : 0));
+    }
+    collect(watcher->client);
 }
 
 static void client_unref(struct tt_web_client *client)
@@ -305,6 +319,7 @@ static void watcher_closed(uv_handle_t *handle)
 {
     struct watcher *watcher = handle->data;
     client_unref(watcher->client);
+    tt_crash_context_unref(watcher->crash_context);
     tt_free(watcher);
 }
 
@@ -312,7 +327,6 @@ static int watch(CURL *easy, curl_socket_t fd, int what, void *ctx, void *known)
 {
     struct tt_web_client *client = ctx;
     struct watcher *watcher = known;
-    (void)easy;
     if (what == CURL_POLL_REMOVE) {
         if (watcher != NULL) {
             uv_close((uv_handle_t *)&watcher->poll, watcher_closed);
@@ -329,6 +343,10 @@ static int watch(CURL *easy, curl_socket_t fd, int what, void *ctx, void *known)
         CURLMcode assigned = client->curl.multi_assign(client->multi, fd, watcher);
         TT_ASSERT(assigned == CURLM_OK);
     }
+    struct tt_web_call *call = NULL; /* stays NULL for curl's internal handles */
+    (void)client->curl.easy_getinfo(easy, CURLINFO_PRIVATE, &call);
+    tt_crash_context_unref(watcher->crash_context);
+    watcher->crash_context = call != NULL ? tt_crash_context_ref(call->crash_context) : NULL;
     int r = uv_poll_start(&watcher->poll,
                           ((what & CURL_POLL_IN) != 0 ? UV_READABLE : 0) |
                               ((what & CURL_POLL_OUT) != 0 ? UV_WRITABLE : 0),
@@ -413,6 +431,7 @@ static void reject(struct tt_web_call *call, int code, const char *reason)
 static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
 {
     struct tt_web_call *call = ctx;
+    TT_CRASH_SCOPE(call->crash_context);
     (void)one;
     if (!reserve_response(call)) { /* curl redelivers the bytes on resume */
         tt_list_push_back(&call->client->waiting, &call->wait_link);
@@ -429,6 +448,7 @@ static size_t on_body(char *bytes, size_t one, size_t size, void *ctx)
 static size_t on_header(char *bytes, size_t one, size_t size, void *ctx)
 {
     struct tt_web_call *call = ctx;
+    TT_CRASH_SCOPE(call->crash_context);
     (void)bytes;
     (void)one;
     call->headers_size += size > HEADER_SIZE_MIN ? size : HEADER_SIZE_MIN;
@@ -492,46 +512,10 @@ static int on_ready(void *ctx, char *to, char *from, int to_port, int from_port)
 
 /* ---- the request ---- */
 
-static bool is_token(struct tt_str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        char c = text.ptr[i];
-        if (!((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-              (c != '\0' && strchr("!#$%&'*+-.^_`|~", c) != NULL))) {
-            return false;
-        }
-    }
-    return text.len > 0;
-}
-
-static bool is_printable(struct tt_str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if ((unsigned char)text.ptr[i] < ' ' || text.ptr[i] == 0x7f) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Reports whether a header controls framing or routing, which callers may not set. */
-static bool is_reserved_header(struct tt_str name)
-{
-    static const char *const names[] = {"host",    "content-length",      "transfer-encoding",
-                                        "expect",  "connection",          "upgrade",
-                                        "trailer", "proxy-authorization", "te"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (tt_str_eq_nocase(name, tt_str_c(names[i]))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static int add_header(struct tt_web_call *call, struct tt_str name, struct tt_str value,
                       struct tt_err *err)
 {
-    if (!is_token(name) || !is_printable(value)) {
+    if (!syntax_is_token(name) || !syntax_is_printable(value)) {
         return TT_FAIL(err, TT_EINVALID, "the header %.*s contains invalid characters",
                        TT_STR_ARG(tt_str_head(name, 64)));
     }
@@ -557,7 +541,7 @@ static int set_headers(struct tt_web_call *call, const struct tt_web_request *re
     for (size_t i = 0; r == TT_OK && i < request->header_count; i++) {
         const struct tt_web_header *header = &request->headers[i];
         has_type = has_type || tt_str_eq_nocase(header->name, TT_STR("content-type"));
-        r = is_reserved_header(header->name)
+        r = syntax_is_reserved_header(header->name)
                 ? TT_FAIL(err, TT_EINVALID, "the header %.*s cannot be set",
                           TT_STR_ARG(header->name))
                 : add_header(call, header->name, header->value, err);
@@ -575,7 +559,7 @@ static int set_headers(struct tt_web_call *call, const struct tt_web_request *re
 static int set_text(struct tt_web_call *call, CURLoption option, struct tt_str text,
                     struct tt_err *err)
 {
-    if (!is_printable(text)) {
+    if (!syntax_is_printable(text)) {
         return TT_FAIL(err, TT_EINVALID, "the credentials contain control characters");
     }
     char *copy = tt_str_xdup(text);
@@ -644,7 +628,7 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
         request->url.len > 7 && tt_str_eq_nocase(tt_str_head(request->url, 7), TT_STR("http://"));
     bool is_secure =
         request->url.len > 8 && tt_str_eq_nocase(tt_str_head(request->url, 8), TT_STR("https://"));
-    if (request->url.len > URL_SIZE_MAX || !is_printable(request->url) ||
+    if (request->url.len > URL_SIZE_MAX || !syntax_is_printable(request->url) ||
         !(is_secure || is_plain)) {
         return TT_FAIL(err, TT_EINVALID, "the URL must begin with https:// and be at most %d KiB",
                        URL_SIZE_MAX >> 10);
@@ -678,7 +662,7 @@ static int set_method(struct tt_web_call *call, const struct tt_web_request *req
 {
     struct tt_str method = request->method;
     char text[METHOD_SIZE_MAX + 1];
-    if (method.len > METHOD_SIZE_MAX || !is_token(method)) {
+    if (method.len > METHOD_SIZE_MAX || !syntax_is_token(method)) {
         return TT_FAIL(err, TT_EINVALID, "invalid HTTP method");
     }
     bool is_head = tt_str_eq_c(method, "HEAD");
@@ -739,6 +723,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     call->client = client;
     call->done = request->done;
     call->ctx = request->ctx;
+    call->crash_context = tt_crash_capture();
     call->deadline_ms =
         request->timeout_ms > 0 ? tt_loop_now_ms(client->loop) + request->timeout_ms : 0;
     call->easy = client->curl.easy_init();
@@ -775,6 +760,7 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
 static void on_cancelled(struct tt_msg *msg)
 {
     struct tt_web_call *call = TT_CONTAINER_OF(msg, struct tt_web_call, cancelled);
+    TT_CRASH_SCOPE(call->crash_context);
     struct tt_web_result end = {.code = TT_ECANCELED,
                                 .message = "cancelled before a response arrived"};
     complete(call, &end);

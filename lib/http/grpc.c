@@ -73,6 +73,7 @@ static void take_header(struct tt_http_call *http, struct tt_str name, struct tt
 {
     (void)trailer; /* trailers-only responses use the initial headers */
     struct tt_grpc_call *call = http->ctx;
+    TT_CRASH_SCOPE(call->crash_context);
     uint64_t status;
     if (tt_str_eq(name, TT_STR("grpc-status"))) {
         if (tt_str_to_u64(value, &status) && status < 1000) {
@@ -139,6 +140,7 @@ static size_t deliver(struct tt_grpc_call *call, struct tt_str bytes)
 static void take_data(struct tt_http_call *http, struct tt_str bytes)
 {
     struct tt_grpc_call *call = http->ctx;
+    TT_CRASH_SCOPE(call->crash_context);
     if (call->message && call->in.len == 0) { /* common case: nothing is buffered */
         bytes = tt_str_skip(bytes, deliver(call, bytes));
     }
@@ -213,12 +215,14 @@ static int outcome(struct tt_grpc_call *call, const struct tt_err *http_err, str
 static void finished(struct tt_http_call *http, const struct tt_err *http_err)
 {
     struct tt_grpc_call *call = http->ctx;
+    TT_CRASH_SCOPE(call->crash_context);
     struct tt_err err;
     tt_err_init(&err);
     int r = outcome(call, http_err, &err);
     tt_buf_fini(&call->request);
     struct tt_buf in = call->in; /* reply points into it, and done may restart the call */
     call->in = (struct tt_buf){0};
+    tt_crash_context_unref(TT_TAKE(call->crash_context));
     tt_http_call_fini(http);
     call->done(call, r < 0 ? &err : NULL);
     tt_buf_fini(&in);
@@ -273,10 +277,12 @@ int tt_grpc_start(struct tt_http_client *client, struct tt_grpc_call *call, stru
                                        .done = finished,
                                        .ctx = call};
     prepare_headers(call);
+    call->crash_context = tt_crash_capture();
     int r = tt_http_call_start(client, &call->http, err);
     if (r < 0) {
         tt_buf_fini(&call->request);
         tt_buf_fini(&call->in);
+        tt_crash_context_unref(TT_TAKE(call->crash_context));
     }
     return r;
 }

@@ -11,6 +11,7 @@
 #ifndef LIB_HTTP_GRPC_H
 #define LIB_HTTP_GRPC_H
 
+#include "base/crash.h"
 #include "lib/http/client.h"
 
 enum tt_grpc_status {
@@ -56,6 +57,8 @@ struct tt_grpc_call {
     struct tt_http_header headers[4];
     char timeout_text[24]; /* grpc-timeout value: digits and "m" */
     int decode_error;      /* decoding error code; 0: none */
+    /* Captured at the start, and applied to the response and the callbacks. */
+    struct tt_crash_context *crash_context;
 };
 /* Starts an asynchronous gRPC call with a copy of the encoded request `message`. Zero `call` before
  * its first use, and set `path` and `done`. `done` runs when the call ends, unless this function

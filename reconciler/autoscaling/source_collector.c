@@ -42,6 +42,7 @@ void collection_unref(struct collection *collection)
     while (collection != NULL && atomic_fetch_sub(&collection->refs, 1) == 1) {
         struct collection *previous = collection->previous;
         tt_arena_free(collection->series.arena);
+        tt_crash_context_unref(collection->crash_context);
         tt_free(collection);
         collection = previous;
     }
@@ -252,6 +253,7 @@ static void pod_done(struct tt_webhook_call *call)
 static void begin(struct tt_msg *msg)
 {
     struct collection *collection = TT_CONTAINER_OF(msg, struct collection, msg);
+    TT_CRASH_SCOPE(collection->crash_context);
     collection->started_ms = tt_loop_now_ms(collection->collector->loop);
     if (collection->web.url.len > 0 && !collection->collector->is_stopping) {
         call_url(collection);
@@ -316,6 +318,7 @@ int collector_start(struct collector *collector, struct collection *collection, 
         }
     }
     collection->collector = collector;
+    collection->crash_context = tt_crash_capture();
     collection->msg.run = begin;
     atomic_fetch_add(&collection->refs, 1);
     int r = tt_loop_post(collector->loop, &collection->msg);

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "api/admission/webhook_call.h"
+#include "base/crash.h"
 #include "lib/curl/client.h"
 #include "reconciler/autoscaling/source_parse.h"
 #include "reconciler/engine/domain.h"
@@ -47,6 +48,7 @@ struct collection {
     /* Private to the collector. */
     atomic_uint refs;
     struct collector *collector;
+    struct tt_crash_context *crash_context; /* owned; may be NULL */
     struct tt_msg msg;
     struct tt_list link;
     struct tt_web_call *call;

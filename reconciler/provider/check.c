@@ -184,7 +184,7 @@ static void probe(struct target *target)
 static void probed(void *ctx, int code, const char *why)
 {
     struct target *target = ctx;
-    TT_CRASH_SCOPE(target->work->call->crash_site);
+    TT_CRASH_SCOPE(target->work->call->crash_context);
     struct work *work = target->work;
     bool was_late = target->is_late;
     target->probe = NULL;
@@ -207,7 +207,7 @@ static void probed(void *ctx, int code, const char *why)
 static void begin_round(struct tt_timer *timer)
 {
     struct work *work = TT_CONTAINER_OF(timer, struct work, round);
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     work->rounds++;
     tt_free(work->networks);
     work->networks = tt_allowed_networks_copy(work->call);

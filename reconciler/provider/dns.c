@@ -162,7 +162,7 @@ static void alloc_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
 {
     struct work *work = stream->data;
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     (void)buf;
     if (size < 0) {
         finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server closed the connection"));
@@ -207,7 +207,7 @@ static void send_message(struct work *work, bool is_query)
 static void dialled(void *ctx, int code, const struct tt_err *err)
 {
     struct work *work = ctx;
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     work->dial = NULL;
     if (code != TT_OK) {
         finish(work,

@@ -122,7 +122,7 @@ static void handle_response(struct work *work)
 static void hung_up(uv_handle_t *handle)
 {
     struct work *work = handle->data;
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     if (work->code != TT_OK) {
         finish(work, work->code);
     } else {

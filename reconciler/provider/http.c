@@ -108,7 +108,6 @@ static void write_headers(struct tt_json_writer *w, struct tt_arena *arena,
 static void done(void *ctx, const struct tt_web_result *end)
 {
     struct work *work = ctx;
-    TT_CRASH_SCOPE(work->call->crash_site);
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO(tt_arena) secrets = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);

@@ -100,7 +100,7 @@ static int check_exit(const struct tt_process_end *end, bool has_response, bool 
 static void done(void *ctx, const struct tt_process_end *end)
 {
     struct work *work = ctx;
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     struct tt_err err;
     tt_err_init(&err);
     bool has_response = is_response(work, end);

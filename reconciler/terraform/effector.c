@@ -550,7 +550,6 @@ static int start_operation(struct work *work, struct tt_err *err)
         .arena = work->arena,
         .cpu = work->effector->base.cpu,
         .account = work->throttled.account,
-        .crash_site = work->call->crash_site,
         .type_name = tt_json_get_str(request, "type"),
         .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
                              (yyjson_obj_get(request, "import") != NULL ||
@@ -588,7 +587,7 @@ static int start_operation(struct work *work, struct tt_err *err)
 static void ready(struct tf_member *member, const struct tt_err *problem)
 {
     struct work *work = TT_CONTAINER_OF(member, struct work, member);
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     struct tt_cpu_share *cpu = work->effector->base.cpu;
     struct tt_cpu_step step = tt_cpu_share_begin(cpu, work->throttled.account);
     struct tt_err err;
@@ -614,6 +613,7 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     yyjson_mut_val *settings = NULL;
     struct tf_session_config config = {.launch = launch,
+                                       .crash_context = work->call->shared_crash_context,
                                        .provider = tt_json_get_str(work->call->request, "by"),
                                        .ns = tt_json_get_str(work->call->request, "namespace")};
     TT_AUTO_BUF struct tt_buf text;
@@ -643,7 +643,7 @@ static void on_installed(struct tf_install *install, const struct tf_installed *
                          const struct tt_err *problem)
 {
     struct work *work = TT_CONTAINER_OF(install, struct work, install);
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     const char *dir = work->effector->dir;
     struct tt_err err;
     tt_err_init(&err);
@@ -668,6 +668,7 @@ static int locate(struct work *work, struct tt_err *err)
     yyjson_val *provider = yyjson_obj_get(work->call->request, "provider");
     struct tf_launch launch = {.sha256 = tt_json_get_str(provider, "sha256")};
     if (yyjson_obj_get(provider, "source") != NULL) {
+        TT_CRASH_SCOPE(work->call->shared_crash_context);
         tf_install_start(work->effector->installer, provider, &work->install);
         return TT_OK;
     }
@@ -699,7 +700,7 @@ static bool lacks_room(const struct work *work)
 static void start_work(struct tf_throttled *throttled)
 {
     struct work *work = TT_CONTAINER_OF(throttled, struct work, throttled);
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     struct tt_err err;
     tt_err_init(&err);
     if (lacks_room(work)) {
@@ -780,6 +781,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
+                                      .shared_owner = {.controller = "provider", .key_path = "by"},
                                       .open = open_effector,
                                       .start = start,
                                       .cancel = cancel,

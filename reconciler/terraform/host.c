@@ -75,6 +75,9 @@ struct tf_session {
     uint64_t since_ms;             /* monotonic time of the start, then of the last use */
     /* The provider's schemas; owned; NULL until known. */
     struct tf_description *description;
+    /* Of the states CHECKING and CONFIGURING; owned. A tenant's identity affects them in a
+     * dedicated session, so they must not quarantine the shared Provider. */
+    struct tt_crash_context *config_crash_context;
 };
 
 static const struct {
@@ -142,6 +145,7 @@ static void session_free(struct tf_session *session)
     tt_free(session->sha256);
     tt_free(session->ns);
     tt_free(session->provider);
+    tt_crash_context_unref(session->config_crash_context);
     tt_free(session);
     host_unref(host);
 }
@@ -290,6 +294,7 @@ static int write_settings(struct tf_session *session, struct tt_buf *buf, struct
 
 static int send_config(struct tf_session *session, bool is_check, struct tt_err *err)
 {
+    TT_CRASH_SCOPE(session->config_crash_context);
     TT_AUTO_BUF struct tt_buf settings;
     tt_buf_init(&settings, TF_VALUE_SIZE_MAX);
     int r = write_settings(session, &settings, err);
@@ -559,6 +564,9 @@ static int new_session(struct tf_host *host, const struct tf_session_config *des
     r = tt_map_set(host->sessions, tt_str(fingerprint, DIGEST_SIZE), session, NULL);
     TT_ASSERT(r == TT_OK); /* SESSIONS_MAX is the sum of the limits in make_room */
     session->is_dedicated = desired->needs_isolation;
+    session->config_crash_context =
+        session->is_dedicated ? tt_crash_capture() : tt_crash_context_ref(desired->crash_context);
+    TT_CRASH_SCOPE(desired->crash_context);
     session->provider = tt_str_xdup(desired->provider);
     session->memory_size = memory_size;
     session->host = host;

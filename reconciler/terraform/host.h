@@ -13,6 +13,7 @@
 #ifndef RECONCILER_TERRAFORM_HOST_H
 #define RECONCILER_TERRAFORM_HOST_H
 
+#include "base/crash.h"
 #include "lib/http/unary.h"
 #include "reconciler/terraform/plugin.h"
 #include "reconciler/terraform/schema.h"
@@ -44,10 +45,11 @@ void tf_host_close(struct tf_host *host);
 
 struct tf_session_config {
     struct tf_launch launch;
-    struct tt_str provider; /* the name of the Provider */
-    struct tt_str settings; /* the configuration as JSON, including secrets */
-    struct tt_str ns;       /* of the member's resource; empty if it has none */
-    bool needs_isolation;   /* `ns` has tenants, and shares the Provider */
+    struct tt_str provider;                 /* the name of the Provider */
+    struct tt_str settings;                 /* the configuration as JSON, including secrets */
+    struct tt_str ns;                       /* of the member's resource; empty if it has none */
+    bool needs_isolation;                   /* `ns` has tenants, and shares the Provider */
+    struct tt_crash_context *crash_context; /* of the Provider; may be NULL */
 };
 struct tf_member {
     struct tt_list link;        /* in the session's waiting list */

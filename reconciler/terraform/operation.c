@@ -589,7 +589,6 @@ static void handle_response(struct tt_unary *call, const struct tt_err *err)
 static void on_response(struct tt_unary *call, const struct tt_err *err)
 {
     const struct tf_operation *op = call->ctx;
-    TT_CRASH_SCOPE(op->crash_site);
     struct tt_cpu_share *cpu = op->cpu; /* `done` may free the operation */
     struct tt_cpu_step step = tt_cpu_share_begin(cpu, op->account);
     handle_response(call, err);

@@ -14,7 +14,6 @@
 #define RECONCILER_TERRAFORM_OPERATION_H
 
 #include "base/cpu_share.h"
-#include "base/crash.h"
 #include "reconciler/terraform/derive.h"
 #include "reconciler/terraform/host.h"
 
@@ -27,7 +26,6 @@ struct tf_operation {
     struct tt_arena *arena;     /* borrowed; will hold secrets */
     struct tt_cpu_share *cpu;   /* borrowed; is charged for each response, including `done` */
     uint64_t account;           /* in `cpu` */
-    const struct tt_crash_site *crash_site; /* may be NULL */
     enum tf_goal goal;
     struct tt_str type_name;     /* "time_static", "data.aws_ami" */
     yyjson_mut_val *arguments;   /* may be NULL */

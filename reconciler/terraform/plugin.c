@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/crash.h"
 #include "base/mem.h"
 #include "base/sm.h"
 #include "lib/tls/seal.h"
@@ -45,6 +46,8 @@ struct tf_plugin {
     struct tt_process_call *process; /* from STARTING until it exits */
     unsigned protocol;               /* once open */
     struct tt_http_client *client;   /* once open; owned */
+    /* Of the startup only, because the process then serves many calls; owned. */
+    struct tt_crash_context *crash_context;
 };
 
 static bool is_sane(const struct tt_sm *sm, uint32_t state)
@@ -74,6 +77,7 @@ static void closed(void *ctx)
     tt_free(plugin->env);
     tt_free(plugin->token_file);
     tt_secret_free(plugin->token);
+    tt_crash_context_unref(plugin->crash_context);
     tt_free(plugin);
 }
 
@@ -182,6 +186,7 @@ static void on_output(void *ctx, struct tt_str out)
         size < 0) {
         return;
     }
+    TT_CRASH_SCOPE(plugin->crash_context);
     int r =
         tf_handshake_read(tt_str_head(out, (size_t)size), &plugin->protocol, &path, &plugin->err);
     if (r == TT_OK) {
@@ -252,6 +257,7 @@ static int digest_of(int fd, unsigned char digest[SHA256_SIZE], struct tt_err *e
 static void check(uv_work_t *work)
 {
     struct tf_plugin *plugin = work->data;
+    TT_CRASH_SCOPE(plugin->crash_context);
     unsigned char digest[SHA256_SIZE];
     char text[2 * SHA256_SIZE + 1];
     int fd = open(plugin->path, O_RDONLY | O_CLOEXEC);
@@ -272,6 +278,7 @@ static void check(uv_work_t *work)
 static void checked(uv_work_t *work, int status)
 {
     struct tf_plugin *plugin = work->data;
+    TT_CRASH_SCOPE(plugin->crash_context);
     (void)status; /* never cancelled */
     if (plugin->err.code != TT_OK || plugin->is_stopped) {
         end(plugin);
@@ -284,6 +291,7 @@ struct tf_plugin *tf_plugin_new(const struct tf_plugin_config *config)
 {
     struct tf_plugin *plugin = TT_NEW(struct tf_plugin);
     plugin->config = *config;
+    plugin->crash_context = tt_crash_capture();
     plugin->path = tt_xstrdup(config->launch.path);
     plugin->sha256 = tt_str_xdup(config->launch.sha256);
     plugin->profile = config->launch.profile != NULL ? tt_xstrdup(config->launch.profile) : NULL;

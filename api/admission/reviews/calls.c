@@ -3,6 +3,7 @@
 
 #include "api/admission/policy/audit.h"
 #include "api/admission/reviews/budget.h"
+#include "base/crash.h"
 #include "base/intmath.h"
 
 enum {
@@ -28,6 +29,7 @@ struct tt_webhook_call *tt_webhook_call_new(void)
 void tt_webhook_call_free(struct tt_webhook_call *call)
 {
     if (call != NULL) {
+        tt_crash_context_unref(call->crash_context);
         tt_arena_free(call->arena);
     }
 }

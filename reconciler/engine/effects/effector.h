@@ -29,10 +29,9 @@ struct tt_effect_call {
     bool is_repeated;
     struct tt_arena *arena; /* bounded; valid until tt_effect_done */
     void *work;             /* private to the effector */
-    /* For TT_CRASH_SCOPE in callbacks that work only for this call; NULL in a preview. On the loop,
-     * it remains valid until the callback that calls tt_effect_done returns. */
-    const struct tt_crash_site *crash_site;
-    struct tt_crash_handler *crash_handler; /* for the effector's own threads; may be NULL */
+    /* For TT_CRASH_SCOPE; NULL in a preview. */
+    struct tt_crash_context *crash_context;        /* of work for this call alone */
+    struct tt_crash_context *shared_crash_context; /* of work for tt_effector.shared_owner */
     /* Private to the dispatcher. */
     const struct tt_effects_config *config; /* for decrypting and encrypting */
     struct tt_str key;                      /* of the row; encrypted state is bound to it */
@@ -56,6 +55,12 @@ struct tt_effector {
     bool waits_for_room;    /* no deletion needs its calls, so the store's limits may delay them */
     struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
     struct tt_cpu_share *cpu; /* like `loop`; divides its CPU time among namespaces */
+    /* The object that is responsible for work that calls share, such as a provider's startup. Its
+     * Quarantine suspends all of these calls. */
+    struct {
+        const char *controller; /* NULL: calls share no such work */
+        const char *key_path;   /* of the controller's key in a request */
+    } shared_owner;
     /* Acquires resources on the loop before the first call. */
     void (*open)(struct tt_effector *self);
     /* Starts a call. The effector may call tt_effect_done immediately or later. */

@@ -18,6 +18,7 @@
 #include "base/elide.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "reconciler/engine/effects/crash.h"
 #include "reconciler/engine/effects/run.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/quarantine.h"
@@ -84,7 +85,9 @@ static bool is_quarantined(const struct run *run)
 {
     const struct tt_effects_config *config = &run->effects->config;
     return tt_quarantine_blocks_effect(config->store, config->crash_guard, run->row.controller,
-                                       run->row.key);
+                                       run->row.key) ||
+           (run->lane != NULL &&
+            effect_is_shared_owner_quarantined(config, run->lane->effector, run->row.request));
 }
 
 /* ---- metrics ---- */
@@ -133,6 +136,7 @@ static void end(struct run *run)
         lane_leave(&run->entry);
     }
     tt_sm_move(&run->sm, ENDED);
+    effect_crash_contexts_fini(&run->call);
     tt_sm_fini(&run->sm);
     tt_list_remove(&run->link);
     (void)tt_map_remove(effects->by_key, run->key); /* always present */
@@ -279,16 +283,12 @@ static void start(struct run *run, uint64_t revision)
     run->call.key = run->key;
     run->call.ns = namespace_of(run);
     run->call.done = on_call_done;
-    run->site = (struct tt_crash_site){.controller = run->row.controller.ptr, /* NUL-terminated */
-                                       .key = run->row.key,
-                                       .revision = revision};
-    run->call.crash_site = &run->site;
-    run->call.crash_handler = crash_handler_of(effects);
+    effect_crash_contexts_init(&run->call, run->lane->effector, &run->row, revision);
     atomic_fetch_add(&effects->running, 1);
     tt_loop_mark(effects->loop, run->lane->effector->class);
     const struct tt_cpu_step step = {tt_cpu_account(run->call.ns), run->times.started_ms};
     tt_cpu_share_record(effects->cpu, step, 0, step.began_ms); /* the thread is contended */
-    TT_CRASH_SCOPE(&run->site);
+    TT_CRASH_SCOPE(run->call.crash_context);
     run->lane->effector->start(run->lane->effector, &run->call);
 }
 
@@ -427,7 +427,7 @@ static void cancel(struct run *run)
     if (tt_sm_state(&run->sm) == RUNNING && !atomic_load(&run->is_ended) && !run->is_cancelled) {
         run->is_cancelled = true;
         run->deadline_ms = now_ms(run->effects);
-        TT_CRASH_SCOPE(&run->site);
+        TT_CRASH_SCOPE(run->call.crash_context);
         run->lane->effector->cancel(run->lane->effector, &run->call);
     }
 }
@@ -444,7 +444,9 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
     tt_buf_init(&run->result, TT_EFFECT_RESULT_SIZE_MAX);
     char *key = tt_arena_strndup(run->arena, item->key.ptr, item->key.len);
     run->key = tt_str(key, item->key.len);
-    if (key == NULL || !read_row(run) || is_quarantined(run)) {
+    bool is_open = key != NULL && read_row(run);
+    run->lane = is_open ? lane_of(effects, run->row.class) : NULL;
+    if (!is_open || is_quarantined(run)) {
         tt_arena_free(run->arena);
         tt_free(run);
         return NULL;
@@ -497,7 +499,6 @@ static void offer(struct tt_effects *effects, struct tt_str key)
     if (run == NULL) {
         return;
     }
-    run->lane = lane_of(effects, run->row.class);
     if (tt_map_count(effects->by_key) == RUNS_MAX ||
         (run->lane != NULL && !lane_join(&run->lane->queue, &run->entry, namespace_of(run)))) {
         defer_run(run);

@@ -6,6 +6,7 @@
  * its memory, which is charged nowhere else. A timer cancels overdue previews. */
 #include "reconciler/engine/effects/preview.h"
 
+#include "reconciler/engine/effects/crash.h"
 #include "reconciler/engine/effects/effects.h"
 
 enum {
@@ -120,6 +121,12 @@ static void start_call(struct preview_runner *runner, struct job *job)
         return;
     }
     task->call.request = yyjson_doc_get_root(request);
+    if (effect_is_shared_owner_quarantined(runner->config, effector, task->call.request)) {
+        const struct tt_effect_end end = {
+            .code = TT_EUNAVAILABLE, .message = TT_STR("a Quarantine has paused the provider")};
+        on_call_done(&task->call, &end);
+        return;
+    }
     tt_loop_mark(runner->loop, "preview");
     effector->start(effector, &task->call);
 }

@@ -40,7 +40,6 @@ struct run {
     uint64_t deadline_ms;         /* monotonic; of the call, then of the result's backoff */
     uint64_t backoff_ms;          /* after the latest write of the result began */
     struct tt_effect_call call;   /* lent to the effector while RUNNING */
-    struct tt_crash_site site;    /* of the call; borrows from `row` */
     struct tt_msg ended;          /* posted by tt_effect_done */
     atomic_bool is_ended;         /* set by tt_effect_done, on any thread */
     int code;                     /* the loop may read it after `ended` has run */

@@ -157,7 +157,7 @@ void aws_fail(struct aws_work *work, int code, const char *why, ...)
 static void on_timer(struct tt_timer *timer)
 {
     struct aws_work *work = TT_CONTAINER_OF(timer, struct aws_work, timer);
-    TT_CRASH_SCOPE(work->call->crash_site);
+    TT_CRASH_SCOPE(work->call->crash_context);
     tt_sm_move(&work->sm, READY);
     work->next(work);
 }
@@ -300,7 +300,6 @@ static bool is_mutation(const struct aws_work *work)
 static void done(void *ctx, const struct tt_web_result *end)
 {
     struct aws_work *work = ctx;
-    TT_CRASH_SCOPE(work->call->crash_site);
     work->web = NULL;
     tt_sm_move(&work->sm, READY);
     tt_arena_reset(work->tree);

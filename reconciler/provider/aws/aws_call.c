@@ -320,7 +320,6 @@ static int read_response(const struct work *work, struct tt_arena *scratch,
 static void done(void *ctx, const struct tt_web_result *end)
 {
     struct work *work = ctx;
-    TT_CRASH_SCOPE(work->call->crash_site);
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     yyjson_mut_val *result = NULL;
     struct tt_err err;

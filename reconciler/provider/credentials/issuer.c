@@ -82,17 +82,15 @@ static void run_job(struct tt_work *work)
 {
     struct pooled_job *pooled = TT_CONTAINER_OF(work, struct pooled_job, job.work);
     struct issuer_job *job = &pooled->job;
-    TT_CRASH_SCOPE(job->call->crash_site);
-    tt_crash_thread_start_untimed(job->call->crash_handler);
+    TT_CRASH_SCOPE(job->call->crash_context);
     job->code = yyjson_obj_get(job->source, "pki") != NULL ? issuer_run_pki(job, &pooled->err)
                                                            : issuer_run_postgres(job, &pooled->err);
-    tt_crash_thread_stop();
 }
 
 static void finish_job(struct tt_work *work)
 {
     struct pooled_job *pooled = TT_CONTAINER_OF(work, struct pooled_job, job.work);
-    TT_CRASH_SCOPE(pooled->job.call->crash_site);
+    TT_CRASH_SCOPE(pooled->job.call->crash_context);
     const struct tt_effect_end end = {
         .code = pooled->job.code,
         .result = pooled->job.result,

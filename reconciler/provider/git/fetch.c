@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/intmath.h"
 #include "base/printable.h"
 #include "base/sm.h"
@@ -94,6 +95,7 @@ struct tt_git_fetch {
     bool (*may_load)(void *ctx);
     void (*done)(void *ctx, const struct tt_git_outcome *outcome);
     void *ctx;
+    struct tt_crash_context *crash_context; /* owned; may be NULL */
 };
 
 /* A job for the disk thread that no fetch waits for. */
@@ -101,7 +103,8 @@ struct cleanup {
     struct tt_work work;
     struct git_cache *cache;
     char *key;
-    char *url; /* for git_cache_release; NULL: call git_cache_remove */
+    char *url;                              /* for git_cache_release; NULL: call git_cache_remove */
+    struct tt_crash_context *crash_context; /* owned; may be NULL */
 };
 
 static bool is_consistent(const struct tt_sm *sm, uint32_t state)
@@ -170,6 +173,7 @@ void tt_git_fetcher_close(struct tt_git_fetcher *fetcher)
 static void clean_up(struct tt_work *work)
 {
     struct cleanup *cleanup = TT_CONTAINER_OF(work, struct cleanup, work);
+    TT_CRASH_SCOPE(cleanup->crash_context);
     if (cleanup->url != NULL) {
         git_cache_release(cleanup->cache, tt_str_c(cleanup->key), tt_str_c(cleanup->url));
     } else {
@@ -177,6 +181,7 @@ static void clean_up(struct tt_work *work)
     }
     tt_free(cleanup->key);
     tt_free(cleanup->url);
+    tt_crash_context_unref(cleanup->crash_context);
     tt_free(cleanup);
 }
 
@@ -185,6 +190,7 @@ static void submit_cleanup(struct tt_git_fetcher *fetcher, struct tt_str key, co
     struct cleanup *cleanup = TT_NEW(struct cleanup);
     *cleanup = (struct cleanup){.work.work = clean_up,
                                 .cache = fetcher->cache,
+                                .crash_context = tt_crash_capture(),
                                 .key = tt_str_xdup(key),
                                 .url = url != NULL ? tt_xstrdup(url) : NULL};
     int r = tt_pool_submit(fetcher->disk, &cleanup->work);
@@ -211,6 +217,7 @@ static void fetch_free(struct tt_git_fetch *fetch)
     tt_free(fetch->ancestor);
     tt_free(fetch->ref);
     tt_free(fetch->repository);
+    tt_crash_context_unref(fetch->crash_context);
     tt_free(fetch);
 }
 
@@ -241,6 +248,7 @@ static void finish(struct tt_git_fetch *fetch)
 static void run_job(struct tt_work *work)
 {
     struct tt_git_fetch *fetch = TT_CONTAINER_OF(work, struct tt_git_fetch, work);
+    TT_CRASH_SCOPE(fetch->crash_context);
     uint64_t began_ns = tt_clock_thread_ns();
     if (tt_sm_state(&fetch->sm) == RESOLVING) {
         TT_IGNORE(git_remote_resolve(&fetch->remote, &fetch->err));
@@ -258,7 +266,9 @@ static void run_job(struct tt_work *work)
 
 static void job_done(struct tt_work *work)
 {
-    advance(TT_CONTAINER_OF(work, struct tt_git_fetch, work));
+    struct tt_git_fetch *fetch = TT_CONTAINER_OF(work, struct tt_git_fetch, work);
+    TT_CRASH_SCOPE(fetch->crash_context);
+    advance(fetch);
 }
 
 static int start_job(struct tt_git_fetch *fetch)
@@ -418,6 +428,7 @@ static const struct step *step_of(const struct tt_git_fetch *fetch)
 static void limit_output(void *ctx, struct tt_str out)
 {
     struct tt_git_fetch *fetch = ctx;
+    TT_CRASH_SCOPE(fetch->crash_context);
     if (out.len > step_of(fetch)->output_size_max && fetch->output.len == 0) {
         tt_buf_str(&fetch->output, tt_str_head(out, step_of(fetch)->output_size_max + 1));
         tt_process_cancel(fetch->call);
@@ -445,6 +456,7 @@ static int check_exit(struct tt_git_fetch *fetch, const struct tt_process_end *e
 static void command_done(void *ctx, const struct tt_process_end *end)
 {
     struct tt_git_fetch *fetch = ctx;
+    TT_CRASH_SCOPE(fetch->crash_context);
     const struct step *step = step_of(fetch);
     bool is_stopped = fetch->output.len > 0 && !step->connects;
     fetch->call = NULL;
@@ -651,6 +663,7 @@ int tt_git_fetch_start(struct tt_git_fetcher *fetcher, const struct tt_git_reque
     }
     struct tt_git_fetch *fetch = TT_NEW(struct tt_git_fetch);
     fetch->fetcher = fetcher;
+    fetch->crash_context = tt_crash_capture();
     tt_err_init(&fetch->err);
     tt_buf_init(&fetch->output, TT_GIT_BATCH_SIZE_MAX + 1);
     int r = copy_request(fetch, request, err);

@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 
+#include "base/crash.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "reconciler/terraform/install/job.h"
@@ -22,6 +23,7 @@ struct entry {
     struct tt_list requests; /* waiting for the job */
     struct job *job;         /* owned; NULL once installed */
     uv_work_t work;
+    struct tt_crash_context *crash_context; /* owned; may be NULL */
     struct tt_err err;
     char *address, *path, *sha256, *lock; /* owned; set once installed */
     struct stat file;                     /* of `path` */
@@ -52,6 +54,7 @@ static void drop(struct entry *entry)
         }
     }
     free_job(entry);
+    tt_crash_context_unref(entry->crash_context);
     tt_free(entry->key);
     tt_free(entry->address);
     tt_free(entry->path);
@@ -107,6 +110,7 @@ static char *write_lock(const struct job *job)
 static void run(uv_work_t *work)
 {
     struct entry *entry = work->data;
+    TT_CRASH_SCOPE(entry->crash_context);
     struct job *job = entry->job;
     struct tt_err err;
     tt_err_init(&err);
@@ -135,6 +139,7 @@ static void start_jobs(struct tf_installer *installer);
 static void finished(uv_work_t *work, int status)
 {
     struct entry *entry = work->data;
+    TT_CRASH_SCOPE(entry->crash_context);
     struct tf_installer *installer = entry->installer;
     (void)status; /* never cancelled through libuv */
     if (entry->err.code == TT_OK && entry->job->origin != NULL) {
@@ -221,6 +226,7 @@ static int add_entry(struct tf_installer *installer, yyjson_val *provider, struc
     }
     struct entry *entry = TT_NEW(struct entry);
     *entry = (struct entry){.installer = installer, .key = tt_str_xdup(key), .job = job};
+    entry->crash_context = tt_crash_capture();
     tt_list_init(&entry->requests);
     tt_err_init(&entry->err);
     *ret = installer->entries[at] = entry;
