@@ -10,6 +10,7 @@ import ctypes.util
 import os
 import signal
 import socket
+import tempfile
 import unittest
 
 from cluster import HANG_S, Cluster, Unknown, preload, run_tests, wait_for
@@ -229,6 +230,69 @@ class Quarantine(unittest.TestCase):
         accept("owner").sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
         wait_for("the result", lambda: cluster.call(
             "GET", f"{tasks}/owner")["status"]["phase"] == "Succeeded")
+
+    def check_creation_quarantined(self, cluster, controller, path, spec):
+        cluster.arm("o")
+        with contextlib.suppress(Unknown), cluster.client() as client:
+            client.try_call("POST", path, {"metadata": {"name": "owner"}, "spec": spec})
+        self.check_effect_quarantined(cluster, controller)
+
+    def test_a_crash_in_a_git_fetch_quarantines_the_repository(self):
+        with CrashingCluster(1, options=("--egress", "poison.invalid")) as cluster:
+            self.check_creation_quarantined(
+                cluster, "git-repository",
+                "/apis/delivery.tutti.dev/v1/namespaces/default/gitrepositories",
+                {"url": "https://poison.invalid/r", "serviceAccountName": "default"})
+
+    def test_a_crash_in_an_installation_quarantines_the_provider(self):
+        mirror = self.enterContext(tempfile.TemporaryDirectory())
+        with CrashingCluster(1, options=("--provider-mirror", mirror)) as cluster:
+            self.check_creation_quarantined(
+                cluster, "provider", "/apis/infra.tutti.dev/v1/providers",
+                {"source": "acme/poison", "namespaces": ["default"]})
+
+    def test_a_crash_in_the_http_transport_quarantines_the_owner_of_the_request(self):
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(HANG_S)
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        cluster = self.enterContext(CrashingCluster(1, options=("--egress", url)))
+        events = "/apis/events.tutti.dev/v1/namespaces/default"
+
+        def create(plural, name, **spec):
+            cluster.call("POST", f"{events}/{plural}", {"metadata": {"name": name}, "spec": spec},
+                         codes=(201,))
+
+        def accept(name):
+            peer = self.enterContext(listener.accept()[0])
+            self.assertIn(f"POST /{name} ".encode(), peer.recv(4096))
+            return peer
+
+        def deliver(name):
+            create("topics", name)
+            create("subscriptions", name, topic=name, target={"http": {"url": f"{url}/{name}"}})
+            cluster.call("POST", f"{events}/topics/{name}/publish",
+                         {"specversion": "1.0", "id": "1", "source": "/s", "type": "t"},
+                         {"Content-Type": "application/cloudevents+json"}, (202,))
+            return accept(name)
+
+        cluster.arm("s")
+        peer = deliver("owner")
+        deliver("unrelated")
+        peer.sendall(b"HTTP/1.1 298 X\r\n\r\n")
+        quarantine = self.check_effect_quarantined(cluster, "subscription")
+        accept("unrelated")
+        cluster.call("DELETE", f"{events}/subscriptions/unrelated")
+        cluster.call("DELETE", quarantine)
+        accept("owner")
+
+    def test_a_quarantine_pauses_the_state_metrics(self):
+        with CrashingCluster(1) as cluster, cluster.client() as client:
+            def has_metrics():
+                return "tutti_objects{" in client.call("GET", "/metrics").text
+
+            wait_for("the metrics", has_metrics)
+            cluster.quarantine("q", controller="state-metrics", key="*")
+            wait_for("the pause", lambda: not has_metrics())
 
     def test_an_infinite_loop_is_a_crash(self):
         with CrashingCluster(1) as cluster:

@@ -29,6 +29,19 @@ class ProcessIsolationTest(ProvidersTest):
         self.plan("FixtureFile", "private", {**arguments, "content": "two"})
         self.assertEqual(len(processes()), 2, "a preview uses its Provider's process")
 
+    def test_the_quarantine_of_a_provider_suspends_its_resources(self):
+        quarantines = "/apis/infra.tutti.dev/v1/quarantines"
+        self.cluster.call("POST", quarantines, {
+            "metadata": {"name": "q"}, "spec": {"controller": "provider", "key": "fixture"},
+        }, codes=(201,))  # fmt: skip
+        arguments = {"name": "held", "content": "one"}
+        held = self.make("FixtureFile", "held", arguments)
+        self.wait_ready(self.make("FixtureFile", "free", arguments, provider="twin"))
+        self.assertNotIn(self.ready(held)[1], ("Synced", "Failed"))
+        self.assertIn("Quarantine", self.plan("FixtureFile", "planned", arguments)[1])
+        self.cluster.call("DELETE", f"{quarantines}/q")
+        self.wait_ready(held)
+
 
 class ProcessLimitTest(ProvidersTest):
     @classmethod

@@ -11,8 +11,10 @@
  *   l  an infinite loop, during which the thread's CPU timer ticks every millisecond
  *   h  no crash: the thread deletes the file and hangs
  * The compliance scan crashes in the same way when a policy evaluates "poison".contains("!").
- * So does an effect that resolves poison.invalid or completes with the HTTP status 299.
+ * So does an effect that completes with the HTTP status 299, and any thread that resolves
+ * poison.invalid, receives the HTTP status 298, or opens a directory whose path ends in /poison.
  */
+#include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -122,6 +124,27 @@ int getaddrinfo(const char *host, const char *service, const struct addrinfo *hi
     }
     *(void **)&next = dlsym(RTLD_NEXT, "getaddrinfo");
     return next(host, service, hints, found);
+}
+
+ssize_t recv(int fd, void *bytes, size_t size, int flags)
+{
+    static const char status[] = "HTTP/1.1 298";
+    ssize_t count = recvfrom(fd, bytes, size, flags, NULL, NULL);
+    if (count >= (ssize_t)sizeof status && memcmp(bytes, status, sizeof status - 1) == 0) {
+        crash();
+    }
+    return count;
+}
+
+DIR *opendir(const char *path)
+{
+    DIR *(*next)(const char *);
+    const char *name = strrchr(path, '/');
+    if (name != NULL && strcmp(name + 1, NAME) == 0) {
+        crash();
+    }
+    *(void **)&next = dlsym(RTLD_NEXT, "opendir");
+    return next(path);
 }
 
 size_t strlen(const char *text)
