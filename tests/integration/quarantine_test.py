@@ -391,7 +391,8 @@ class Quarantine(unittest.TestCase):
             server.start(wait=True)
             (quarantine,) = wait_for("a Quarantine", lambda: cluster.items(QUARANTINES))
             self.assertEqual(quarantine["spec"]["controller"], "compliance")
-            self.assertEqual(results(), {"poison": "error", "healthy": "warn"})
+            wait_for("the scan after the recovery",
+                     lambda: results() == {"poison": "error", "healthy": "warn"}, step_s=0.2)
             cluster.call("PATCH", f"{MAPS}/poison", {"data": {"k": "fixed!"}}, MERGE)
             wait_for("the release", lambda: results() == {"healthy": "warn"}, step_s=0.2)
 
