@@ -23,6 +23,7 @@ static struct http_account *find_or_add(struct tt_http_server *server, struct ht
         TT_ASSERT(view.len < sizeof account->key);
         memcpy(account->key, name, view.len + 1);
         account->share = share;
+        account->time_account = account;
         int r = tt_map_set(server->accounts, view, account, NULL);
         TT_ASSERT(r == 0); /* bounded by the number of connections */
     }
@@ -49,17 +50,21 @@ struct http_account *http_account_ref_identity(struct tt_http_server *server, st
         TT_IGNORE(tt_str_cut(&rest, ':', &ns)); /* malformed names share one account */
         (void)snprintf(name, sizeof name, "ns:%.*s", TT_STR_ARG(ns));
         account->tenant = find_or_add(server, &server->auth_share, name);
+        account->time_account = account->tenant;
     } else if (account->tenant) {
         account->tenant->refs++;
     }
     return account;
 }
 
-struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote)
+struct http_account *http_account_new_anonymous(struct tt_http_server *server, const char *remote)
 {
     char name[32];
+    (void)snprintf(name, sizeof name, "conn:%" PRIu64, server->stats.connections_seen); /* fits */
+    struct http_account *account = account_ref(server, &server->unauth_share, name);
     (void)snprintf(name, sizeof name, "ip:%" PRIx64, tt_remote_network(remote)); /* fits */
-    return account_ref(server, &server->unauth_share, name);
+    account->time_account = find_or_add(server, &server->unauth_share, name);
+    return account;
 }
 
 static void release(struct tt_http_server *server, struct http_account *account)
@@ -79,8 +84,8 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
 {
     TT_ASSERT(account->refs > 0 && account->share->connections > 0);
     account->share->connections--;
-    if (account->tenant) {
-        release(server, account->tenant);
+    if (account->time_account != account) { /* the tenant or the network */
+        release(server, account->time_account);
     }
     release(server, account);
 }
@@ -103,8 +108,6 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
             http_account_requests(new, 1, 0);
         }
     }
-    old->share->exchanges -= conn->exchange_count;
-    new->share->exchanges += conn->exchange_count;
     conn->account = new;
     http_account_unref(conn->server, old);
 }

@@ -17,8 +17,6 @@ struct http_share {
     size_t out_bytes;        /* queued response bytes */
     size_t out_bytes_max;    /* above it, streams queue one write at a time */
     uint32_t connections;    /* currently open */
-    uint32_t exchanges;      /* requests in progress */
-    uint32_t exchanges_max;  /* above it, HTTP/2 streams are refused */
     size_t body_size_max;    /* per request; exceeding it gives 413 */
     size_t header_bytes_max; /* per request; exceeding it gives 431 */
     uint64_t idle_timeout_ms;
@@ -30,19 +28,30 @@ struct http_slice {
     uint64_t used_ns;
 };
 
-/* The current usage of one client: an identity, or a network before authentication. */
+/* The memory that an unauthenticated connection holds beyond its reservation (ADR 0793). */
+struct http_burst {
+    struct tt_list link;    /* in overload.bursts while size > 0 */
+    struct http_conn *conn; /* the holder */
+    size_t size;
+    uint64_t since_ms; /* when size last rose from 0 */
+};
+
+/* The current usage of one client: an identity, or a single connection before authentication. */
 struct http_account {
     struct http_share *share; /* also charged for this usage */
     /* Also charged: the namespace of a ServiceAccount. NULL: none. */
     struct http_account *tenant;
+    /* Charged for time: this account, its tenant, or an unauthenticated connection's network. */
+    struct http_account *time_account;
+    struct http_burst burst;
     uint32_t refs;                 /* referencing connections; freed at 0 */
     uint32_t requests;             /* being handled or responded to */
     size_t body_bytes;             /* request bytes awaiting a response */
     size_t out_bytes;              /* queued response bytes */
     size_t retained_bytes;         /* see retained.h; only in the account of http_account_owner */
     size_t shed_count, shed_bytes; /* the connections that overload.c is closing */
-    struct http_slice reads, flushes; /* only in the account of http_account_owner */
-    char key[272];                    /* "id:<URI>", "ns:<name>" or "ip:<network>"; in `accounts` */
+    struct http_slice reads, flushes; /* only in a time_account */
+    char key[272];                    /* in `accounts`: "id:<URI>", "ns:<name>", "conn:<number>" or "ip:<network>" */
 };
 
 /* The budget of each tenant, which is a fraction of the memory headroom (ADR 0682). It applies
@@ -54,6 +63,8 @@ struct http_overload {
     size_t connections_max; /* that the budget allows */
     uint64_t measure_ms;    /* when to measure again */
     uint64_t shed_ms;       /* when to check the tenants again */
+    struct tt_list bursts;  /* by burst.link */
+    size_t burst_bytes;     /* their total size */
 };
 
 /* Measures the headroom if that is due, and closes the connections that exceed the budget. Call it
@@ -62,9 +73,16 @@ void http_overload_update(struct tt_http_server *server);
 /* Lets the socket buffers of a newly authenticated connection grow if it is exempt or its tenant
  * has few connections. */
 void http_overload_authenticated(struct http_conn *conn);
+/* Updates the burst of an unauthenticated connection, and evicts connections, possibly this one,
+ * until all bursts fit. Closes their exchanges, so do not call it from a protocol callback. */
+void http_overload_charge_burst(struct http_conn *conn);
+/* Removes the burst, if any, of a connection that is about to authenticate or close. */
+void http_overload_release_burst(struct http_conn *conn);
 
 struct http_account *http_account_ref_identity(struct tt_http_server *server, struct tt_str uri);
-struct http_account *http_account_ref_network(struct tt_http_server *server, const char *remote);
+/* Creates the account of a new connection. Connections from one address share no memory limit,
+ * because a load balancer gives an attacker the address of all other clients. */
+struct http_account *http_account_new_anonymous(struct tt_http_server *server, const char *remote);
 void http_account_unref(struct tt_http_server *server, struct http_account *account);
 /* Moves the connection, with its requests and buffered bytes, from its current account to that of
  * the authenticated identity `uri`, creating that account if needed. Checks no limits. */
@@ -80,9 +98,6 @@ bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
 /* Charges the connection's tenant for the `size` bytes that the protocol's library holds, beyond
  * what every connection may. Returns false if the connection must be closed for them. */
 bool http_conn_charge(struct http_conn *conn, size_t size);
-/* Reports whether the connection may start another request: its tenant retains less than
- * retained_max, and all unauthenticated clients (if it is one) are below exchanges_max. */
-bool http_conn_may_begin(const struct http_conn *conn);
 
 /* Reports whether the connection's tenant has time left for flushes in this iteration. */
 bool http_conn_may_flush(const struct http_conn *conn);

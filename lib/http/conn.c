@@ -34,13 +34,13 @@ static uint64_t charge(struct http_slice *slice, const struct http_conn *conn, u
 
 bool http_conn_may_flush(const struct http_conn *conn)
 {
-    return has_time(&http_account_owner(conn->account)->flushes, conn);
+    return has_time(&conn->account->time_account->flushes, conn);
 }
 
 static bool conn_may_read(void *ctx)
 {
     const struct http_conn *conn = ctx;
-    return has_time(&http_account_owner(conn->account)->reads, conn);
+    return has_time(&conn->account->time_account->reads, conn);
 }
 
 void http_conn_dirty(struct http_conn *conn)
@@ -87,14 +87,14 @@ bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max)
 static void authenticate(struct http_conn *conn, struct tt_str identity)
 {
     tt_unauth_conn_remove(&conn->unauth);
+    http_overload_release_burst(conn);
     http_account_move(conn, identity);
     http_overload_authenticated(conn);
 }
 
-bool http_conn_may_begin(const struct http_conn *conn)
+static bool is_anonymous(const struct http_conn *conn)
 {
-    const struct http_share *share = conn->account->share;
-    return share->exchanges < share->exchanges_max && http_conn_may_retain(conn, 0);
+    return conn->account->share == &conn->server->unauth_share;
 }
 
 /* Applies only to authenticated connections; unauthenticated ones are limited by eviction. */
@@ -114,7 +114,7 @@ static bool is_over_limit(const struct http_conn *conn)
 
 void tt_http_authenticate(struct tt_http_exchange *ex, struct tt_str identity)
 {
-    if (ex->conn->account->share != &ex->server->unauth_share) {
+    if (!is_anonymous(ex->conn)) {
         return;
     }
     const struct http_share *share = &ex->server->auth_share;
@@ -174,7 +174,10 @@ static void conn_data(void *ctx, struct tt_tls_stream *stream, struct tt_str byt
     if (conn->protocol->receive(conn, bytes) < 0) {
         http_conn_abort(conn);
     }
-    (void)charge(&http_account_owner(conn->account)->reads, conn, began_ns);
+    if (is_anonymous(conn)) {
+        http_overload_charge_burst(conn);
+    }
+    (void)charge(&conn->account->time_account->reads, conn, began_ns);
     http_conn_dirty(conn);
 }
 
@@ -187,14 +190,13 @@ static void conn_writable(void *ctx, struct tt_tls_stream *stream)
 static void conn_free(struct http_conn *conn)
 {
     struct tt_http_server *server = conn->server;
-    while (!tt_list_empty(&conn->exchanges)) {
-        http_exchange_close(TT_CONTAINER_OF(conn->exchanges.next, struct tt_http_exchange, link));
-    }
+    http_exchange_close_all(conn);
     if (conn->protocol) {
         conn->protocol->close(conn);
     }
     (void)http_conn_charge(conn, 0); /* releases the charge */
     tt_unauth_conn_remove(&conn->unauth);
+    http_overload_release_burst(conn);
     tt_list_remove(&conn->dirty_link);
     tt_list_remove(&conn->link);
     http_account_unref(server, conn->account);
@@ -230,7 +232,7 @@ void http_conn_accept(struct tt_http_server *server, int fd, const char *remote)
     }
     struct http_conn *conn = TT_NEW(struct http_conn);
     conn->server = server;
-    conn->account = http_account_ref_network(server, remote);
+    conn->account = http_account_new_anonymous(server, remote);
     struct tt_unauth_conn *evicted = tt_unauth_set_add(server->unauth_conns, &conn->unauth, remote);
     if (evicted) {
         http_conn_abort(TT_CONTAINER_OF(evicted, struct http_conn, unauth));
@@ -273,7 +275,7 @@ static void drain_callbacks(struct http_conn *conn, uint64_t *lap_ns)
             continue;
         }
         http_exchange_drained(ex);
-        *lap_ns = charge(&http_account_owner(conn->account)->flushes, conn, *lap_ns);
+        *lap_ns = charge(&conn->account->time_account->flushes, conn, *lap_ns);
         if (!http_conn_may_flush(conn) && node != &conn->exchanges) {
             tt_list_remove(&conn->exchanges); /* the remaining exchanges go first next time */
             tt_list_push_back(node, &conn->exchanges);
@@ -306,7 +308,10 @@ void http_conn_flush(struct http_conn *conn)
         more = more && http_conn_may_fill(conn);
     }
     drain_callbacks(conn, &lap_ns);
-    (void)charge(&http_account_owner(conn->account)->flushes, conn, lap_ns);
+    if (is_anonymous(conn)) {
+        http_overload_charge_burst(conn);
+    }
+    (void)charge(&conn->account->time_account->flushes, conn, lap_ns);
     if (conn->is_aborting || more) {
         http_conn_dirty(conn);
     } else if (conn->protocol->is_finished(conn)) {

@@ -57,7 +57,6 @@ struct tt_http_exchange *http_exchange_new(struct http_conn *conn)
     ex->progress_ms = http_now(server);
     tt_list_push_back(&conn->exchanges, &ex->link);
     conn->exchange_count++;
-    conn->account->share->exchanges++;
     /* Otherwise, the buffers that another tenant left in the pool could use up this one's limit. */
     if (http_account_owner(conn->account)->retained_bytes > server->overload.retained_max / 4) {
         free_buffers_above(ex, 0);
@@ -136,10 +135,12 @@ void http_exchange_close(struct tt_http_exchange *ex)
     tt_list_remove(&ex->link);
     TT_ASSERT(conn->exchange_count > 0);
     conn->exchange_count--;
-    conn->account->share->exchanges--;
     if (conn->exchange_count == 0) {
         conn->idle_since_ms = http_now(server);
-        tt_unauth_conn_progress(&conn->unauth);
+        if (!conn->was_used) { /* repeated requests must not get newer connections evicted */
+            conn->was_used = true;
+            tt_unauth_conn_progress(&conn->unauth);
+        }
     }
     exchange_reset(ex);
     ex->link.next = server->pool.next; /* LIFO, for cache locality */
@@ -147,6 +148,13 @@ void http_exchange_close(struct tt_http_exchange *ex)
     server->pool.next->prev = &ex->link;
     server->pool.next = &ex->link;
     server->pool_count++;
+}
+
+void http_exchange_close_all(struct http_conn *conn)
+{
+    while (!tt_list_empty(&conn->exchanges)) {
+        http_exchange_close(TT_CONTAINER_OF(conn->exchanges.next, struct tt_http_exchange, link));
+    }
 }
 
 void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep)

@@ -194,7 +194,7 @@ static bool open_channel(struct http_conn *conn, uint64_t id, uint64_t credit, s
     mux->last_id = (uint32_t)id;
     uint32_t count_max = conn->server->limits.streams_per_connection_max;
     if (mux->channel_count >= tt_size_min(count_max, CHANNELS_MAX) || conn->is_draining ||
-        !http_conn_may_begin(conn)) {
+        !http_conn_may_retain(conn, 0)) {
         write_status(conn, mux->last_id, conn->is_draining ? 503 : 429);
         begin_message(conn, MESSAGE_END, mux->last_id, 0);
         return true;

@@ -1,6 +1,9 @@
 /* Sheds load when the process is short of memory. New requests are rejected at the budget, and
  * connections are closed at twice as many bytes. Another tenant may have caused the shortage, so
- * each keeps a quarter of its configured bytes and half of its connections. */
+ * each keeps a quarter of its configured bytes and half of its connections.
+ *
+ * An unauthenticated request is never rejected for what other connections hold, because it may
+ * carry a token. Each such connection has a reservation, and eviction limits the rest. */
 #include "lib/http/server_internal.h"
 
 #include "base/headroom.h"
@@ -13,6 +16,9 @@ enum {
     BUDGET_MIN = 8 << 20,        /* ordinary clients keep working without any headroom */
     CONNECTION_SIZE = 128 << 10, /* with full buffers; an idle one takes less than half */
     AUTOTUNED_SIZE = 32 << 20,   /* the default maximum of net.ipv4.tcp_rmem in recent kernels */
+    RESERVED_SIZE = 64 << 10,    /* per unauthenticated connection; fits one ordinary request */
+    BURST_BYTES_MAX = 16 << 20,  /* of all unauthenticated connections */
+    BURST_BASE_MS = 100,         /* added to each burst's age, so that size decides among new ones */
 };
 
 static size_t conn_size(const struct http_conn *conn)
@@ -81,7 +87,9 @@ void http_overload_update(struct tt_http_server *server)
         return;
     }
     if (limits->headroom == NULL) {
-        *overload = (struct http_overload){SIZE_MAX, limits->retained_max, SIZE_MAX, UINT64_MAX, 0};
+        overload->budget = overload->connections_max = SIZE_MAX;
+        overload->retained_max = limits->retained_max;
+        overload->measure_ms = UINT64_MAX;
         return;
     }
     overload->measure_ms = now_ms + MEASURE_MS;
@@ -112,4 +120,55 @@ void http_overload_authenticated(struct http_conn *conn)
         (conn->is_component || http_account_owner(conn->account)->refs <= count_max)) {
         tt_tls_stream_autotune(conn->stream);
     }
+}
+
+static void set_burst(struct http_conn *conn, size_t size)
+{
+    struct http_overload *overload = &conn->server->overload;
+    struct http_burst *burst = &conn->account->burst;
+    if (burst->size == 0 && size > 0) {
+        burst->conn = conn;
+        burst->since_ms = http_now(conn->server);
+        tt_list_push_back(&overload->bursts, &burst->link);
+    } else if (burst->size > 0 && size == 0) {
+        tt_list_remove(&burst->link);
+    }
+    overload->burst_bytes += size - burst->size;
+    burst->size = size;
+}
+
+/* Returns the connection whose burst has the largest product of size and age. By size alone, many
+ * small idle bursts would displace every large request. */
+static struct http_conn *find_victim(const struct http_overload *overload, uint64_t now_ms)
+{
+    struct http_conn *victim = NULL;
+    uint64_t cost_max = 0;
+    for (struct tt_list *n = overload->bursts.next; n != &overload->bursts; n = n->next) {
+        const struct http_burst *burst = TT_CONTAINER_OF(n, struct http_burst, link);
+        uint64_t cost = burst->size * (now_ms - burst->since_ms + BURST_BASE_MS);
+        if (cost >= cost_max) {
+            cost_max = cost;
+            victim = burst->conn;
+        }
+    }
+    TT_ASSERT(victim != NULL);
+    return victim;
+}
+
+void http_overload_charge_burst(struct http_conn *conn)
+{
+    const struct http_overload *overload = &conn->server->overload;
+    size_t size = conn->account->retained_bytes + conn->account->body_bytes;
+    set_burst(conn, size - tt_size_min(size, RESERVED_SIZE));
+    while (overload->burst_bytes > tt_size_min(overload->retained_max, BURST_BYTES_MAX)) {
+        struct http_conn *victim = find_victim(overload, http_now(conn->server));
+        http_conn_abort(victim); /* its protocol neither receives nor fills again */
+        http_exchange_close_all(victim);
+        set_burst(victim, 0);
+    }
+}
+
+void http_overload_release_burst(struct http_conn *conn)
+{
+    set_burst(conn, 0);
 }

@@ -261,13 +261,14 @@ void tt_http_allow(struct tt_http_exchange *ex)
 }
 
 /* Lets the handler authenticate a request whose body may exceed the unauthenticated limit, which
- * includes a body of unknown length (UINT64_MAX). */
+ * includes a body of unknown length (UINT64_MAX). Does the same for concurrent requests, which
+ * could exceed the connection's reservation before any is complete. */
 static void preauthenticate(struct tt_http_exchange *ex)
 {
     const struct tt_http_server *server = ex->server;
     if (server->preauth && ex->conn->account->share == &server->unauth_share &&
         (ex->request.authorization.len > 0 || server->keeps_headers) &&
-        ex->content_length > body_size_max(ex)) {
+        (ex->content_length > body_size_max(ex) || ex->conn->exchange_count > 1)) {
         ex->request.headers = ex->headers.first;
         server->preauth(server->handler.ctx, ex);
     }

@@ -52,16 +52,13 @@ static void init_shares(struct tt_http_server *server)
     server->auth_share = (struct http_share){
         .body_bytes_max = limits->body_bytes_max,
         .out_bytes_max = limits->response_bytes_max,
-        .exchanges_max = UINT32_MAX, /* limited per client instead */
         .body_size_max = limits->body_size_max,
         .header_bytes_max = HTTP_HEADER_BYTES_MAX,
         .idle_timeout_ms = limits->idle_timeout_ms,
     };
     server->unauth_share = (struct http_share){
-        .body_bytes_max = tt_size_max((size_t)limits->unauth_max * UNAUTH_BODY_MAX / 4,
-                                      2 * limits->body_size_max),
+        .body_bytes_max = SIZE_MAX, /* limited by eviction instead; see overload.c */
         .out_bytes_max = (size_t)limits->unauth_max * UNAUTH_BODY_MAX,
-        .exchanges_max = 2 * limits->unauth_max,
         .body_size_max = tt_size_min(limits->body_size_max, UNAUTH_BODY_MAX),
         .header_bytes_max = UNAUTH_HEADERS_MAX,
         .idle_timeout_ms = tt_u64_min(limits->idle_timeout_ms, UNAUTH_IDLE_MS),
@@ -173,6 +170,7 @@ int tt_http_server_new(const struct tt_http_server_config *config,
     tt_list_init(&server->splices);
     tt_list_init(&server->dirty);
     tt_list_init(&server->pool);
+    tt_list_init(&server->overload.bursts);
     init_shares(server);
     server->accounts = tt_map_new(ACCOUNTS_MAX, NULL);
     tt_buf_init(&server->scratch, HTTP_HEADER_BYTES_MAX);

@@ -31,8 +31,7 @@ enum {
     HTTP_RESPONSE_HEADERS_MAX = 24,
     HTTP_STALL_MS = 30 * 1000, /* a response without progress for this long is aborted */
     HTTP_LINGER_MS = 2 * 1000, /* time to discard input after an early response */
-    /* Per second and connection: PING, SETTINGS, empty DATA and others. */
-    HTTP_CONTROL_FRAMES_MAX = 20000,
+    HTTP_CONTROL_FRAMES_MAX = 20000, /* per second and connection: PING, empty DATA and others */
     HTTP_BODY_BYTES_PER_MS = 16, /* slower senders are disconnected */
     HTTP_EXPIRED_MS = 3 * 1000,  /* grace period after a certificate expires */
     HTTP_SWEEP_MS = 1000
@@ -111,8 +110,7 @@ struct http_protocol {
     /* Creates conn->state after the handshake. */
     int (*open)(struct http_conn *conn, struct tt_err *err);
     void (*close)(struct http_conn *conn); /* frees conn->state */
-    /* Negative: abort the connection. */
-    int (*receive)(struct http_conn *conn, struct tt_str bytes);
+    int (*receive)(struct http_conn *conn, struct tt_str bytes); /* negative: abort */
     /* Moves output into the TLS queue up to HTTP_FILL_MAX. Returns true if more is pending. */
     bool (*fill)(struct http_conn *conn);
     /* The body is the exchange's parts. */
@@ -139,13 +137,14 @@ struct http_conn {
     struct tt_tls_stream *stream;         /* frees itself after closed, as does this struct */
     const struct http_protocol *protocol; /* NULL until the handshake is done */
     void *state;                          /* owned by the protocol */
-    struct http_account *account;         /* referenced; the network's, then the identity's */
+    struct http_account *account;         /* referenced; its own, then the identity's */
     struct tt_unauth_conn unauth;         /* in server->unauth_conns until authenticated */
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
     size_t codec_bytes;       /* last charged by http_conn_charge */
     bool wants_drain;         /* an exchange may be waiting for on_drain */
     bool is_component;        /* the peer is a server, an agent or a site, and thus no tenant */
+    bool was_used;            /* a request has ended */
     bool is_aborting;         /* abort at the next flush */
     bool is_draining;         /* no new requests */
     bool is_closing;          /* close or abort was called on the stream */
@@ -215,6 +214,7 @@ void http_server_maybe_closed(struct tt_http_server *server);
 struct tt_http_exchange *http_exchange_new(struct http_conn *conn);
 /* Drops unsent output and pools the exchange, first calling `cancelled` if the handler has it. */
 void http_exchange_close(struct tt_http_exchange *ex);
+void http_exchange_close_all(struct http_conn *conn);
 void http_exchange_pool_trim(struct tt_http_server *server, uint32_t keep);
 /* Returns the unsent bytes of the first queued response part, or TT_STR_NONE if there is none. */
 struct tt_str http_exchange_front(const struct tt_http_exchange *ex);
