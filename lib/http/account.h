@@ -51,7 +51,7 @@ struct http_account {
     size_t retained_bytes;         /* see retained.h; only in the account of http_account_owner */
     size_t shed_count, shed_bytes; /* the connections that overload.c is closing */
     struct http_slice reads, flushes; /* only in a time_account */
-    char key[272];                    /* in `accounts`: "id:<URI>", "ns:<name>", "conn:<number>" or "ip:<network>" */
+    char key[272]; /* in `accounts`: "id:<URI>", "ns:<name>", "conn:<number>" or "ip:<network>" */
 };
 
 /* The budget of each tenant, which is a fraction of the memory headroom (ADR 0682). It applies

@@ -16,7 +16,7 @@
 #include "base/share.h"
 #include "lib/tls/address.h"
 
-enum { FILL_ROUNDS_MAX = 32, SLICE_NS = 10000000 };
+enum { FILL_ROUNDS_MAX = 32, SLICE_NS = 10000000, RESET_GRACE_MS = 5000 };
 
 static bool has_time(const struct http_slice *slice, const struct http_conn *conn)
 {
@@ -332,6 +332,29 @@ static bool is_stalled(const struct tt_http_exchange *ex, uint64_t now_ms)
     return ex->out_bytes > 0 && now_ms - ex->progress_ms > timeout_ms;
 }
 
+/* Resets a stalled HTTP/2 response, since its connection may carry the requests of other users.
+ * Returns false if the connection must be aborted instead, as when the reset cannot be sent. */
+static bool reset_stalled(struct tt_http_exchange *ex, uint64_t now_ms)
+{
+    struct http_conn *conn = ex->conn;
+    if (conn->protocol != &http2_protocol || is_anonymous(conn) || ex->state == HTTP_EX_RECEIVING ||
+        now_ms - ex->progress_ms > HTTP_STALL_MS + RESET_GRACE_MS) {
+        return false;
+    }
+    conn->protocol->abort(ex);
+    http_conn_dirty(conn);
+    return true;
+}
+
+/* Reports whether a server has paused the response for a slow client, whose timeout it enforces. */
+static bool is_paused_by_relay(const struct tt_http_exchange *ex)
+{
+    const struct http_conn *conn = ex->conn;
+    return conn->server->limits.is_relay && conn->protocol == &http2_protocol &&
+           conn->is_component && tt_http_peer(ex)->role == TT_IDENTITY_SERVER &&
+           ex->out_bytes > 0 && http2_is_window_closed(ex);
+}
+
 /* Returns false if a stalled exchange caused the connection to be aborted. */
 static bool sweep_exchanges(struct http_conn *conn, uint64_t now_ms)
 {
@@ -341,7 +364,10 @@ static bool sweep_exchanges(struct http_conn *conn, uint64_t now_ms)
         node = node->next;
         bool has_relay_aborted = conn->server->limits.is_relay && ex->is_paused &&
                                  tt_tls_stream_is_disconnected(conn->stream);
-        if (has_relay_aborted || is_stalled(ex, now_ms)) {
+        if (is_paused_by_relay(ex)) {
+            ex->progress_ms = now_ms;
+        }
+        if (has_relay_aborted || (is_stalled(ex, now_ms) && !reset_stalled(ex, now_ms))) {
             http_conn_abort(conn);
             return false;
         }

@@ -31,6 +31,7 @@ struct http2 {
     size_t session_size;         /* bytes that the session has allocated */
     uint32_t continuation_count; /* in the current header block */
     size_t block_size;           /* its decoded bytes, plus 32 per field */
+    int32_t reset_id;            /* the stream that the client reset last */
     bool is_rejected;            /* a limit was exceeded */
     bool has_read_failed;        /* the session cannot read on; it reports that and ends */
 };
@@ -56,13 +57,41 @@ static void terminate_session(struct http_conn *conn)
     }
 }
 
+bool http2_is_window_closed(const struct tt_http_exchange *ex)
+{
+    nghttp2_session *session = h2_of(ex->conn)->session;
+    return nghttp2_session_get_stream_remote_window_size(session, ex->stream_id) == 0;
+}
+
+static void submit_goaway(struct http_conn *conn, uint32_t error_code)
+{
+    nghttp2_session *session = h2_of(conn)->session;
+    (void)nghttp2_submit_goaway(session, NGHTTP2_FLAG_NONE,
+                                nghttp2_session_get_last_proc_stream_id(session), error_code, NULL,
+                                0);
+}
+
+/* Counts a reset that the client sent or provoked. Above the budget, the connection accepts no more
+ * streams. Those that are open continue, because the client may be a proxy for several users.
+ * Components are exempt: they pass on the cancellations of all tenants (ADR 0794). */
+static void count_reset(struct http_conn *conn)
+{
+    if (conn->is_component || conn->is_draining ||
+        http_conn_spend(conn, &conn->budget_resets, conn->server->limits.resets_per_second_max)) {
+        return;
+    }
+    conn->is_draining = true;
+    conn->server->stats.connections_cut++;
+    submit_goaway(conn, NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct http_conn *conn = user;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
         return 0;
     }
-    if (!http_conn_may_retain(conn, 0)) {
+    if (conn->is_draining || !http_conn_may_retain(conn, 0)) {
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                         NGHTTP2_REFUSED_STREAM);
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
@@ -131,8 +160,9 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *hd, 
     }
     h2->continuation_count = 0;
     h2->block_size = 0;
-    bool is_costly = hd->type == NGHTTP2_HEADERS || (hd->type == NGHTTP2_DATA && hd->length > 0);
-    if (!is_costly && !http_conn_spend(conn, &conn->budget_frames, HTTP_CONTROL_FRAMES_MAX)) {
+    bool is_exempt = hd->type == NGHTTP2_HEADERS || (hd->type == NGHTTP2_DATA && hd->length > 0) ||
+                     (hd->type == NGHTTP2_RST_STREAM && conn->is_component);
+    if (!is_exempt && !http_conn_spend(conn, &conn->budget_frames, HTTP_CONTROL_FRAMES_MAX)) {
         terminate_session(conn);
     }
     return 0;
@@ -142,10 +172,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 {
     struct http_conn *conn = user;
     if (frame->hd.type == NGHTTP2_RST_STREAM) {
-        if (!http_conn_spend(conn, &conn->budget_resets,
-                             conn->server->limits.resets_per_second_max)) {
-            terminate_session(conn);
-        }
+        h2_of(conn)->reset_id = frame->hd.stream_id;
+        count_reset(conn);
         return 0;
     }
     if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) {
@@ -167,8 +195,12 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error_code,
                            void *user)
 {
-    (void)error_code;
-    (void)user;
+    /* This server resets streams with these three codes. nghttp2 uses the others in response to
+     * invalid frames, by which a client can cancel its requests too (CVE-2025-8671). */
+    if (error_code != NGHTTP2_NO_ERROR && error_code != NGHTTP2_INTERNAL_ERROR &&
+        error_code != NGHTTP2_REFUSED_STREAM && stream_id != h2_of(user)->reset_id) {
+        count_reset(user);
+    }
     struct tt_http_exchange *ex = exchange_of(session, stream_id);
     if (ex) {
         (void)nghttp2_session_set_stream_user_data(session, stream_id, NULL);
@@ -333,10 +365,7 @@ static void h2_cut_request(struct tt_http_exchange *ex)
 
 static void h2_drain(struct http_conn *conn)
 {
-    nghttp2_session *session = h2_of(conn)->session;
-    (void)nghttp2_submit_goaway(session, NGHTTP2_FLAG_NONE,
-                                nghttp2_session_get_last_proc_stream_id(session), NGHTTP2_NO_ERROR,
-                                NULL, 0);
+    submit_goaway(conn, NGHTTP2_NO_ERROR);
 }
 
 static void h2_reject(struct http_conn *conn)
@@ -372,6 +401,8 @@ static void create_callbacks(struct tt_http_server *server)
     TT_ASSERT(r == 0);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_max_send_header_block_length(option, (size_t)2 * HTTP_HEADER_BYTES_MAX);
+    /* count_reset replaces nghttp2's limit of 33 per second, which exempts no client. */
+    nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
     /* Go clients send values that end in a space, and retry a stream that is reset for it. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
     server->h2_options = option;

@@ -18,7 +18,7 @@ enum {
     AUTOTUNED_SIZE = 32 << 20,   /* the default maximum of net.ipv4.tcp_rmem in recent kernels */
     RESERVED_SIZE = 64 << 10,    /* per unauthenticated connection; fits one ordinary request */
     BURST_BYTES_MAX = 16 << 20,  /* of all unauthenticated connections */
-    BURST_BASE_MS = 100,         /* added to each burst's age, so that size decides among new ones */
+    BURST_BASE_MS = 100, /* added to each burst's age, so that size decides among new ones */
 };
 
 static size_t conn_size(const struct http_conn *conn)

@@ -29,11 +29,11 @@ enum {
     HTTP_INLINE_PARTS = 6,
     HTTP_PARTS_MAX = 16 * 1024, /* parts queued on one stream */
     HTTP_RESPONSE_HEADERS_MAX = 24,
-    HTTP_STALL_MS = 30 * 1000, /* a response without progress for this long is aborted */
-    HTTP_LINGER_MS = 2 * 1000, /* time to discard input after an early response */
+    HTTP_STALL_MS = 30 * 1000,       /* a response without progress for this long is aborted */
+    HTTP_LINGER_MS = 2 * 1000,       /* time to discard input after an early response */
     HTTP_CONTROL_FRAMES_MAX = 20000, /* per second and connection: PING, empty DATA and others */
-    HTTP_BODY_BYTES_PER_MS = 16, /* slower senders are disconnected */
-    HTTP_EXPIRED_MS = 3 * 1000,  /* grace period after a certificate expires */
+    HTTP_BODY_BYTES_PER_MS = 16,     /* slower senders are disconnected */
+    HTTP_EXPIRED_MS = 3 * 1000,      /* grace period after a certificate expires */
     HTTP_SWEEP_MS = 1000
 };
 
@@ -109,7 +109,7 @@ struct tt_http_exchange {
 struct http_protocol {
     /* Creates conn->state after the handshake. */
     int (*open)(struct http_conn *conn, struct tt_err *err);
-    void (*close)(struct http_conn *conn); /* frees conn->state */
+    void (*close)(struct http_conn *conn);                       /* frees conn->state */
     int (*receive)(struct http_conn *conn, struct tt_str bytes); /* negative: abort */
     /* Moves output into the TLS queue up to HTTP_FILL_MAX. Returns true if more is pending. */
     bool (*fill)(struct http_conn *conn);
@@ -127,8 +127,8 @@ struct http_protocol {
     /* All output is sent; the stream can close. */
     bool (*is_finished)(const struct http_conn *conn);
 };
-extern const struct http_protocol http1_protocol;
-extern const struct http_protocol http2_protocol;
+extern const struct http_protocol http1_protocol, http2_protocol;
+bool http2_is_window_closed(const struct tt_http_exchange *ex); /* the stream's send window */
 
 struct http_conn {
     struct tt_list link;                  /* in server->conns */
