@@ -8,9 +8,9 @@
  * Floods: resets (each may have cost a handler call) and control frames have per-second budgets. A
  * header block of up to four times the limit in request.c is still decoded, to keep the HPACK table
  * in sync, and gets a 431. A larger block or too many control frames end the connection with
- * ENHANCE_YOUR_CALM, and too many resets drain it. nghttp2 itself limits CONTINUATION frames (to 8, in versions that support it),
- * queued SETTINGS and PING acknowledgements, and a single field to 64 KiB, which ends the
- * connection with COMPRESSION_ERROR. */
+ * ENHANCE_YOUR_CALM, and too many resets drain it. nghttp2 itself limits CONTINUATION frames (to 8,
+ * in versions that support it), queued SETTINGS and PING acknowledgements, and a single field to 64
+ * KiB, which ends the connection with COMPRESSION_ERROR. */
 #include "lib/http/server_internal.h"
 
 #include <nghttp2/nghttp2.h>
