@@ -44,12 +44,12 @@ class Rotation(unittest.TestCase):
         own = f"{cluster.dir}/n1"
         cluster.issue("agent", "n1", "--out", own)
         shutil.copy(f"{cluster.pki}/ca.crt", own)
-        agent = self.enterContext(subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", f"{cluster.build}/tuttid", "agent", "--name", "n1",
+        agent = self.enterContext(cluster.spawn(
+            [f"{cluster.build}/tuttid", "agent", "--name", "n1",
              "--server", ",".join(f"https://127.0.0.1:{s.api_port}" for s in cluster.first),
              "--cert", f"{own}/n1.crt", "--key", f"{own}/n1.key", "--data-dir", own,
              "--listen", "127.0.0.1:0", "--runtime-endpoint", f"unix://{own}/no-runtime"],
-            stderr=subprocess.DEVNULL))  # fmt: skip
+            f"{cluster.dir}/n1.log"))  # fmt: skip
         self.addCleanup(agent.kill)
         wait_for("the node", lambda: cluster.call("GET", "/api/v1/nodes")["items"], HANG_S, 0.1)
         return own

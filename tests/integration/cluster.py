@@ -6,7 +6,8 @@
 
 tuttid and tuttictl are taken from $TUTTI_BUILD, build/ or build/dev, in that order. With relay=True
 the servers connect to each other through relay.py, which can partition them. Every wait has a
-condition and a timeout. Every process exits with the test, however the test ends.
+condition and a timeout. Every process exits with the test, however the test ends. Leaving the
+block fails the test if a server or agent has crashed, unless `expects_crashes` is set.
 """
 import contextlib
 import ctypes
@@ -35,6 +36,7 @@ HANG_S = READY_S * SLOWDOWN_MAX  # for any timeout whose expiry fails the test
 PROBE_S = 5  # for a request that may get no response and is then retried
 TRIES = 3  # attempts for checks that a busy host may disturb
 SKIP = 77
+CRASH_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
 
 
 def programs():
@@ -294,12 +296,8 @@ class Server:
     def start(self, wrapper=(), wait=False):
         """Starts the server, under the `wrapper` command if one is given."""
         assert self.process is None
-        with open(self.log_path, "ab") as log:
-            # The kernel kills the server when the test process exits.
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.cluster.enter, *wrapper, *self.command()],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-            )  # fmt: skip
+        command = [*self.cluster.enter, *wrapper, *self.command()]
+        self.process = self.cluster.spawn(command, self.log_path)
         self.pid = self.process.pid
         with open(f"{self.dir}/pid", "w", encoding="ascii") as handle:
             handle.write(str(self.pid))
@@ -405,6 +403,8 @@ class Cluster:
         if "--providers" in options and not landlock_abi():
             self.options = [*options, "--provider-sandbox", "best-effort"]
         self.keep = False
+        self.expects_crashes = False  # set by tests that inject crashes
+        self.spawned = []  # (process, log path, offset in the log) of every server and agent
         self.log_level = "debug"  # for servers and agents
         self.contexts = {}
         self.ctl("pki", "init", "--dir", self.pki, "--cluster", "tutti-test")
@@ -427,6 +427,7 @@ class Cluster:
                 server.kill()
         if self.relay:
             self.relay.close()
+        crashes = "" if self.expects_crashes else "\n".join(self.crashes())
         if kind is not None or self.keep:
             for server in self.servers.values():
                 if os.path.exists(server.log_path):
@@ -435,6 +436,29 @@ class Cluster:
             print(f"kept {self.dir}", flush=True)
         else:
             shutil.rmtree(self.dir, ignore_errors=True)
+        assert not crashes, crashes
+
+    def spawn(self, command, log_path):
+        """Starts a server or agent, which the kernel kills when the test process exits."""
+        with open(log_path, "ab") as log:
+            offset = log.tell()
+            process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *command],
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+            )  # fmt: skip
+        self.spawned.append((process, log_path, offset))
+        return process
+
+    def crashes(self):
+        """Yields the signal and the last log lines of each spawned process that has crashed."""
+        for i, (process, log_path, _) in enumerate(self.spawned):
+            number = -(process.poll() or 0)
+            if number in CRASH_SIGNALS:
+                yield f"a process died of {signal.Signals(number).name}; end of {log_path}:"
+                restarts = (offset for _, path, offset in self.spawned[i + 1:] if path == log_path)
+                with contextlib.suppress(FileNotFoundError), open(log_path, "rb") as log:
+                    text = log.read(next(restarts, -1)).decode(errors="replace")
+                    yield from text.splitlines()[-20:]
 
     def ctl(self, *args, code=0):
         environment = dict(os.environ, KUBECONFIG=f"{self.dir}/admin.kubeconfig")

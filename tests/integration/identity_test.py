@@ -230,15 +230,14 @@ class Agent:
     def start(self, *options):
         servers = ",".join(f"https://127.0.0.1:{s.api_port}" for s in self.cluster.first)
         files = f"{self.cluster.pki}/{self.name}"
-        with open(f"{self.cluster.dir}/{self.name}.log", "ab") as log:
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", f"{self.cluster.build}/tuttid", "agent",
-                 "--name", self.name, "--server", servers, "--cert", f"{files}.crt",
-                 "--key", f"{files}.key", "--ca", f"{self.cluster.pki}/ca.crt",
-                 "--data-dir", f"{self.cluster.dir}/{self.name}",
-                 "--listen", f"127.0.0.1:{self.port}",
-                 "--runtime-endpoint", f"unix://{self.cluster.dir}/no-runtime", *options],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)  # fmt: skip
+        self.process = self.cluster.spawn(
+            [f"{self.cluster.build}/tuttid", "agent",
+             "--name", self.name, "--server", servers, "--cert", f"{files}.crt",
+             "--key", f"{files}.key", "--ca", f"{self.cluster.pki}/ca.crt",
+             "--data-dir", f"{self.cluster.dir}/{self.name}",
+             "--listen", f"127.0.0.1:{self.port}",
+             "--runtime-endpoint", f"unix://{self.cluster.dir}/no-runtime", *options],
+            f"{self.cluster.dir}/{self.name}.log")  # fmt: skip
 
     def stop(self):
         self.process.terminate()

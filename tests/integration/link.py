@@ -2,7 +2,6 @@
 import json
 import re
 import signal
-import subprocess
 
 from cluster import HANG_S, ROOT, Client, client_context, wait_for
 
@@ -40,14 +39,11 @@ class Link:
                       "--certificate-only")  # fmt: skip
 
     def start(self):
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.here.enter, f"{self.here.build}/tuttid",
-                 "site", "--name", self.name, "--hub", self.hub_url or url(self.hub),
-                 "--hub-pki", self.pki, "--server", url(self.here), "--user", self.user, "--pki",
-                 self.here.pki],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-            )  # fmt: skip
+        self.process = self.here.spawn(
+            [*self.here.enter, f"{self.here.build}/tuttid", "site", "--name", self.name,
+             "--hub", self.hub_url or url(self.hub), "--hub-pki", self.pki,
+             "--server", url(self.here), "--user", self.user, "--pki", self.here.pki],
+            self.log_path)  # fmt: skip
 
     def grant_hub_users(self):
         """Applies docs/examples/sites/visitors.yaml, which grants permissions to hub users and the

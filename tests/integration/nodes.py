@@ -124,11 +124,7 @@ class Agent:
 
     def start(self):
         assert self.process is None
-        with open(self.node.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.command()],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
-            )  # fmt: skip
+        self.process = self.node.cluster.spawn(self.command(), self.node.log_path)
 
     def alive(self):
         return self.process is not None and self.process.poll() is None

@@ -28,10 +28,9 @@ class Kubernetes(applications.Applications):
         site.call("POST", f"/apis/{applications.RBAC}/clusterroles",
                   {"metadata": {"name": "widgets", "labels": labels}, "rules": rules},
                   codes=(201,))  # fmt: skip
-        with open(f"{site.dir}/agent.log", "wb") as log:
-            agent = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", f"{cls.hub.build}/tuttid", "site", "--config",
-                 f"{site.dir}/agent/site.conf"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        agent = cls.hub.spawn(
+            [f"{cls.hub.build}/tuttid", "site", "--config",
+             f"{site.dir}/agent/site.conf"], f"{site.dir}/agent.log")
         cls.addClassCleanup(agent.wait, HANG_S)
         cls.addClassCleanup(agent.terminate)
         return site

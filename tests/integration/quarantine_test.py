@@ -39,6 +39,7 @@ class CrashingCluster(Cluster):
 
     def __init__(self, count, **settings):
         super().__init__(count, **settings)
+        self.expects_crashes = True
         self.trigger = f"{self.dir}/trigger"
         libraries = preload(f"{self.build}/tests/libcrash.so")
         self.enter = ["env", f"LD_PRELOAD={libraries}", f"TT_CRASH_FILE={self.trigger}"]
@@ -407,6 +408,7 @@ class Quarantine(unittest.TestCase):
             self.assertIn("does not run", cluster.ctl("doctor", code=2))
             with server.client() as client:
                 self.assertIn("does not scan", client.call("GET", REPORT).text)
+            cluster.expects_crashes = True
             server.process.send_signal(signal.SIGABRT)
             self.assertEqual(server.wait_exit(), -signal.SIGABRT)
             self.assertNotIn("reconciling as leader", server.log())

@@ -194,14 +194,13 @@ class Rotation(unittest.TestCase):
     def start_agent(self, cluster):
         servers = ",".join(f"https://127.0.0.1:{s.api_port}" for s in cluster.first)
         self.agent_log = f"{cluster.dir}/agent.log"
-        with open(self.agent_log, "wb") as log:
-            self.agent = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", f"{cluster.build}/tuttid", "agent",
-                 "--name", "n1", "--server", servers, "--cert", f"{cluster.pki}/n1.crt",
-                 "--key", f"{cluster.pki}/n1.key", "--ca", f"{cluster.pki}/ca.crt",
-                 "--data-dir", f"{cluster.dir}/n1", "--listen", "127.0.0.1:0",
-                 "--runtime-endpoint", f"unix://{cluster.dir}/no-runtime"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)  # fmt: skip
+        self.agent = cluster.spawn(
+            [f"{cluster.build}/tuttid", "agent",
+             "--name", "n1", "--server", servers, "--cert", f"{cluster.pki}/n1.crt",
+             "--key", f"{cluster.pki}/n1.key", "--ca", f"{cluster.pki}/ca.crt",
+             "--data-dir", f"{cluster.dir}/n1", "--listen", "127.0.0.1:0",
+             "--runtime-endpoint", f"unix://{cluster.dir}/no-runtime"],
+            self.agent_log)  # fmt: skip
 
     def log_of_agent(self):
         with open(self.agent_log, encoding="utf-8", errors="replace") as handle:

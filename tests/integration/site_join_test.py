@@ -76,10 +76,8 @@ class SiteCase(unittest.TestCase):
         self.log_path = f"{self.hub.dir}/agent-{next(NUMBERS)}.log"
         self.hub.call("PATCH", f"{SITES}/{self.name}/status",
                       {"status": {field: None}}, MERGE)  # fmt: skip
-        with open(self.log_path, "wb") as log:
-            self.agent = subprocess.Popen(
-                [*enter, "setpriv", "--pdeathsig", "KILL", f"{self.hub.build}/tuttid", *words,
-                 "--log-level=debug"], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.agent = self.hub.spawn(
+            [*enter, f"{self.hub.build}/tuttid", *words, "--log-level=debug"], self.log_path)
         self.addCleanup(self.stop_agent, self.agent, self.log_path)
         wait_for("a report", lambda: self.assertIsNone(self.agent.poll(), read(self.log_path))
                  or self.status().get(field))  # fmt: skip

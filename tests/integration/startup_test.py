@@ -5,6 +5,7 @@ Usage: startup_test.py [unittest arguments]
 """
 import os
 import pathlib
+import signal
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -46,6 +47,15 @@ class Startup(unittest.TestCase):
         server = {"metadata": {"name": "one"}, "spec": {"provider": "fixed"}}
         self.cluster.call("POST", SERVERS, server, codes=(201,))
         wait_for("the address", lambda: "10.0.0.7" in str(self.cluster.call("GET", SERVERS)))
+
+
+class Harness(unittest.TestCase):
+    def test_crash_before_a_restart_fails_the_test(self):
+        with self.assertRaisesRegex(AssertionError, "died of SIGABRT"), Cluster(1) as cluster:
+            (server,) = cluster.first
+            server.process.send_signal(signal.SIGABRT)
+            server.wait_exit()
+            server.start()
 
 
 if __name__ == "__main__":
