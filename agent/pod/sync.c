@@ -774,6 +774,7 @@ static void settle_closed(struct tt_timer *timer)
 void sync_close(struct sync *sync, void (*closed)(void *ctx), void *ctx)
 {
     sync->closing = true;
+    sync->config.events = NULL; /* file jobs can outlive the recorder and the driver */
     sync->closed = closed;
     sync->closed_ctx = ctx;
     sync_checks_cancel(sync);

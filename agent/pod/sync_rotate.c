@@ -78,7 +78,8 @@ static void renamed(struct files_job *job, const struct tt_err *err)
     }
     rotation->call = (struct rt_call){
         .verb = RT_REOPEN_LOG, .id = rotation->id, .done = reopened, .ctx = rotation};
-    if (!rotation->is_renamed ||
+    /* The driver may be gone during a shutdown. The next agent reopens the log. */
+    if (!rotation->is_renamed || rotation->sync->closing ||
         rt_start(rotation->sync->config.driver, &rotation->call, &local_err) != TT_OK) {
         rotation_free(rotation);
     }

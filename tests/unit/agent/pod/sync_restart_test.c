@@ -1,10 +1,13 @@
 /* Tests that an agent that is killed and restarted recovers the progress of its containers. */
 #include "tests/unit/agent/pod/sync_world.h"
 
+#include <fcntl.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/pod/milestones.h"
 #include "agent/pod/sync_internal.h"
+#include "agent/runtime/cri_config.h"
 
 enum { QUIET_POLLS = 40 }; /* enough for a probe that is due immediately */
 
@@ -277,9 +280,69 @@ static void backoffs_end_after_a_backward_clock_step(void **state)
     sync_world_run(stepped_back);
 }
 
+/* Closes the sync loop during a file job. The agent frees the driver and the recorder without
+ * waiting for the job, so invalid pointers replace them. */
+static void close_during_job(struct test *test)
+{
+    assert_false(files_idle(&test->sync->files));
+    test->sync->config.driver = NULL;
+    test->sync->config.events = (struct events *)sizeof(void *);
+    sync_close(test->sync, sync_world_ignore, NULL);
+    test->sync = new_sync(test);
+    sync_world_end(test);
+}
+
+static void stopped_while_rotating(struct test *test)
+{
+    char directory[VOLUMES_PATH_SIZE];
+    char log[CRI_LOG_PATH_SIZE];
+    if (test->phase == 0) {
+        set_pod(test, "u", "");
+        test->phase++;
+    } else if (running(test, "u") != NULL && files_idle(&test->sync->files)) {
+        assert_int_equal(volumes_log_path(test->root, "d", "p-u", "u", directory, NULL), TT_OK);
+        cri_log_path("c", 0, log);
+        TT_AUTO_FREE char *rotated = tt_xasprintf("%s/%s.1", directory, log);
+        assert_int_equal(close(creat(rotated, 0600)), 0);
+        sync_rotate_logs(test->sync);
+        if (!files_idle(&test->sync->files)) { /* the sync loop has observed the container */
+            close_during_job(test);
+        }
+    }
+}
+
+static void log_rotation_outlives_the_driver(void **state)
+{
+    (void)state;
+    sync_world_run(stopped_while_rotating);
+}
+
+static void stopped_while_mounting(struct test *test)
+{
+    if (test->phase++ == 0) {
+        sync_pod_changed(
+            test->sync,
+            TT_STR("{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u\"},\"spec\":{"
+                   "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/\",\"type\":\"File\"}}],"
+                   "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\","
+                   "\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\"}]}]}}"));
+        sync_step(tt_map_get(test->sync->pods, TT_STR("u")),
+                  &(struct plan_action){.verb = PLAN_PREPARE, .index = SIZE_MAX});
+        close_during_job(test);
+    }
+}
+
+static void failing_mount_outlives_the_recorder(void **state)
+{
+    (void)state;
+    sync_world_run(stopped_while_mounting);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(log_rotation_outlives_the_driver),
+        cmocka_unit_test(failing_mount_outlives_the_recorder),
         cmocka_unit_test(backoffs_end_after_a_backward_clock_step),
         cmocka_unit_test(interrupted_post_start_hook_is_rerun),
         cmocka_unit_test(passed_startup_probe_is_not_rerun),
