@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>
+#include <stdatomic.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -42,7 +43,7 @@ struct tf_plugin {
     uv_work_t check;                 /* in state CHECKING */
     struct stat checked;             /* the verified file */
     struct tt_err err;               /* why it is ending */
-    bool is_stopped;                 /* tf_plugin_stop was called */
+    atomic_bool is_stopped;          /* tf_plugin_stop was called; the checksum job reads it */
     struct tt_process_call *process; /* from STARTING until it exits */
     unsigned protocol;               /* once open */
     struct tt_http_client *client;   /* once open; owned */
@@ -239,18 +240,24 @@ static void start(struct tf_plugin *plugin)
 
 /* ---- the checksum, on libuv's thread pool ---- */
 
-static int digest_of(int fd, unsigned char digest[SHA256_SIZE], struct tt_err *err)
+/* Computes the digest, which takes seconds for a large provider. Returns TT_ECANCELED, without
+ * setting `err`, once *is_stopped is set. */
+static int digest_of(int fd, const atomic_bool *is_stopped, unsigned char digest[SHA256_SIZE],
+                     struct tt_err *err)
 {
     TT_AUTO_FREE char *bytes = tt_xmalloc(READ_SIZE);
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     ssize_t size = 0;
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
-    while (ok && (size = read(fd, bytes, READ_SIZE)) > 0) {
+    while (ok && !*is_stopped && (size = read(fd, bytes, READ_SIZE)) > 0) {
         ok = EVP_DigestUpdate(md, bytes, (size_t)size) == 1;
     }
     int code = errno;
     ok = ok && size == 0 && EVP_DigestFinal_ex(md, digest, NULL) == 1;
     EVP_MD_CTX_free(md);
+    if (*is_stopped) {
+        return TT_ECANCELED;
+    }
     return ok ? TT_OK : TT_FAIL_ERRNO(err, code, "read the provider");
 }
 
@@ -263,7 +270,7 @@ static void check(uv_work_t *work)
     int fd = open(plugin->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &plugin->checked) != 0) {
         TT_IGNORE(TT_FAIL_ERRNO(&plugin->err, errno, "open %s", plugin->path));
-    } else if (digest_of(fd, digest, &plugin->err) == TT_OK) {
+    } else if (digest_of(fd, &plugin->is_stopped, digest, &plugin->err) == TT_OK) {
         (void)tt_hex_encode(digest, sizeof digest, text);
         if (!tt_str_eq_nocase(tt_str_c(text), tt_str_c(plugin->sha256))) {
             TT_IGNORE(
