@@ -625,7 +625,7 @@ static void events_closed(void *ctx)
     agent->events = NULL;
 }
 
-/* Closes the recorder and refs, now that no running step can use them. */
+/* Closes the recorder and refs, which a closing sync loop does not use. */
 static void driver_closed(void *ctx)
 {
     struct agent *agent = ctx;
@@ -710,7 +710,9 @@ static void volumes_closed(void *ctx)
 
 static void loop_stopping(void *ctx)
 {
+    enum { TIMEOUT_S = 15 }; /* file operations cannot be canceled (ADR 0797) */
     struct agent *agent = ctx;
+    tt_service_start_shutdown_deadline(TIMEOUT_S);
     for (size_t i = 0; i < SIGNALS; i++) {
         uv_close((uv_handle_t *)&agent->signals[i], NULL);
     }

@@ -2,9 +2,12 @@
 #include "base/service.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -40,5 +43,26 @@ void tt_service_notify(const char *state)
     tt_err_init(&err);
     if (socket_path != NULL && send_state(socket_path, state, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "service", "cannot notify the service manager", TT_F_ERR(&err));
+    }
+}
+
+/* Runs on its own thread, because the main thread blocks while it joins the others. */
+static void *enforce_deadline(void *ctx)
+{
+    uintptr_t timeout_s = (uintptr_t)ctx;
+    struct timespec remaining = {.tv_sec = (time_t)timeout_s};
+    while (nanosleep(&remaining, &remaining) != 0 && errno == EINTR) {
+    }
+    TT_LOG(TT_LOG_ERROR, "service", "shutdown timed out because a thread has not stopped; exiting",
+           TT_F_U64("timeout_s", timeout_s));
+    _exit(EX_SOFTWARE);
+}
+
+void tt_service_start_shutdown_deadline(unsigned timeout_s)
+{
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, enforce_deadline, (void *)(uintptr_t)timeout_s) != 0 ||
+        pthread_detach(thread) != 0) {
+        TT_LOG(TT_LOG_WARN, "service", "cannot start the shutdown deadline");
     }
 }

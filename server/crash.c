@@ -12,10 +12,8 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -331,29 +329,4 @@ void server_crashes_write_metrics(const struct server_crashes *crashes, struct t
                   "all namespaces.\n# TYPE tutti_quarantine_pauses gauge\n"
                   "tutti_quarantine_pauses %" PRIu64 "\n",
                   tt_quarantine_count_pauses(version));
-}
-
-/* ---- hung shutdown ---- */
-
-enum { SHUTDOWN_TIMEOUT_S = 25 }; /* below TimeoutStopSec in tuttid-server.service */
-
-/* Runs on its own thread, because the main thread blocks while it joins the others. Exiting without
- * cleanup is as safe as a crash: every acknowledged write is durable. */
-static void *enforce_deadline(void *ctx)
-{
-    struct timespec remaining = {.tv_sec = SHUTDOWN_TIMEOUT_S};
-    (void)ctx;
-    while (nanosleep(&remaining, &remaining) != 0 && errno == EINTR) {
-    }
-    TT_LOG(TT_LOG_ERROR, "server", "shutdown timed out because a thread has not stopped; exiting",
-           TT_F_U64("timeout_s", SHUTDOWN_TIMEOUT_S));
-    _exit(EX_SOFTWARE);
-}
-
-void server_start_shutdown_deadline(void)
-{
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, enforce_deadline, NULL) != 0 || pthread_detach(thread) != 0) {
-        TT_LOG(TT_LOG_WARN, "server", "cannot start the shutdown deadline");
-    }
 }

@@ -36,8 +36,4 @@ void server_crashes_free(struct server_crashes *crashes); /* accepts NULL */
 /* Appends the gauge tutti_quarantines. Any thread may call it. */
 void server_crashes_write_metrics(const struct server_crashes *crashes, struct tt_buf *buf);
 
-/* Makes the process log an error and exit with EX_SOFTWARE if it still runs after 25 seconds, so
- * that a hung thread cannot block the shutdown. */
-void server_start_shutdown_deadline(void);
-
 #endif

@@ -55,7 +55,8 @@ enum {
     TICK_MS = 1000,
     TICK_FIRST_MS = 50, /* until the bootstrap objects exist */
     DRAIN_MS = 2000,
-    EXIT_FATAL = 70, /* EX_SOFTWARE; the service manager should restart */
+    SHUTDOWN_TIMEOUT_S = 25, /* below TimeoutStopSec in tuttid-server.service */
+    EXIT_FATAL = 70,         /* EX_SOFTWARE; the service manager should restart */
 };
 
 struct api_thread {
@@ -650,7 +651,7 @@ static void stop_worker(struct tt_msg *msg)
 static void main_stopping(void *ctx)
 {
     struct server *server = ctx;
-    server_start_shutdown_deadline();
+    tt_service_start_shutdown_deadline(SHUTDOWN_TIMEOUT_S);
     tt_timer_stop(&server->tick);
     server_recovery_probe_stop(server->probe);
     server_skew_stop(server->skew);

@@ -85,7 +85,7 @@ tt_integration_test(releases 10)
 tt_integration_test(restore 15)
 tt_integration_test(rotation 20)
 tt_integration_test(security 30)
-tt_integration_test(shutdown 30 FULL)
+tt_integration_test(shutdown 45 FULL)
 
 # Containers
 tt_integration_test(containers 100)
