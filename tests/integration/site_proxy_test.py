@@ -131,6 +131,26 @@ class SiteProxy(unittest.TestCase):
 
         wait_for("the fifth write is rejected", is_rejected, step_s=0.2)
 
+    def test_lists_from_a_hostile_site_are_limited(self):
+        def respond(page):
+            with self.link.link.client() as client:
+                for _ in range(2000):
+                    request = self.link.next_request()
+                    client.call("POST", f"{self.link.path}?id={request['id']}&status=200", page)
+                    if request["path"] == "/version":
+                        return
+
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
+        for page, message in (({"metadata": {"continue": "x"}}, "too large"),
+                              ("[" * 1000 + "]" * 1000, "too deeply")):  # fmt: skip
+            responder = pool.submit(respond, page)
+            try:
+                with self.assertRaisesRegex(RuntimeError, f"is unavailable: .*{message}"):
+                    self.link.link.hub_ctl("get", "pods", "--sites", "north", "-o", "json")
+            finally:
+                self.link.probe_hub()  # ends the responder
+            responder.result()
+
 
 if __name__ == "__main__":
     run_tests(__doc__)

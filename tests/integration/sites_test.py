@@ -353,32 +353,6 @@ class Sites(unittest.TestCase):
         with self.hub.client() as client:
             return client.call("POST", path, BODY)
 
-    def test_lists_from_a_hostile_site_are_limited(self):
-        def respond(link, page):
-            with link.link.client() as client:
-                for _ in range(2000):
-                    request = link.next_request()
-                    path = f"{link.path}?id={request['id']}&status=200"
-                    for _ in range(30):  # only the hub thread that owns the link has the request
-                        if client.call("POST", path, page).code != 404:
-                            break
-                        client.close()
-                    if request["path"] == "/version":
-                        return
-
-        with (FakeLink("hostile", self.hub, self.shop) as link,
-              concurrent.futures.ThreadPoolExecutor(1) as pool):  # fmt: skip
-            link.open("?changes")
-            for page, message in (({"metadata": {"continue": "x"}}, "too large"),
-                                  ("[" * 1000 + "]" * 1000, "too deeply")):  # fmt: skip
-                responder = pool.submit(respond, link, page)
-                try:
-                    with self.assertRaisesRegex(RuntimeError, f"is unavailable: .*{message}"):
-                        self.link.hub_ctl("get", "pods", "--sites", "hostile", "-o", "json")
-                finally:
-                    link.probe_hub()  # ends the responder
-                responder.result()
-
     def test_lists_of_large_objects_are_paginated(self):
         """A response from a site is limited to 2 MiB."""
         self.link.grant_hub_users()
