@@ -1,6 +1,7 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
@@ -10,19 +11,20 @@
 
 /* Happy path: each line is built in memory and written with one write(2), so lines from threads or
  * processes that share a file do not interleave.
- * Failure modes: a full disk or a closed pipe must not stop the control plane, so the line is
- * counted and dropped. An overlong value is truncated; an overlong line is counted and dropped.
+ * Failure modes: a full disk or a closed or stalled reader must not stop the control plane, so the
+ * line is counted and dropped, as is an overlong line. An overlong value is truncated.
  *
  * Tenants can provoke warnings at will, and journald then drops the process's other messages too.
  * Warnings are therefore limited per message and "namespace" field, unless the level is debug. */
 
-enum { LOG_LINE_MAX = 32768, LOG_VALUE_MAX = 4096, LOG_NODE_SIZE = 64 };
+enum { LOG_LINE_MAX = 32768, LOG_VALUE_MAX = 4096, LOG_NODE_SIZE = 64, STALL_MS = 100 };
 enum { WARNINGS_MAX = 100, WINDOW_MS = 60000, WINDOW_COUNT = 4096 };
 
-/* Configured once before threads start; afterwards only the level and the counter change. */
+/* Configured once before threads start; afterwards only the level and the counters change. */
 static struct {
-    int fd;                   /* borrowed; never closed here */
-    char node[LOG_NODE_SIZE]; /* this server's name; "": the key is omitted */
+    int fd;                      /* borrowed; never closed here */
+    char node[LOG_NODE_SIZE];    /* this server's name; "": the key is omitted */
+    _Atomic uint64_t unreported; /* lines dropped since the last successful write */
 } log_target = {.fd = STDERR_FILENO};
 static _Atomic int log_level = TT_LOG_INFO;
 static _Atomic uint64_t log_dropped;
@@ -40,6 +42,7 @@ void tt_log_setup(int fd, enum tt_log_level level, const char *node)
 {
     size_t len = node ? strnlen(node, LOG_NODE_SIZE - 1) : 0;
     log_target.fd = fd;
+    log_target.unreported = 0;
     if (len > 0) {
         memcpy(log_target.node, node, len);
     }
@@ -97,15 +100,17 @@ static void write_field(struct tt_json_writer *w, const struct tt_log_field *fie
     }
 }
 
-static void write_line(const struct tt_buf *line)
+/* Writes the line if the descriptor is writable within `timeout_ms`. O_NONBLOCK would also affect
+ * the other processes that share the descriptor, and could split lines. */
+static bool write_line(const struct tt_buf *line, int timeout_ms)
 {
+    struct pollfd target = {.fd = log_target.fd, .events = POLLOUT};
     ssize_t count;
     do {
-        count = write(log_target.fd, line->ptr, line->len);
+        count = poll(&target, 1, timeout_ms);
+        count = count > 0 ? write(target.fd, line->ptr, line->len) : count;
     } while (count < 0 && errno == EINTR);
-    if (count != (ssize_t)line->len) {
-        atomic_fetch_add_explicit(&log_dropped, 1, memory_order_relaxed);
-    }
+    return count == (ssize_t)line->len;
 }
 
 /* Counts a warning and returns whether it is within its limit. If so, sets *ret_left_out to the
@@ -164,11 +169,14 @@ void tt_log_write(enum tt_log_level level, const char *mod, const char *msg,
     if (left_out > 0) {
         tt_json_u64(&w, "suppressed", left_out);
     }
+    uint64_t dropped = atomic_exchange(&log_target.unreported, 0);
+    if (dropped > 0) {
+        tt_json_u64(&w, "dropped_lines", dropped);
+    }
     tt_json_object_end(&w);
     tt_buf_char(&line, '\n');
-    if (tt_buf_ok(&line)) {
-        write_line(&line);
-    } else {
+    if (!tt_buf_ok(&line) || !write_line(&line, dropped > 0 || log_target.fd < 0 ? 0 : STALL_MS)) {
+        atomic_fetch_add(&log_target.unreported, dropped + 1);
         atomic_fetch_add_explicit(&log_dropped, 1, memory_order_relaxed);
     }
     errno = saved_errno;

@@ -9,7 +9,8 @@
  *
  * Ownership: all arguments are borrowed.
  * Thread: any; one write(2) per line.
- * Errors: a line that cannot be written is counted and not retried. */
+ * Errors: a line that cannot be written within 100 ms is dropped. The next line reports the number
+ * in "dropped_lines". */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 

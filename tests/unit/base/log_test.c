@@ -61,6 +61,21 @@ static void lines_below_the_level_are_not_written(void **state)
     assert_non_null(strstr(text, "shown"));
 }
 
+static void a_stalled_reader_does_not_block_the_writer(void **state)
+{
+    (void)state; /* no fixture */
+    static char text[1 << 20];
+    int write_end;
+    int read_end = capture_log(&write_end);
+    for (uint64_t goal = tt_log_dropped_count() + 1000; tt_log_dropped_count() < goal;) {
+        TT_LOG(TT_LOG_INFO, "m", "filler");
+    }
+    assert_true(read(read_end, text, sizeof text) > 0);
+    TT_LOG(TT_LOG_INFO, "m", "resumed");
+    end_capture(read_end, write_end, text, sizeof text);
+    assert_non_null(strstr(text, "\"dropped_lines\":1000}"));
+}
+
 static void long_value_is_truncated_and_line_stays_valid(void **state)
 {
     (void)state; /* no fixture */
@@ -122,6 +137,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_has_the_fixed_keys_first_and_then_its_fields),
+        cmocka_unit_test(a_stalled_reader_does_not_block_the_writer),
         cmocka_unit_test(lines_below_the_level_are_not_written),
         cmocka_unit_test(long_value_is_truncated_and_line_stays_valid),
         cmocka_unit_test(a_line_that_cannot_be_written_is_counted),
