@@ -2,6 +2,7 @@
  * and the runtime then opens a new file. Log followers detect the rotation themselves. If the
  * runtime fails to, it keeps writing to the renamed file, so the request is repeated. */
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -19,7 +20,7 @@ struct rotation {
     char id[RT_ID_SIZE];  /* container ID */
     char path[PATH_SIZE]; /* absolute path of the active log */
     bool is_renamed;      /* the log must be reopened */
-    bool is_retry;        /* an earlier rotation renamed it */
+    bool is_retry;        /* an earlier rotation renamed it, or it was deleted */
 };
 
 static void rotation_free(struct rotation *rotation)
@@ -38,20 +39,15 @@ static bool is_large(const char *path)
     return lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size >= LOG_SIZE_MAX;
 }
 
-/* Reports whether the log was renamed, but not reopened. */
-static bool awaits_reopening(const char *path)
-{
-    char old[PATH_SIZE + 2];
-    (void)snprintf(old, sizeof old, "%s.1", path);
-    return !tt_path_exists(path) && tt_path_exists(old);
-}
-
 /* Renames the log. Runs off the loop, because replacing the old file frees all of its blocks. */
 static int rename_log(struct files_job *job, struct tt_err *err)
 {
     struct rotation *rotation = job->ctx;
     char old[PATH_SIZE + 2];
     (void)snprintf(old, sizeof old, "%s.1", rotation->path);
+    if (rotation->is_retry) {
+        return tt_dir_create(dirname(old), 0700, err);
+    }
     if (!is_large(rotation->path)) {
         return TT_OK; /* already rotated by an earlier job */
     }
@@ -97,7 +93,7 @@ static void rotate(struct sync *sync, const struct sync_pod *sp,
     }
     cri_log_path(container->name, container->attempt, log);
     (void)snprintf(path, sizeof path, "%s/%s", directory, log);
-    bool is_retry = awaits_reopening(path);
+    bool is_retry = !tt_path_exists(path);
     if (!is_retry && !is_large(path)) {
         return;
     }

@@ -433,6 +433,23 @@ static void step_reopen(struct test *test)
     }
 }
 
+static void step_deleted_log(struct test *test)
+{
+    if (test->phase++ == 0) {
+        set_pod(test, "u", "");
+    } else if (test->sim.reopens > 0) {
+        sync_world_end(test);
+    } else if (test->sync->requests == 0) {
+        sync_rotate_logs(test->sync); /* the simulated runtime creates no log */
+    }
+}
+
+static void a_missing_log_is_reopened(void **state)
+{
+    (void)state;
+    sync_world_run(step_deleted_log);
+}
+
 static void log_is_reopened_until_the_runtime_creates_it(void **state)
 {
     (void)state;
@@ -741,6 +758,7 @@ int main(void)
         cmocka_unit_test(pod_that_waits_for_a_finalizer_is_not_deleted_again),
         cmocka_unit_test(denied_deletions_back_off),
         cmocka_unit_test(tokens_are_dropped_when_their_pod_ends),
+        cmocka_unit_test(a_missing_log_is_reopened),
         cmocka_unit_test(log_is_reopened_until_the_runtime_creates_it),
         cmocka_unit_test(post_start_hooks_do_not_retain_volume_content),
         cmocka_unit_test(long_waits_do_not_retain_previous_versions_of_a_pod),
