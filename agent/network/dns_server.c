@@ -20,7 +20,9 @@
 #include "base/cidr.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/rng.h"
+#include "lib/dns/resolv_conf.h"
 #include "model/kinds/core/service_range.h"
 
 enum {
@@ -49,7 +51,8 @@ struct dns_server {
     unsigned ticks;                          /* since resolv.conf was read */
     struct sockaddr_in servers[SERVERS_MAX]; /* upstream name servers */
     uint8_t server_count;
-    uint8_t server; /* index of the current upstream */
+    uint8_t server;     /* index of the current upstream */
+    bool lacks_servers; /* this has been logged */
     struct dns_pending pending;
     char in[MESSAGE_MAX]; /* receive buffer */
 };
@@ -58,11 +61,9 @@ struct dns_server {
 
 static void read_line(struct dns_server *server, struct tt_str line)
 {
-    struct tt_str word = TT_STR("");
     uint32_t address;
-    line = tt_str_trim(line);
-    if (tt_str_cut(&line, ' ', &word) && tt_str_eq_c(word, "nameserver") &&
-        tt_ipv4_parse(tt_str_trim(line), &address) && address != TT_SERVICE_DNS &&
+    if (tt_str_eq_c(tt_resolv_conf_next_word(&line), "nameserver") &&
+        tt_ipv4_parse(tt_resolv_conf_next_word(&line), &address) && address != TT_SERVICE_DNS &&
         server->server_count < SERVERS_MAX) {
         server->servers[server->server_count++] = (struct sockaddr_in){
             .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(address)}};
@@ -104,6 +105,11 @@ static void read_servers(struct dns_server *server)
         read_line(server, line);
     }
     tt_buf_fini(&text);
+    if (server->server_count == 0 && !server->lacks_servers) {
+        TT_LOG(TT_LOG_WARN, "dns",
+               "/etc/resolv.conf has no IPv4 name server, so pods cannot resolve external names");
+    }
+    server->lacks_servers = server->server_count == 0;
     server->server = server->server < server->server_count ? server->server : 0;
     filter_forwarder(server);
 }

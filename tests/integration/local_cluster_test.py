@@ -93,7 +93,7 @@ class LocalCluster(unittest.TestCase):
             serve(socketserver.ThreadingTCPServer((internet.address, 80), Registry))
         serve(socketserver.ThreadingTCPServer(("127.0.0.1", PROXY_PORT), Registry))
         serve(socketserver.UDPServer((RESOLVER, 53), Resolver)).target = internet.address
-        lan.sh(f"""echo 'nameserver {RESOLVER}' >{cls.work}/resolv.conf
+        lan.sh(f"""echo 'nameserver\t{RESOLVER} # a comment' >{cls.work}/resolv.conf
                    mount --bind {cls.work}/resolv.conf /etc/resolv.conf
                    nft '{FIREWALL}'""")
 

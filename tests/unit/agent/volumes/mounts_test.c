@@ -262,9 +262,9 @@ static void dns_config_extends_or_replaces_node_resolver(void **state)
     struct fixture *f = *state;
     char path[160];
     (void)snprintf(path, sizeof path, "%s/resolv.conf", f->root);
-    assert_int_equal(
-        tt_file_write_atomic(path, TT_STR("# x\nnameserver 1.1.1.1\nsearch a b\n"), 0600, NULL),
-        TT_OK);
+    assert_int_equal(tt_file_write_atomic(
+                         path, TT_STR("# x\nnameserver\t1.1.1.1 # y\nsearch a\tb\n"), 0600, NULL),
+                     TT_OK);
     assert_int_equal(plan(f, "", ""), TT_OK);
     assert_null(dns_config(f->arena, f->pod, NULL, path));
     const char *more = "\"dnsConfig\":{\"nameservers\":[\"9.9.9.9\"],\"options\":[{\"name\":"
