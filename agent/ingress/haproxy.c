@@ -25,6 +25,7 @@
 enum {
     DRAINING_MAX = 32,
     DRAINING_FOR_CERTIFICATES_MAX = 4,
+    THREAD_SIZE = 12 << 20, /* a stack and an arena, which are mostly not resident */
     POLL_MS = 5,
     TIMEOUT_MS = 120000,
     TEXT_SIZE = 4096,
@@ -103,20 +104,50 @@ static uint64_t start_time_of(pid_t pid)
     return at != NULL ? strtoull(at, NULL, 10) : UINT64_MAX;
 }
 
-/* Returns the number of draining processes, and terminates the oldest if there are too many. */
-static size_t limit_draining(const char *dir)
+void haproxy_list(const char *dir, struct haproxy_processes *processes)
 {
+    pid_t current = current_process(dir);
+    if (processes->is_listed && processes->current == current) {
+        for (size_t i = processes->count; i-- > 0;) {
+            if (!is_own(dir, processes->pids[i])) {
+                processes->pids[i] = processes->pids[--processes->count];
+            }
+        }
+        return;
+    }
     glob_t found = {0};
-    pid_t current = current_process(dir), oldest = 0;
-    size_t count = 0;
-    (void)glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &found); /* no match is fine */
-    for (size_t i = 0; i < found.gl_pathc; i++) {
+    *processes = (struct haproxy_processes){.current = current};
+    processes->is_listed = glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &found) == 0;
+    for (size_t i = 0; i < found.gl_pathc && processes->count < HAPROXY_PROCESSES_MAX; i++) {
         pid_t pid = (pid_t)strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
-        if (pid != current && is_own(dir, pid)) {
-            oldest = count++ == 0 || start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
+        if (is_own(dir, pid)) {
+            processes->pids[processes->count++] = pid;
         }
     }
     globfree(&found);
+}
+
+uint64_t haproxy_memory(pid_t pid)
+{
+    char path[HAPROXY_PATH_SIZE], text[TEXT_SIZE];
+    (void)snprintf(path, sizeof path, "/proc/%d/status", pid);
+    const char *at = strstr(read_head(path, text).ptr, "\nRssAnon:");
+    return at != NULL ? strtoull(at + strlen("\nRssAnon:"), NULL, 10) << 10 : 0;
+}
+
+/* Returns the number of draining processes, and terminates the oldest if there are too many. */
+static size_t limit_draining(const char *dir)
+{
+    struct haproxy_processes processes = {0};
+    pid_t oldest = 0;
+    size_t count = 0;
+    haproxy_list(dir, &processes);
+    for (size_t i = 0; i < processes.count; i++) {
+        pid_t pid = processes.pids[i];
+        if (pid != processes.current) {
+            oldest = count++ == 0 || start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
+        }
+    }
     if (count > DRAINING_MAX) {
         (void)kill(oldest, SIGTERM); /* it may have exited */
     }
@@ -126,7 +157,10 @@ static size_t limit_draining(const char *dir)
 /* Starts HAProxy in the directory with its output in the file "output". Returns an errno value. */
 static int spawn(const char *dir, const char *const argv[], pid_t *ret_pid)
 {
-    char *const environment[] = {NULL};
+    /* Make glibc and jemalloc fill allocations. Otherwise, mostly empty buffers could reach the
+     * allocation limit while the resident memory is within the budget. */
+    char glibc[] = "MALLOC_PERTURB_=255", jemalloc[] = "MALLOC_CONF=junk:alloc";
+    char *const environment[] = {glibc, jemalloc, NULL};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t none;
@@ -140,7 +174,7 @@ static int spawn(const char *dir, const char *const argv[], pid_t *ret_pid)
                                                FILE_MODE) == 0 &&
               posix_spawn_file_actions_adddup2(&actions, 1, 2) == 0 &&
               posix_spawn_file_actions_addclosefrom_np(&actions, 3) == 0;
-    int error = ok ? posix_spawn(ret_pid, PROGRAM, &actions, &attributes,
+    int error = ok ? posix_spawn(ret_pid, argv[0], &actions, &attributes,
                                  (char *const *)(uintptr_t)argv, environment)
                    : ENOMEM;
     (void)posix_spawn_file_actions_destroy(&actions);
@@ -154,7 +188,7 @@ static int run(const char *dir, const char *const argv[], struct tt_err *err)
     char path[HAPROXY_PATH_SIZE], text[TEXT_SIZE];
     int status = -1;
     pid_t pid = 0;
-    int error = spawn(dir, argv, &pid);
+    int error = tt_path_exists(PROGRAM) ? spawn(dir, argv, &pid) : ENOENT;
     if (error != 0) {
         return error == ENOENT
                    ? TT_FAIL(err, TT_EUNAVAILABLE, PROGRAM " is missing: install HAProxy 2.6+")
@@ -187,22 +221,22 @@ bool haproxy_needs_reload(const char *dir, bool is_complete)
             current_process(dir) == 0);
 }
 
-int haproxy_reload(const char *dir, size_t *ret_draining, struct tt_err *err)
+int haproxy_reload(const char *dir, uint64_t budget, size_t *ret_draining, struct tt_err *err)
 {
-    char config[HAPROXY_PATH_SIZE], previous[16];
+    char config[HAPROXY_PATH_SIZE], previous[16], script[TEXT_SIZE];
+    /* HAProxy's option -m limits the address space in 2.6, most of which malloc only reserves. */
+    uint64_t limit = budget / 2 * 3 + (uint64_t)sysconf(_SC_NPROCESSORS_ONLN) * THREAD_SIZE;
+    (void)snprintf(script, sizeof script, "ulimit -d %llu; PATH=/usr/sbin; exec haproxy \"$@\"",
+                   (unsigned long long)(limit >> 10));
     pid_t pid = current_process(dir);
     (void)snprintf(previous, sizeof previous, "%d", pid);
-    const char *const argv[] = {"haproxy",
-                                "-f",
-                                haproxy_path(dir, "haproxy.cfg", config),
-                                "-D",
-                                "-p",
-                                "pid.new",
-                                pid != 0 ? "-x" : NULL,
-                                "admin.sock",
-                                "-sf",
-                                previous,
-                                NULL};
+    const char *const argv[] = {"/bin/sh",    "-c",
+                                script,       "sh",
+                                "-f",         haproxy_path(dir, "haproxy.cfg", config),
+                                "-D",         "-p",
+                                "pid.new",    pid != 0 ? "-x" : NULL,
+                                "admin.sock", "-sf",
+                                previous,     NULL};
     *ret_draining = limit_draining(dir);
     int r = run(dir, argv, err);
     if (r != TT_OK) {
@@ -250,7 +284,7 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
 {
     static const char check[] = "frontend check\n    timeout client 1s\n"
                                 "    bind 127.0.0.1:443 ssl crt candidate\n";
-    static const char *const argv[] = {"haproxy", "-c", "-f", "check.cfg", NULL};
+    static const char *const argv[] = {PROGRAM, "-c", "-f", "check.cfg", NULL};
     char path[HAPROXY_PATH_SIZE];
     if (has_content(dir, name, pem)) {
         return TT_OK;

@@ -49,3 +49,31 @@ def connect(address, host, trusted=()):
                 context.load_verify_locations(certificate.files["tls.crt"])
             connection.sock = context.wrap_socket(connection.sock, server_hostname=host)
         yield connection
+
+
+def stall_streams(client, host):
+    """Sends 100 HTTP/2 requests with a zero window, and returns how many responses are stalled."""
+
+    def frame(kind, flags, stream, payload):
+        return len(payload).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + payload
+
+    headers, settings, end_stream, end_headers = 1, 4, 1, 4
+    get = b"\x82\x86\x84\x01" + bytes([len(host)]) + host.encode()
+    client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, 0, 0, b"\0\4\0\0\0\0")
+                   + b"".join(frame(headers, end_stream | end_headers, stream, get)
+                              for stream in range(1, 200, 2)))  # fmt: skip
+    stalled = []
+    with client.makefile("rb") as frames:
+        while len(stalled) < 100:
+            header = frames.read(9)
+            frames.read(int.from_bytes(header[:3]))
+            if header[3] == headers:
+                stalled.append(not header[4] & end_stream)
+    return sum(stalled)
+
+
+def stall_handshake(client):
+    """Sends most of a ClientHello of 128 KiB, in records of 16,000 bytes."""
+    hello = b"\1\2\0\0".ljust(128000, b"\3")
+    client.sendall(b"".join(b"\x16\3\1\x3e\x80" + hello[at : at + 16000]
+                            for at in range(0, len(hello), 16000)))  # fmt: skip

@@ -2,6 +2,7 @@
 without selectors; shop_test.py covers pods. The tests run in numeric order.
 """
 import base64
+import contextlib
 import glob
 import http.client
 import json
@@ -545,6 +546,44 @@ class IngressTest(unittest.TestCase):
         self.cluster.call("PATCH", "/api/v1/nodes/n1", {"metadata": {"labels": {"role": "edge"}}},
                           MERGE)  # fmt: skip
         self.wait_served("a", SITE, "/", [self.certificate])
+
+    def connect_outside(self, port):
+        address = (self.node.address, port)
+        return self.enterContext(socket.create_connection(address, HANG_S, (lan.OUTSIDE, 0)))
+
+    def stall_handshakes(self, count):
+        for _ in range(count):
+            with contextlib.suppress(ConnectionError):
+                ingress.stall_handshake(self.connect_outside(443))
+
+    def test_9_draining_process_counts_toward_the_memory_budget(self):
+        (old,) = self.processes()
+        self.open_tunnel(SITE)
+        self.stall_handshakes(400)
+        self.node.agent.stop()
+        self.node.agent.options += ["--ingress-memory", "64"]
+        self.node.agent.start()
+        wait_for("the old process has exited", lambda: old not in self.processes(), HANG_S, 0.1)
+        self.wait_served("a", SITE)
+
+    def test_9a_one_source_cannot_take_all_streams(self):
+        self.cluster.call("DELETE", f"{NETWORKING}/namespaces/evil/ingresses/all")
+        self.wait_served(404, "none.test")
+        stalled = [ingress.stall_streams(self.connect_outside(80), "none.test") for _ in range(6)]
+        self.assertEqual((stalled[0], stalled[-1]), (100, 0))
+        with ingress.connect(self.node.address, SITE) as other:
+            self.assertGreater(ingress.stall_streams(other.sock, "none.test"), 0)
+
+    def test_9b_largest_source_is_shed_above_the_memory_budget(self):
+        (pid,) = self.processes()
+        with open(f"/proc/{pid}/limits") as limits:
+            self.assertRegex(limits.read(), r"Max data size +\d")
+        tunnel, _ = self.open_tunnel(SITE)
+        self.stall_handshakes(400)
+        wait_for("the source is limited", lambda: not self.connect_idle(lan.OUTSIDE), HANG_S, 0.1)
+        self.assertEqual(self.request(SITE)["name"], "a")
+        tunnel.sendall(b"still open\n")
+        self.assertEqual(tunnel.recv(4096), b"still open\n")
 
 
 if __name__ == "__main__":
