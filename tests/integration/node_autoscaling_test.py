@@ -198,6 +198,7 @@ class Kubelets(PoolTest):
         self.until("the member serves", lambda: self.status().get("serving") == 1)
         self.patch(self.pool_path, spec={"software": {"playbook": "new"}})
         wait_for("the replacement is created", lambda: len(self.servers()) == 2)
+        wait_for("the pool can still grow", lambda: "provisional" in str(self.status()))
         (name,) = set(self.servers()) - set(self.items(NODES))
         self.register(name, 3, self.ns)
         self.until("the new size is learned", lambda: "'cpu': '3'" in str(self.status()))

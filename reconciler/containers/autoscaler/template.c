@@ -1,7 +1,10 @@
 /* A template describes the nodes that a location produces. A learned template takes precedence over
  * a declared one, so a wrong declaration costs one round of nodes instead of growing the pool to
  * its maximum. It is learned once per revision of the location and the software, so labels that an
- * administrator later gives to one node are not expected of the next. */
+ * administrator later gives to one node are not expected of the next.
+ *
+ * A template from a member with outdated software is provisional, until a current member joins.
+ * Without it, the pool could not add nodes for the pods that its update evicts. */
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/system_namespace.h"
@@ -74,15 +77,8 @@ yyjson_val *template_of(const struct node_pool *pool, int64_t location)
     return item != NULL ? item : find(yyjson_obj_get(pool->settings, "templates"), location);
 }
 
-/* Reports whether the member's Node is ready and resembles the next one of the location. */
-static bool is_representative(const struct pool_node *member, int64_t location)
-{
-    return member->location == location && member->node != NULL && member->node->is_ready &&
-           !yyjson_is_true(yyjson_obj_get(member->member, "outdated"));
-}
-
 /* Returns a ready Node of the location that is small enough to be copied, or NULL. */
-static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
+static yyjson_val *sample_of(const struct node_pool *pool, int64_t location, bool is_outdated)
 {
     if (tt_view_i64(&pool->view, "status.observedGeneration", 0) !=
         tt_view_i64(&pool->view, "metadata.generation", 0)) {
@@ -90,7 +86,8 @@ static yyjson_val *sample_of(const struct node_pool *pool, int64_t location)
     }
     for (size_t i = 0; i < pool->count; i++) {
         const struct pool_node *member = &pool->nodes[i];
-        if (!is_representative(member, location)) {
+        if (member->location != location || member->node == NULL || !member->node->is_ready ||
+            yyjson_is_true(yyjson_obj_get(member->member, "outdated")) != is_outdated) {
             continue;
         }
         yyjson_val *root = member->node->view.root;
@@ -109,7 +106,7 @@ static struct tt_str newest_memory(const struct node_pool *pool, int64_t locatio
     struct tt_str memory = TT_STR(""), newest = TT_STR("");
     for (size_t i = 0; i < pool->count; i++) {
         const struct node_info *node = pool->nodes[i].node;
-        if (!is_representative(&pool->nodes[i], location)) {
+        if (pool->nodes[i].location != location || node == NULL || !node->is_ready) {
             continue;
         }
         struct tt_str created = tt_view_str(&node->view, "metadata.creationTimestamp");
@@ -127,8 +124,11 @@ bool template_learn(struct node_pool *pool)
     yyjson_mut_val *list = yyjson_mut_arr(doc);
     bool ok = list != NULL;
     for (int64_t i = 0; ok && i < TT_POOL_AUTOSCALED_LOCATIONS_MAX; i++) {
-        yyjson_val *known = learned(pool, i), *node = sample_of(pool, i);
-        if (known != NULL) {
+        yyjson_val *known = learned(pool, i), *current = sample_of(pool, i, false);
+        yyjson_val *node = current != NULL ? current : sample_of(pool, i, true);
+        bool is_superseded =
+            current != NULL && yyjson_is_true(yyjson_obj_get(known, "provisional"));
+        if (known != NULL && !is_superseded) {
             /* An upgrade of the agent can change its memory reservation. */
             struct tt_str memory = newest_memory(pool, i);
             yyjson_mut_val *item = yyjson_val_mut_copy(doc, known);
@@ -136,9 +136,10 @@ bool template_learn(struct node_pool *pool)
                  (memory.len == 0 || tt_json_set_str(doc, item, "allocatable.memory", memory));
         } else if (node != NULL) {
             yyjson_mut_val *item = TT_JSON_BUILD(
-                doc, "{location: %?, revision: %, allocatable: %, labels: %?}", TT_IN(i),
-                TT_IN(revision_of(pool, i)), TT_IN(tt_json_get(node, "status.allocatable")),
-                TT_IN(tt_json_get(node, "metadata.labels")));
+                doc, "{location: %?, revision: %, allocatable: %, labels: %?, provisional: %?}",
+                TT_IN(i), TT_IN(revision_of(pool, i)),
+                TT_IN(tt_json_get(node, "status.allocatable")),
+                TT_IN(tt_json_get(node, "metadata.labels")), TT_IN((bool)(current == NULL)));
             ok = yyjson_mut_arr_append(list, item);
         }
     }
