@@ -61,6 +61,7 @@ struct volumes {
     size_t applied_count;              /* the items before the one at which applying continues */
     bool is_memory_full;               /* volumes with secrets keep their content */
     bool keeps_content;                /* see volumes_keep_content */
+    bool is_terminating;               /* volumes without a token keep their content */
     bool is_restricted;                /* see volumes_restrict */
     bool has_skipped;                  /* a volume kept its content because of that */
     size_t secret_count;               /* volumes with secrets */
@@ -335,6 +336,7 @@ static int plan_all(const char *root, const struct env_context *context, struct 
     plan->items = tt_arena_alloc(plan->arena, (yyjson_arr_size(list) + 1) * sizeof *plan->items);
     plan->log_directories =
         tt_arena_alloc(plan->arena, (pod->container_count + 1) * sizeof(const char *));
+    plan->is_terminating = pod->is_deleting;
     plan->namespace = tt_arena_printf(plan->arena, "%s", pod->namespace);
     plan->provisioned = tt_arena_printf(plan->arena, "%s/" TT_VOLUME_DIRECTORY, root);
     if (plan->items == NULL || plan->log_directories == NULL || plan->namespace == NULL ||
@@ -642,7 +644,8 @@ static int namespace_full(struct tt_err *err)
 
 static bool is_frozen(const struct volumes *plan, const struct item *item)
 {
-    return plan->keeps_content || (plan->is_memory_full && item->in_memory);
+    return plan->keeps_content || (plan->is_terminating && !item->has_token) ||
+           (plan->is_memory_full && item->in_memory);
 }
 
 static int apply_projected(struct volumes *plan, const struct item *item, struct tt_err *err)

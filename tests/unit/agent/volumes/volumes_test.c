@@ -238,6 +238,16 @@ static void token_is_in_memory_and_replaced_on_renewal(void **state)
     f->token = NULL; /* the agent restarted during a server outage */
     assert_int_equal(prepare(f, NULL), TT_OK);
     assert_holds(f, "access/token", "second.token");
+    /* A terminating pod receives only tokens. */
+    f->secret = "b25l"; /* "one" */
+    f->is_secret_missing = false;
+    assert_int_equal(prepare(f, NULL), TT_OK);
+    f->pod->is_deleting = true;
+    f->token = "third.token";
+    f->secret = "dHdv"; /* "two" */
+    assert_int_equal(prepare(f, NULL), TT_OK);
+    assert_holds(f, "access/token", "third.token");
+    assert_holds(f, "keys/token", "one");
 }
 
 static void token_is_private_if_the_pod_names_its_user(void **state)
