@@ -51,6 +51,7 @@ static int run_command(struct hook *hook, yyjson_val *list, struct tt_err *err)
     hook->state = HOOK_EXEC;
     hook->call = (struct rt_call){
         .verb = RT_EXEC,
+        .is_hook = true,
         .id = hook->id,
         .namespace = hook->subject.pod != NULL ? hook->subject.pod->namespace : NULL,
         .command = hook->argv,

@@ -523,7 +523,8 @@ static void executed(struct cri_op *op, const struct tt_err *err)
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
-    int r = cri_check_execs(op, true, err);
+    /* A rejected preStop hook would prevent the stop that releases the execs. */
+    int r = op->call->is_hook ? TT_OK : cri_check_execs(op, true, err);
     if (r == TT_OK) {
         r = cri_op_take_share(op, op->driver->execs, "exec probes and hooks", err);
     }

@@ -11,7 +11,7 @@
 
 enum {
     EXECS_MAX = 256,           /* of a namespace */
-    PRIORITY_EXECS_MAX = 1024, /* replaces it for probes, hooks and administrators */
+    PRIORITY_EXECS_MAX = 1024, /* replaces it for probes and administrators */
     CONTAINER_RESERVE = 8,     /* what those can use in each container, beyond any limit */
     IDLE_LINK_COUNT = 3,       /* its name, "." and the FIFOs of the main process */
     CACHE_MS = 100,

@@ -133,6 +133,7 @@ struct rt_call {
     size_t command_count;
     struct rt_session session;   /* RT_SESSION */
     uint64_t timeout_ms;         /* RT_EXEC; other verbs have fixed timeouts */
+    bool is_hook;                /* RT_EXEC: a lifecycle hook, not a probe */
     const char *image;           /* RT_IMAGE */
     enum rt_image_policy policy; /* RT_IMAGE */
     struct rt_auth auth;         /* RT_IMAGE */

@@ -426,7 +426,7 @@ class SessionsTest(unittest.TestCase):
         rule = {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]}
         self.apply({**ROLE, "rules": ROLE["rules"] + [rule]})
         self.addCleanup(self.apply, ROLE)
-        fifos = self.start_pod("leaky")
+        fifos = self.start_pod("leaky", lifecycle={"preStop": {"exec": {"command": ["true"]}}})
         path = exec_path("sleep 600 &", "stdout=true")
         self.upgrade(path, "channel.k8s.io", name="leaky").close()
         for i in range(255):  # simulates further execs
@@ -442,6 +442,9 @@ class SessionsTest(unittest.TestCase):
         wait_for("the administrator's limit",
                  lambda: "limit 1024" in self.ctl.run("exec", "leaky", "--", "true").stderr)
         self.start_pod("probed", readinessProbe={"periodSeconds": 1, "exec": {"command": ["true"]}})
+        self.ctl.ok("patch", "pod/leaky", "-p", '{"spec": {"activeDeadlineSeconds": 1}}')
+        wait_for("its preStop hook lets the container stop",
+                 lambda: "exitCode" in str(self.cluster.call("GET", f"{PODS}/leaky")["status"]))
         self.cluster.call("DELETE", f"{PODS}/leaky")
         wait_for("the release", lambda: self.eve.run(*words).returncode == 0)
 
