@@ -26,7 +26,7 @@ foreach(fuzzer ${fuzzers})
   tt_precompile(${name})
   if(name MATCHES "^controllers_")
     target_link_libraries(${name} PRIVATE PkgConfig::cmocka) # for the unit tests' world
-    target_include_directories(${name} PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+    target_include_directories(${name} PRIVATE ${PROJECT_BINARY_DIR})
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/fuzz)
   add_dependencies(fuzzers ${name})

@@ -277,7 +277,7 @@ static yyjson_mut_val *generate_annotation(struct fuzz *fuzz, yyjson_mut_doc *do
 static void add_known_keys(struct fuzz *fuzz, const struct tt_object *object)
 {
     static const char *const keys[] = {
-#include "dictionary/keys.inc"
+#include "tests/fuzz/dictionary/keys.inc"
     };
     static const char *const labels[] = {"", "a", "0", "true", "default", "9223372036854775807"};
     yyjson_mut_doc *doc = object->doc;
@@ -297,7 +297,7 @@ static void add_known_keys(struct fuzz *fuzz, const struct tt_object *object)
 static void add_known_conditions(struct fuzz *fuzz, const struct tt_object *object)
 {
     static const char *const words[] = {
-#include "dictionary/conditions.inc"
+#include "tests/fuzz/dictionary/conditions.inc"
     };
     yyjson_mut_doc *doc = object->doc;
     yyjson_mut_val *list = yyjson_mut_arr(doc);
