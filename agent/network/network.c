@@ -17,8 +17,9 @@
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"
 #include "agent/network/conntrack.h"
-#include "agent/network/dns_server.h"
+#include "agent/network/dns/dns_server.h"
 #include "agent/network/isolation.h"
+#include "agent/network/network_internal.h"
 #include "agent/network/node_link.h"
 #include "agent/network/overlay.h"
 #include "agent/network/peers.h"
@@ -35,56 +36,17 @@
 
 enum {
     MAILBOX_MAX = 4096, /* each container may send a request at the same time */
-    PATH_SIZE = 512,
     TICK_MS = 2000,
     BATCH_MS = 5,
     CONNECTIONS_MAX = 2,
-    INFORMERS = 5,
     SERVICE_INFORMER = 1,
     STALL_MS = 1000, /* this thread is expected to block */
     RANGE_BITS_MIN = 8,
     RANGE_BITS_MAX = 29,
-    RULES_MAX = 64 << 10,
-    VARIABLES_SIZE_MAX = 1 << 20, /* SERVICES_VARIABLES_MAX short lines */
-    SLOW_REQUEST_MS = 10000
+    RULES_MAX = 64 << 10
 };
 _Static_assert(NETWORK_DRAIN_S * 1000 == 2 * TICK_MS,
                "a drain request times out at its second tick");
-
-struct network {
-    struct network_config config;
-    struct tt_loop *loop;                     /* owned; its thread owns all fields below */
-    struct tt_api_client *client;             /* owned; closed after the informers */
-    struct tt_informer *informers[INFORMERS]; /* one per watched resource */
-    size_t informer_count;                    /* open informers */
-    size_t synced_count;                      /* informers that have synced */
-    struct attachments *attachments;          /* owned */
-    struct ruleset *rules;                    /* owned; NULL until the first setup */
-    char table[POD_RULES_TABLE_SIZE];         /* nftables table name */
-    struct cni_server server;                 /* open when is_listening */
-    struct tt_timer tick;                     /* retries failed steps */
-    struct tt_timer batch;                    /* batches changes before applying them */
-    struct peers *peers;                      /* owned; the other nodes */
-    struct services *services;                /* owned */
-    struct service_proxy *proxy;              /* owned */
-    struct isolation *isolation;              /* owned */
-    struct pacer *pacer;                      /* owned */
-    struct throttle *throttle;                /* owned */
-    struct activators *activators;            /* closed before the loop exits; NULL = not open */
-    bool lacks_activators;      /* their watch has failed, as it does with older servers */
-    struct tt_list draining;    /* network_wait_drained requests */
-    struct dns_server *dns;     /* owned; NULL = not started */
-    struct overlay_node own;    /* this node; address 0 = no overlay */
-    uint32_t mtu;               /* MTU of pod interfaces */
-    bool has_range;             /* own.range is set from the podCIDR */
-    bool is_dirty;              /* peers, limits or deferred rules are not yet applied */
-    bool is_set_up;             /* the kernel is configured for the CIDR */
-    bool is_listening;          /* the CNI socket is open */
-    bool is_installed;          /* the CNI configuration is installed */
-    char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
-    char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
-    struct tt_err failure;      /* startup error raised on the loop */
-};
 
 static void path_in(const struct network *network, const char *name, char out[PATH_SIZE])
 {
@@ -246,95 +208,6 @@ static int handle(void *ctx, const struct cni_request *request, struct tt_buf *r
     return r;
 }
 
-/* ---- requests ---- */
-
-static void request_closed(struct tt_timer *timer)
-{
-    struct network_request *request = TT_CONTAINER_OF(timer, struct network_request, wait);
-    request->done(request);
-}
-
-static void request_is_slow(struct tt_timer *timer)
-{
-    (void)timer;
-    TT_LOG(TT_LOG_WARN, "network", "a pod is still waiting for the network thread's service table");
-}
-
-static void finish_request(struct tt_msg *msg)
-{
-    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
-    tt_timer_close(&request->wait, request_closed);
-}
-
-static void respond(struct network_request *request)
-{
-    request->msg.run = finish_request;
-    int r = tt_mailbox_post_response(tt_loop_mailbox(request->loop), &request->msg);
-    TT_ASSERT(r == TT_OK); /* the timer keeps that loop alive */
-}
-
-static void handle_get_env(struct tt_msg *msg)
-{
-    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
-    const struct network *network = request->network;
-    request->is_complete = network->synced_count == INFORMERS;
-    request->omitted =
-        services_variables(network->services, tt_str_c(request->namespace), &request->variables);
-    respond(request);
-}
-
-/* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
- * also completes those that have waited since the previous tick. */
-static void complete_drained(struct network *network, bool is_tick)
-{
-    struct tt_list *next;
-    for (struct tt_list *node = network->draining.next; node != &network->draining; node = next) {
-        struct network_request *request = TT_CONTAINER_OF(node, struct network_request, link);
-        bool is_late = is_tick && request->is_old;
-        next = node->next;
-        request->is_old = is_tick || request->is_old;
-        if (is_late ||
-            !services_route_to(network->services, tt_str_c(request->namespace), request->address)) {
-            tt_list_remove(node);
-            respond(request);
-        }
-    }
-}
-
-static void handle_wait_drained(struct tt_msg *msg)
-{
-    struct network_request *request = TT_CONTAINER_OF(msg, struct network_request, msg);
-    struct network *network = request->network;
-    tt_list_push_back(&network->draining, &request->link);
-    if (!services_are_dirty(network->services)) {
-        complete_drained(network, false);
-    }
-}
-
-static void post_request(struct network *network, struct network_request *request,
-                         void (*run)(struct tt_msg *msg))
-{
-    request->network = network;
-    request->is_complete = false;
-    request->msg.run = run;
-    tt_buf_init(&request->variables, VARIABLES_SIZE_MAX);
-    tt_timer_init(&request->wait, request->loop, request_is_slow);
-    tt_timer_start(&request->wait, SLOW_REQUEST_MS, SLOW_REQUEST_MS);
-    if (tt_loop_post(network->loop, &request->msg) != TT_OK) {
-        finish_request(&request->msg); /* mailbox full: return an empty result */
-    }
-}
-
-void network_get_env(struct network *network, struct network_request *request)
-{
-    post_request(network, request, handle_get_env);
-}
-
-void network_wait_drained(struct network *network, struct network_request *request)
-{
-    post_request(network, request, handle_wait_drained);
-}
-
 /* ---- the node ---- */
 
 static int rebuild_rules(struct network *network, struct tt_err *err)
@@ -433,7 +306,7 @@ static void sync_network(struct network *network)
         r = apply_changes(network, network->rules, false, &err);
     }
     if (r == TT_OK) {
-        complete_drained(network, false);
+        network_complete_drained(network, false);
     }
     if (r == TT_OK && network->is_set_up) {
         activators_settle(network->activators);
@@ -624,7 +497,7 @@ static void tick_fired(struct tt_timer *timer)
     struct network *network = TT_CONTAINER_OF(timer, struct network, tick);
     service_proxy_tick(network->proxy);
     sync_network(network);
-    complete_drained(network, true);
+    network_complete_drained(network, true);
 }
 
 static void batch_fired(struct tt_timer *timer)

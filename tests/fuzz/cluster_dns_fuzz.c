@@ -1,6 +1,6 @@
 /* Fuzzes the DNS server of a node. The input is used as a pod's query and as an upstream server's
  * response for an ExternalName Service, over UDP and TCP. A response must fit its transport. */
-#include "agent/network/dns_reply.h"
+#include "agent/network/dns/dns_reply.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

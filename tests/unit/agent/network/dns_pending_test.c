@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "agent/network/dns_pending.h"
+#include "agent/network/dns/dns_pending.h"
 #include "base/mem.h"
 
 /* Adds a query. Clients whose addresses differ only in the lowest byte share an account. */

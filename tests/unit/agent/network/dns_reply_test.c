@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include <ldns/ldns.h>
 
-#include "agent/network/dns_reply.h"
+#include "agent/network/dns/dns_reply.h"
 
 struct fixture {
     struct services *services;

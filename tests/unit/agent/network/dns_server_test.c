@@ -13,7 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "agent/network/dns_server.h"
+#include "agent/network/dns/dns_server.h"
 #include "model/kinds/core/service_range.h"
 
 enum { WAIT_MS = 60000, ROUNDS = 200, ANSWER_COUNT_AT = 7 };

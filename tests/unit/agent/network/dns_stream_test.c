@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/network/dns_stream.h"
+#include "agent/network/dns/dns_stream.h"
 #include "base/clock.h"
 
 enum { UPSTREAMS_MAX = 8, READ_SIZE = 4096, WAIT_MS = 20000, PER_CLIENT_MAX = 64, HEADER = 12 };

@@ -8,8 +8,8 @@
  * Thread: the server has its own, so that it responds while an nftables commit blocks the network
  * thread. Call these functions from other threads.
  * Errors: only from startup; a client that gets no response retries. */
-#ifndef AGENT_NETWORK_DNS_SERVER_H
-#define AGENT_NETWORK_DNS_SERVER_H
+#ifndef AGENT_NETWORK_DNS_DNS_SERVER_H
+#define AGENT_NETWORK_DNS_DNS_SERVER_H
 
 #include "agent/network/services.h"
 #include "agent/network/throttle.h"

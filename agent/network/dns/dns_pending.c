@@ -1,4 +1,4 @@
-#include "agent/network/dns_pending.h"
+#include "agent/network/dns/dns_pending.h"
 
 #include <stdbool.h>
 #include <stddef.h>

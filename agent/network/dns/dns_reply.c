@@ -1,6 +1,6 @@
 /* Names are parsed from the last label. This server is authoritative for cluster.local: an unknown
  * name in that domain yields NXDOMAIN and is never forwarded. */
-#include "agent/network/dns_reply.h"
+#include "agent/network/dns/dns_reply.h"
 
 #include <arpa/inet.h>
 

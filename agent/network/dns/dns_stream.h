@@ -4,8 +4,8 @@
  * Ownership: the caller keeps the listener until the loop exits; connections free themselves.
  * Thread: the loop thread.
  * Errors: only from startup; a connection that fails is closed. */
-#ifndef AGENT_NETWORK_DNS_STREAM_H
-#define AGENT_NETWORK_DNS_STREAM_H
+#ifndef AGENT_NETWORK_DNS_DNS_STREAM_H
+#define AGENT_NETWORK_DNS_DNS_STREAM_H
 
 #include <netinet/in.h>
 

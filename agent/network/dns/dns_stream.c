@@ -9,9 +9,9 @@
  * Any error, or exceeding LIFE_MS, closes the connection and its upstream. A pod or namespace that
  * exceeds its connection limit loses its own oldest connection; at the global limit, the oldest of
  * all is closed. */
-#include "agent/network/dns_stream.h"
+#include "agent/network/dns/dns_stream.h"
 
-#include "agent/network/dns_reply.h"
+#include "agent/network/dns/dns_reply.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/share.h"

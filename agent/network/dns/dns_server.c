@@ -7,16 +7,16 @@
  *
  * The time of each query is charged to the client's namespace. The server drops the UDP queries
  * of a namespace that has used its share, before it parses them. */
-#include "agent/network/dns_server.h"
+#include "agent/network/dns/dns_server.h"
 
 #include <arpa/inet.h>
 #include <string.h>
 
 #include <linux/filter.h>
 
-#include "agent/network/dns_pending.h"
-#include "agent/network/dns_reply.h"
-#include "agent/network/dns_stream.h"
+#include "agent/network/dns/dns_pending.h"
+#include "agent/network/dns/dns_reply.h"
+#include "agent/network/dns/dns_stream.h"
 #include "base/cidr.h"
 #include "base/clock.h"
 #include "base/file.h"

@@ -14,8 +14,8 @@
  * Ownership: arguments are borrowed.
  * Thread: any; dns_reply takes the Service table's read lock.
  * Errors: reported in the DNS response. */
-#ifndef AGENT_NETWORK_DNS_REPLY_H
-#define AGENT_NETWORK_DNS_REPLY_H
+#ifndef AGENT_NETWORK_DNS_DNS_REPLY_H
+#define AGENT_NETWORK_DNS_DNS_REPLY_H
 
 #include "agent/network/services.h"
 

@@ -6,8 +6,8 @@
  * Ownership: a zero-initialized value; dns_pending_fini frees its contents.
  * Thread: a single thread.
  * Errors: none. */
-#ifndef AGENT_NETWORK_DNS_PENDING_H
-#define AGENT_NETWORK_DNS_PENDING_H
+#ifndef AGENT_NETWORK_DNS_DNS_PENDING_H
+#define AGENT_NETWORK_DNS_DNS_PENDING_H
 
 #include <netinet/in.h>
 #include <stdint.h>
