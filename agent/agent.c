@@ -323,6 +323,9 @@ static void tick_fired(struct tt_timer *timer)
     if (agent->devices != NULL) {
         devices_tick(agent->devices);
     }
+    for (const char *text; agent->node != NULL && (text = network_take_drift(agent->network));) {
+        node_warn(agent->node, "NetworkDrift", text);
+    }
     orphans_tick(&agent->orphans);
     if (agent->shutdown.end_ms != 0) {
         advance_shutdown(agent);

@@ -508,3 +508,9 @@ void activators_close(struct activators *activators)
         tt_timer_close(&activators->tick, tick_closed);
     }
 }
+
+int activators_repair(struct activators *activators, unsigned *changes, struct tt_err *err)
+{
+    bool is_open = activators != NULL && activators->packets != NULL;
+    return is_open ? packets_repair(activators->packets, changes, err) : TT_OK;
+}

@@ -29,5 +29,8 @@ void activators_set(struct activators *activators, struct tt_str ns, struct tt_s
  * reject or that have waited for spec.holdSeconds, and sends the reports that are due. Call only
  * while the kernel's rules match the table of Services. */
 void activators_settle(struct activators *activators);
+/* Calls packets_repair if the device is in use. */
+int activators_repair(struct activators *activators, unsigned *changes,
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -2,23 +2,29 @@
  * the operation or reported an error. */
 #include "agent/network/netlink.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
 #include <sched.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 enum { DATAGRAM_SIZE_MAX = 8 << 10 }; /* NLMSG_GOODSIZE; larger only if a reader offers more */
+enum { NOTIFICATIONS_MAX = 1024 };
 
 int netlink_open(struct netlink *netlink, struct tt_err *err)
 {
-    netlink->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    *netlink = (struct netlink){.fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE)};
     return netlink->fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "open a netlink socket");
 }
 
 int netlink_open_netfilter(struct netlink *netlink, struct tt_err *err)
 {
-    netlink->fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
+    *netlink =
+        (struct netlink){.fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER)};
     return netlink->fd >= 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "open a netfilter socket");
 }
 
@@ -144,6 +150,13 @@ static int visit_all(struct tt_str rest, netlink_visit *visit, void *ctx, bool *
     return TT_OK;
 }
 
+uint16_t netlink_type(struct tt_str body)
+{
+    struct nlmsghdr header;
+    memcpy(&header, body.ptr - sizeof header, sizeof header);
+    return header.nlmsg_type;
+}
+
 int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx, struct tt_err *err)
 {
     char in[DATAGRAM_SIZE_MAX];
@@ -184,4 +197,78 @@ struct tt_str netlink_find(struct tt_str attributes, uint16_t type)
         attributes = tt_str_skip(attributes, RTA_ALIGN(attr.rta_len));
     }
     return TT_STR("");
+}
+
+int netlink_create(struct netlink *netlink, const char *what, struct tt_err *err)
+{
+    if (netlink->keeps_existing) {
+        netlink->out.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL;
+    }
+    int r = netlink_send(netlink, what, err);
+    netlink->changes += r == TT_OK;
+    if (r != TT_EEXISTS || !netlink->keeps_existing) {
+        return r;
+    }
+    if (err != NULL) {
+        tt_err_init(err);
+    }
+    return TT_OK;
+}
+
+int netlink_ensure_up(struct netlink *netlink, const char *name, int *ret_index, struct tt_err *err)
+{
+    struct ifreq index = {.ifr_ifindex = 0};
+    (void)snprintf(index.ifr_name, sizeof index.ifr_name, "%s", name);
+    struct ifreq flags = index;
+    *ret_index = 0;
+    if (ioctl(netlink->fd, SIOCGIFINDEX, &index) != 0 ||
+        ioctl(netlink->fd, SIOCGIFFLAGS, &flags) != 0) {
+        return errno == ENODEV ? TT_OK : TT_FAIL_ERRNO(err, errno, "find the interface %s", name);
+    }
+    *ret_index = index.ifr_ifindex;
+    if ((flags.ifr_flags & IFF_UP) != 0) {
+        return TT_OK;
+    }
+    const struct ifinfomsg up = {
+        .ifi_index = *ret_index, .ifi_flags = IFF_UP, .ifi_change = IFF_UP};
+    netlink_begin(netlink, RTM_NEWLINK, 0, &up, sizeof up);
+    int r = netlink_send(netlink, "bring up an interface", err);
+    netlink->changes += r == TT_OK;
+    return r;
+}
+
+static int read_neighbour(void *ctx, struct tt_str body)
+{
+    if (body.len >= sizeof(struct ndmsg)) {
+        memcpy(ctx, body.ptr, sizeof(struct ndmsg));
+    }
+    return TT_OK;
+}
+
+bool netlink_lacks_neighbour(struct netlink *netlink, int index, uint32_t address)
+{
+    struct ndmsg entry = {.ndm_family = AF_INET, .ndm_ifindex = index};
+    netlink_begin(netlink, RTM_GETNEIGH, 0, &entry, sizeof entry);
+    netlink_u32(netlink, NDA_DST, htonl(address));
+    int r = netlink_dump(netlink, read_neighbour, &entry, NULL);
+    return r == TT_ENOTFOUND || (r == TT_OK && entry.ndm_state != NUD_PERMANENT);
+}
+
+bool netlink_subscribe(struct netlink *netlink, uint32_t groups)
+{
+    struct sockaddr_nl address = {.nl_family = AF_NETLINK};
+    socklen_t size = sizeof address;
+    (void)getsockname(netlink->fd, (struct sockaddr *)&address, &size); /* bind fails too */
+    address.nl_groups = groups;
+    return bind(netlink->fd, (struct sockaddr *)&address, sizeof address) == 0;
+}
+
+bool netlink_drain(struct netlink *netlink, netlink_visit *visit, void *ctx)
+{
+    size_t count = 0;
+    while (count < NOTIFICATIONS_MAX &&
+           (netlink_receive(netlink, visit, ctx) || errno == ENOBUFS)) {
+        count++;
+    }
+    return count > 0;
 }

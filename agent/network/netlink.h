@@ -20,8 +20,10 @@ struct netlink {
     union netlink_message {
         struct nlmsghdr header;
         char bytes[NETLINK_MESSAGE_MAX];
-    } out;        /* message under construction */
-    bool is_full; /* an attribute did not fit */
+    } out;               /* message under construction */
+    bool is_full;        /* an attribute did not fit */
+    bool keeps_existing; /* see netlink_create */
+    unsigned changes;    /* number of objects created or corrected */
 };
 int netlink_open(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
 int netlink_open_netfilter(struct netlink *netlink, struct tt_err *err) TT_MUST_USE;
@@ -48,6 +50,8 @@ int netlink_send(struct netlink *netlink, const char *what, struct tt_err *err) 
 
 /* Handles the body of a received message. A result other than TT_OK ends a dump. */
 typedef int netlink_visit(void *ctx, struct tt_str body);
+/* Returns the type of the message whose `body` was passed to a netlink_visit function. */
+uint16_t netlink_type(struct tt_str body);
 /* Sends the dump request under construction and calls `visit` for each message of the response.
  * Stops at the first failure of `visit` and returns it, which can leave messages unread. */
 int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx,
@@ -57,5 +61,21 @@ int netlink_dump(struct netlink *netlink, netlink_visit *visit, void *ctx,
 bool netlink_receive(struct netlink *netlink, netlink_visit *visit, void *ctx);
 /* Returns the payload of the attribute `type`, or an empty string if there is none. */
 struct tt_str netlink_find(struct tt_str attributes, uint16_t type);
+
+/* Sends the creation request under construction, and counts a success in netlink->changes. Leaves
+ * an existing object unchanged if netlink->keeps_existing is set. */
+int netlink_create(struct netlink *netlink, const char *what, struct tt_err *err) TT_MUST_USE;
+/* Stores the index of the interface `name` in *ret_index, or 0 if it does not exist. Brings it up
+ * if it is down, and counts that in netlink->changes. */
+int netlink_ensure_up(struct netlink *netlink, const char *name, int *ret_index,
+                      struct tt_err *err) TT_MUST_USE;
+/* Reports whether the interface is known to have no permanent neighbour entry for `address`, which
+ * is in host byte order. Always returns false before Linux 5.0. */
+bool netlink_lacks_neighbour(struct netlink *netlink, int index, uint32_t address);
+/* Replaces the multicast groups of the socket with the bit mask `groups`. */
+bool netlink_subscribe(struct netlink *netlink, uint32_t groups);
+/* Reads the queued notifications like netlink_receive, up to a limit. Returns true if there were
+ * any, or if the kernel has dropped some. */
+bool netlink_drain(struct netlink *netlink, netlink_visit *visit, void *ctx);
 
 #endif

@@ -240,7 +240,12 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
 
 static int set_up(struct network *network, struct tt_err *err)
 {
-    int r = node_link_set_up(attachments_gateway(network->attachments), TT_SERVICE_DNS, err);
+    struct netlink netlink;
+    int r = netlink_open(&netlink, err);
+    if (r == TT_OK) {
+        r = node_link_set_up(&netlink, attachments_gateway(network->attachments), TT_SERVICE_DNS, err);
+        netlink_close(&netlink);
+    }
     if (r == TT_OK && network->own.address != 0) {
         r = overlay_set_up(network->own.address, network->mtu, err);
     }
@@ -496,6 +501,9 @@ static void tick_fired(struct tt_timer *timer)
 {
     struct network *network = TT_CONTAINER_OF(timer, struct network, tick);
     service_proxy_tick(network->proxy);
+    if (network->is_set_up) {
+        network_check_drift(network);
+    }
     sync_network(network);
     network_complete_drained(network, true);
 }
@@ -618,6 +626,7 @@ int network_new(const struct network_config *config, struct network **ret_networ
     struct network *network = TT_NEW(struct network);
     char path[PATH_SIZE];
     network->config = *config;
+    network->notifications.fd = -1;
     tt_err_init(&network->failure);
     pod_rules_table(config->node_name, network->table);
     if (!tt_ipv4_parse(tt_str_c(config->node_address), &network->own.address)) {
@@ -660,6 +669,7 @@ void network_free(struct network *network)
         return;
     }
     tt_loop_free(network->loop);
+    netlink_close(&network->notifications);
     dns_server_free(network->dns);
     ruleset_free(network->rules);
     attachments_free(network->attachments);

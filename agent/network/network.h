@@ -65,6 +65,9 @@ struct network_tables {
 struct network_tables network_tables(const struct network *network);
 /* Appends the counters of the namespaces' network limits in the Prometheus text format. */
 void network_write_metrics(struct network *network, struct tt_buf *out);
+/* Returns the static Event message for an external change to the node's network configuration that
+ * has not been returned yet, or NULL. Accepts NULL. */
+const char *network_take_drift(struct network *network);
 /* Removes tutti's CNI configuration file from `config_dir`, if it exists, so that the container
  * runtime falls back to its other configurations. The plugin binary is kept. */
 void network_uninstall(const char *config_dir);

@@ -7,6 +7,7 @@
 #define AGENT_NETWORK_NETWORK_INTERNAL_H
 
 #include "agent/network/cni_server.h"
+#include "agent/network/netlink.h"
 #include "agent/network/network.h"
 #include "agent/network/overlay.h"
 #include "agent/network/pod_rules.h"
@@ -46,10 +47,17 @@ struct network {
     char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
     char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
     struct tt_err failure;      /* startup error raised on the loop */
+
+    struct netlink notifications; /* of routing changes; fd -1 = not open */
+    int resync_ticks; /* until the next periodic resync */
+    _Atomic unsigned drifts; /* bit mask for network_take_drift; any thread */
 };
 
 /* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
  * also completes those that have waited since the previous tick. */
 void network_complete_drained(struct network *network, bool is_tick);
+/* Restores the kernel state that other programs have removed, and sets is_dirty if the rules need a
+ * commit. Call on each tick while is_set_up. */
+void network_check_drift(struct network *network);
 
 #endif

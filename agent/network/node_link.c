@@ -4,7 +4,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -12,80 +11,61 @@
 #include <unistd.h>
 
 #include "agent/network/netlink.h"
-#include "agent/network/pod_link.h"
 #include "base/file.h"
 #include "base/intmath.h"
 
 enum { LOOPBACK_INDEX = 1, HOST_PREFIX_LEN = 32, VXLAN_OVERHEAD = 50, MTU_DEFAULT = 1500 };
 enum { NEIGHBOURS_SPARE = 768, NEIGHBOURS_MAX = 1 << 18, SYSCTL_SIZE_MAX = 64 };
 
-#define DISABLE_IPV6(link) "/proc/sys/net/ipv6/conf/" link "/disable_ipv6"
-#define ARP_FILTER(link)   "/proc/sys/net/ipv4/conf/" link "/arp_filter"
-
-static int enable_sysctl(const char *path, struct tt_err *err)
+int node_link_set_sysctl(const char *path, char digit, unsigned *changes, struct tt_err *err)
 {
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    char current = 0;
+    int fd = open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open %s", path);
     }
-    int r = write(fd, "1", 1) == 1 ? TT_OK : TT_FAIL_ERRNO(err, errno, "write %s", path);
+    int r = TT_OK;
+    if (pread(fd, &current, 1, 0) != 1 || current != digit) {
+        r = write(fd, &digit, 1) == 1 ? TT_OK : TT_FAIL_ERRNO(err, errno, "write %s", path);
+        *changes += r == TT_OK;
+    }
     (void)close(fd); /* the write has taken effect */
     return r;
 }
 
-int node_link_disable_ipv6(const char *name, struct tt_err *err)
+static int change_address(struct netlink *netlink, uint32_t address, bool is_new,
+                          struct tt_err *err)
 {
-    char path[sizeof DISABLE_IPV6("") + IFNAMSIZ];
-    (void)snprintf(path, sizeof path, DISABLE_IPV6("%s"), name); /* always fits */
-    return access(path, F_OK) != 0 ? TT_OK : enable_sysctl(path, err);
-}
-
-int node_link_filter_arp(const char *name, struct tt_err *err)
-{
-    char path[sizeof ARP_FILTER("") + IFNAMSIZ];
-    (void)snprintf(path, sizeof path, ARP_FILTER("%s"), name); /* always fits */
-    return enable_sysctl(path, err);
-}
-
-/* Enables the settings that match `pattern`, for the pods that are already attached. */
-static void enable_sysctls(const char *pattern)
-{
-    glob_t found = {.gl_pathc = 0};
-    (void)glob(pattern, GLOB_NOSORT, NULL, &found); /* may find none */
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        TT_IGNORE(enable_sysctl(found.gl_pathv[i], NULL)); /* the pod may have been removed */
-    }
-    globfree(&found);
-}
-
-static int change_address(uint32_t address, bool is_new, struct tt_err *err)
-{
-    struct netlink netlink;
     const struct ifaddrmsg message = {.ifa_family = AF_INET,
                                       .ifa_prefixlen = HOST_PREFIX_LEN,
                                       .ifa_scope = RT_SCOPE_UNIVERSE,
                                       .ifa_index = LOOPBACK_INDEX};
-    int r = netlink_open(&netlink, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    netlink_begin(&netlink, is_new ? RTM_NEWADDR : RTM_DELADDR,
+    netlink_begin(netlink, is_new ? RTM_NEWADDR : RTM_DELADDR,
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &message, sizeof message);
-    netlink_u32(&netlink, IFA_LOCAL, htonl(address));
-    netlink_u32(&netlink, IFA_ADDRESS, htonl(address));
-    r = netlink_send(&netlink, "change the addresses of the loopback interface", err);
-    netlink_close(&netlink);
-    return r;
+    netlink_u32(netlink, IFA_LOCAL, htonl(address));
+    netlink_u32(netlink, IFA_ADDRESS, htonl(address));
+    return is_new ? netlink_create(netlink, "add an address to the loopback interface", err)
+                  : netlink_send(netlink, "remove an address from the loopback interface", err);
 }
 
 int node_link_add_address(uint32_t address, struct tt_err *err)
 {
-    return change_address(address, true, err);
+    struct netlink netlink;
+    int r = netlink_open(&netlink, err);
+    if (r == TT_OK) {
+        r = change_address(&netlink, address, true, err);
+        netlink_close(&netlink);
+    }
+    return r;
 }
 
 void node_link_remove_address(uint32_t address)
 {
-    TT_IGNORE(change_address(address, false, NULL));
+    struct netlink netlink;
+    if (netlink_open(&netlink, NULL) == TT_OK) {
+        TT_IGNORE(change_address(&netlink, address, false, NULL));
+        netlink_close(&netlink);
+    }
 }
 
 void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *path)
@@ -110,20 +90,19 @@ void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *pat
     }
 }
 
-int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err)
+int node_link_set_up(struct netlink *netlink, uint32_t gateway, uint32_t dns_address,
+                     struct tt_err *err)
 {
     struct ifaddrs *all = NULL;
     if (getifaddrs(&all) == 0) {
         node_link_size_neighbours(all, "/proc/sys/net/ipv4/neigh/default/gc_thresh3");
         freeifaddrs(all);
     }
-    enable_sysctls(DISABLE_IPV6(POD_LINK_PREFIX "*"));
-    enable_sysctls(ARP_FILTER(POD_LINK_PREFIX "*"));
-    int r = enable_sysctl("/proc/sys/net/ipv4/ip_forward", err);
+    int r = node_link_set_sysctl("/proc/sys/net/ipv4/ip_forward", '1', &netlink->changes, err);
     if (r == TT_OK) {
-        r = node_link_add_address(gateway, err);
+        r = change_address(netlink, gateway, true, err);
     }
-    return r != TT_OK ? r : node_link_add_address(dns_address, err);
+    return r != TT_OK ? r : change_address(netlink, dns_address, true, err);
 }
 
 static uint32_t mtu_of(const char *name)

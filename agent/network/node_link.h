@@ -10,10 +10,12 @@
 
 enum { NODE_LINK_MTU_MIN = 1280 };
 
+struct netlink;
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. Both are IPv4 addresses in host byte order. Also
- * disables IPv6 and filters ARP on the existing pod interfaces, and sizes the neighbour table. */
-int node_link_set_up(uint32_t gateway, uint32_t dns_address, struct tt_err *err) TT_MUST_USE;
+ * sizes the neighbour table. */
+int node_link_set_up(struct netlink *netlink, uint32_t gateway, uint32_t dns_address,
+                     struct tt_err *err) TT_MUST_USE;
 struct ifaddrs;
 /* Raises the limit of the neighbour table in the file `path` if the addresses of the IPv4 subnets
  * in `interfaces` could fill it, because a pod can make the node resolve each. Ignores errors: only
@@ -27,11 +29,8 @@ void node_link_remove_address(uint32_t address);
  * NODE_LINK_MTU_MIN. The node's MTU is that of the non-loopback interface with the IPv4 address
  * `node_address`, in host byte order, or 1500 if there is none. */
 uint32_t node_link_mtu(uint32_t node_address);
-/* Disables IPv6 on the node's interface to a pod, if the kernel has IPv6. The nftables rules cover
- * only IPv4, and the node would accept the pod's router advertisements. */
-int node_link_disable_ipv6(const char *name, struct tt_err *err) TT_MUST_USE;
-/* Ignores ARP requests on the interface unless their sender is routed through it. A forged sender
- * would otherwise take an entry of the node's neighbour table. */
-int node_link_filter_arp(const char *name, struct tt_err *err) TT_MUST_USE;
+/* Sets the one-digit sysctl in the file `path`. Increments *changes if it had another value. */
+int node_link_set_sysctl(const char *path, char digit, unsigned *changes,
+                         struct tt_err *err) TT_MUST_USE;
 
 #endif

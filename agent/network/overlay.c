@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "agent/network/netlink.h"
+#include "agent/network/node_link.h"
 
 enum { MAC_SIZE = 6, NETWORK_ID = 8473, GATEWAY = 1 /* gateway's offset in a pod CIDR */ };
 
@@ -92,7 +93,26 @@ int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
     return r;
 }
 
+int overlay_repair(struct netlink *netlink, uint32_t address, uint32_t mtu, struct tt_err *err)
+{
+    int index = 0;
+    int r = netlink_ensure_up(netlink, OVERLAY_LINK, &index, err);
+    if (r == TT_OK && index == 0) {
+        r = add_link(netlink, address, mtu, err);
+        netlink->changes += r == TT_OK;
+    }
+    const char *path = "/proc/sys/net/ipv4/conf/" OVERLAY_LINK "/forwarding";
+    return r != TT_OK ? r : node_link_set_sysctl(path, '1', &netlink->changes, err);
+}
+
 /* ---- per-node entries ---- */
+
+/* Returns the index of the VXLAN interface, or 0 if it does not exist. */
+static int link_index(const struct netlink *netlink)
+{
+    struct ifreq request = {.ifr_name = OVERLAY_LINK};
+    return ioctl(netlink->fd, SIOCGIFINDEX, &request) == 0 ? request.ifr_ifindex : 0;
+}
 
 static int send_route(struct netlink *netlink, const struct overlay_node *node, uint32_t gateway,
                       struct tt_err *err)
@@ -108,12 +128,13 @@ static int send_route(struct netlink *netlink, const struct overlay_node *node, 
     netlink_begin(netlink, is_new ? RTM_NEWROUTE : RTM_DELROUTE,
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &route, sizeof route);
     netlink_u32(netlink, RTA_DST, htonl(node->range.first));
-    netlink_u32(netlink, RTA_OIF, if_nametoindex(OVERLAY_LINK));
+    netlink_u32(netlink, RTA_OIF, (uint32_t)link_index(netlink));
     netlink_u32(netlink, RTA_GATEWAY, htonl(node->range.first + GATEWAY));
     if (is_new) {
         netlink_u32(netlink, RTA_PREFSRC, htonl(gateway));
+        return netlink_create(netlink, "add the route to another node's pods", err);
     }
-    return netlink_send(netlink, "update the route to another node's pods", err);
+    return netlink_send(netlink, "delete the route to another node's pods", err);
 }
 
 /* Adds or deletes the node's neighbour entry (AF_INET: gateway to MAC) or FDB entry (AF_BRIDGE: MAC
@@ -123,7 +144,7 @@ static int send_neighbour(struct netlink *netlink, const struct overlay_node *no
 {
     bool is_fdb = family == AF_BRIDGE;
     const struct ndmsg neighbour = {.ndm_family = family,
-                                    .ndm_ifindex = (int)if_nametoindex(OVERLAY_LINK),
+                                    .ndm_ifindex = link_index(netlink),
                                     .ndm_state = NUD_PERMANENT,
                                     .ndm_flags = is_fdb ? NTF_SELF : 0};
     uint8_t mac[MAC_SIZE];
@@ -132,7 +153,23 @@ static int send_neighbour(struct netlink *netlink, const struct overlay_node *no
                   is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0, &neighbour, sizeof neighbour);
     netlink_u32(netlink, NDA_DST, htonl(is_fdb ? node->address : node->range.first + GATEWAY));
     netlink_attr(netlink, NDA_LLADDR, mac, sizeof mac);
+    if (is_new && is_fdb) {
+        return netlink_create(netlink, "add the FDB entry of another node", err);
+    }
     return netlink_send(netlink, "update the neighbour entry of another node", err);
+}
+
+int overlay_add_with(struct netlink *netlink, const struct overlay_node *node, uint32_t gateway,
+                     struct tt_err *err)
+{
+    int r = send_neighbour(netlink, node, AF_BRIDGE, true, err);
+    if (r == TT_OK &&
+        (!netlink->keeps_existing ||
+         netlink_lacks_neighbour(netlink, link_index(netlink), node->range.first + GATEWAY))) {
+        r = send_neighbour(netlink, node, AF_INET, true, err);
+        netlink->changes += r == TT_OK;
+    }
+    return r != TT_OK ? r : send_route(netlink, node, gateway, err);
 }
 
 int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err *err)
@@ -142,13 +179,7 @@ int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err
     if (r != TT_OK) {
         return r;
     }
-    r = send_neighbour(&netlink, node, AF_BRIDGE, true, err);
-    if (r == TT_OK) {
-        r = send_neighbour(&netlink, node, AF_INET, true, err);
-    }
-    if (r == TT_OK) {
-        r = send_route(&netlink, node, gateway, err);
-    }
+    r = overlay_add_with(&netlink, node, gateway, err);
     netlink_close(&netlink);
     return r;
 }

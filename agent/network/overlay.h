@@ -30,5 +30,12 @@ int overlay_add(const struct overlay_node *node, uint32_t gateway, struct tt_err
 /* Removes the VXLAN route and neighbour entries for the pods of `node`, if they exist. Ignores
  * errors. */
 void overlay_remove(const struct overlay_node *node);
+struct netlink;
+/* Adds the entries like overlay_add, through the caller's socket (see netlink_create). */
+int overlay_add_with(struct netlink *netlink, const struct overlay_node *node, uint32_t gateway,
+                     struct tt_err *err) TT_MUST_USE;
+/* Creates the VXLAN interface if it is missing, brings it up and enables forwarding on it. */
+int overlay_repair(struct netlink *netlink, uint32_t address, uint32_t mtu,
+                   struct tt_err *err) TT_MUST_USE;
 
 #endif

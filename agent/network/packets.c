@@ -18,6 +18,7 @@
 #include <linux/netfilter/nfnetlink_log.h>
 
 #include "agent/network/netlink.h"
+#include "agent/network/node_link.h"
 #include "base/mem.h"
 
 #define DEVICE "wake-tutti"
@@ -154,6 +155,8 @@ static void readable(uv_poll_t *poll, int status, int events)
 
 /* ---- lifecycle ---- */
 
+#define RP_FILTER "/proc/sys/net/ipv4/conf/" DEVICE "/rp_filter"
+
 static int open_log(struct packets *packets, struct tt_err *err)
 {
     const int size = SOCKET_BUFFER_SIZE, on = 1;
@@ -187,14 +190,26 @@ static int open_device(struct packets *packets, struct tt_err *err)
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_addr.s_addr = htonl(DEVICE_ADDRESS)};
     memcpy(&request.ifr_addr, &address, sizeof address);
-    int fd = open("/proc/sys/net/ipv4/conf/" DEVICE "/rp_filter", O_WRONLY | O_CLOEXEC);
-    bool ok = fd >= 0 && write(fd, "2", 1) == 1;
-    (void)close(fd); /* the write has taken effect */
+    unsigned changes = 0;
+    bool ok = node_link_set_sysctl(RP_FILTER, '2', &changes, NULL) == TT_OK;
     ok = ok && ioctl(packets->raw_fd, SIOCSIFADDR, &request) == 0;
     request.ifr_flags = IFF_UP;
     return ok && ioctl(packets->raw_fd, SIOCSIFFLAGS, &request) == 0
                ? TT_OK
                : TT_FAIL_ERRNO(err, errno, "configure the TUN device " DEVICE);
+}
+
+int packets_repair(struct packets *packets, unsigned *changes, struct tt_err *err)
+{
+    struct ifreq request = {.ifr_name = DEVICE};
+    if (ioctl(packets->raw_fd, SIOCGIFADDR, &request) == 0 &&
+        ioctl(packets->raw_fd, SIOCGIFFLAGS, &request) == 0 && (request.ifr_flags & IFF_UP) != 0) {
+        return node_link_set_sysctl(RP_FILTER, '2', changes, err);
+    }
+    (void)close(packets->device_fd); /* deletes the device */
+    int r = open_device(packets, err);
+    *changes += r == TT_OK;
+    return r;
 }
 
 static void packets_free(struct packets *packets)

@@ -38,5 +38,7 @@ void packets_close(struct packets *packets); /* accepts NULL */
 void packets_replay(struct packets *packets, const struct syn *syn);
 /* Answers the SYN with a reset, which the client reports as "connection refused". */
 void packets_refuse(struct packets *packets, const struct syn *syn);
+/* Restores the device that replays packets. Increments *changes if it had been changed. */
+int packets_repair(struct packets *packets, unsigned *changes, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -216,6 +216,23 @@ void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new
     publish(peers, &own->node);
 }
 
+int peers_repair(const struct peers *peers, struct netlink *netlink, const struct peers_local *own,
+                 struct tt_err *err)
+{
+    int first = TT_OK;
+    struct tt_str name;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(peers->all, &cursor, &name, &value);) {
+        const struct peer *peer = value;
+        if (peer->is_applied && peer->applied.address != own->node.address) {
+            int r = overlay_add_with(netlink, &peer->applied, own->gateway,
+                                     first == TT_OK ? err : NULL);
+            first = first == TT_OK ? r : first;
+        }
+    }
+    return first;
+}
+
 /* ---- lifecycle ---- */
 
 struct peers *peers_new(void)

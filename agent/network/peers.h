@@ -43,5 +43,8 @@ struct tt_cidr *peers_list(struct peers *peers, size_t *ret_count);
 /* Stores the first InternalIP of the Node object `node` in *ret_address. Returns false if there is
  * none or it is not an IPv4 address. */
 bool peers_read_address(yyjson_val *node, uint32_t *ret_address);
+/* Restores the routes that peers_apply has added. Tries all, and returns the first error. */
+int peers_repair(const struct peers *peers, struct netlink *netlink, const struct peers_local *own,
+                 struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -7,11 +7,11 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/if_link.h>
-#include <linux/ip.h>
 #include <linux/neighbour.h>
 #include <linux/veth.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "agent/network/netlink.h"
 #include "agent/network/node_link.h"
@@ -96,7 +96,7 @@ static int add_route(struct netlink *netlink, int index, uint32_t address, uint3
     netlink_u32(netlink, RTA_DST, htonl(address));
     netlink_u32(netlink, RTA_OIF, (uint32_t)index);
     netlink_u32(netlink, RTA_PREFSRC, htonl(source));
-    return netlink_send(netlink, "add the route between the pod and the node", err);
+    return netlink_create(netlink, "add the route between the pod and the node", err);
 }
 
 static int add_default_route(struct netlink *netlink, uint32_t gateway, struct tt_err *err)
@@ -159,41 +159,53 @@ static int configure_pod(struct netlink *pod, const struct pod_link *link, struc
     return r != TT_OK ? r : add_default_route(pod, link->gateway, err);
 }
 
-/* Enables route_localnet, so that processes on the node can reach host ports through 127.0.0.1.
- * Packets that the pod sends to loopback addresses are dropped (pod_rules.c). */
-static int enable_route_localnet(struct netlink *node, int index, struct tt_err *err)
+static int set_sysctls(const char *name, unsigned *changes, struct tt_err *err)
 {
-    const struct ifinfomsg link = {.ifi_index = index};
-    netlink_begin(node, RTM_NEWLINK, 0, &link, sizeof link);
-    size_t families = netlink_nest(node, IFLA_AF_SPEC, NULL, 0);
-    size_t family = netlink_nest(node, AF_INET, NULL, 0);
-    size_t settings = netlink_nest(node, IFLA_INET_CONF, NULL, 0);
-    netlink_u32(node, IPV4_DEVCONF_ROUTE_LOCALNET, 1);
-    netlink_nest_end(node, settings);
-    netlink_nest_end(node, family);
-    netlink_nest_end(node, families);
-    return netlink_send(node, "enable route_localnet on the pod's veth pair", err);
+    static const struct {
+        int version;
+        const char *name;
+    } settings[] = {
+        /* The rules cover only IPv4, and the node would accept the pod's router advertisements. */
+        {6, "disable_ipv6"},
+        /* An ARP request with a forged sender would take an entry of the neighbour table. */
+        {4, "arp_filter"},
+        /* Local processes reach host ports through 127.0.0.1. Packets that the pod sends to
+         * loopback addresses are dropped (pod_rules.c). */
+        {4, "route_localnet"},
+        {4, "forwarding"},
+    };
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < sizeof settings / sizeof settings[0]; i++) {
+        char path[128];
+        (void)snprintf(path, sizeof path, "/proc/sys/net/ipv%d/conf/%s/%s", settings[i].version,
+                       name, settings[i].name);
+        if (settings[i].version == 4 || access(path, F_OK) == 0) {
+            r = node_link_set_sysctl(path, '1', changes, err);
+        }
+    }
+    return r;
+}
+
+int pod_link_configure_host(struct netlink *node, const struct pod_link *link, struct tt_err *err)
+{
+    int index = 0;
+    int r = netlink_ensure_up(node, link->name, &index, err);
+    if (r != TT_OK || index == 0) {
+        return r;
+    }
+    r = set_sysctls(link->name, &node->changes, err);
+    if (r == TT_OK &&
+        (!node->keeps_existing || netlink_lacks_neighbour(node, index, link->address))) {
+        r = add_neighbour(node, index, link->address, err);
+        node->changes += r == TT_OK;
+    }
+    return r != TT_OK ? r : add_route(node, index, link->address, link->gateway, err);
 }
 
 static int configure(struct netlink *node, const struct pod_link *link, struct tt_err *err)
 {
     struct netlink pod;
-    int index = (int)if_nametoindex(link->name);
-    int r = node_link_disable_ipv6(link->name, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = node_link_filter_arp(link->name, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = add_neighbour(node, index, link->address, err);
-    if (r == TT_OK) {
-        r = enable_route_localnet(node, index, err);
-    }
-    if (r == TT_OK) {
-        r = add_route(node, index, link->address, link->gateway, err);
-    }
+    int r = pod_link_configure_host(node, link, err);
     if (r == TT_OK) {
         r = netlink_open_in(&pod, link->namespace_fd, err);
     }

@@ -29,5 +29,10 @@ int pod_link_add(const struct pod_link *link, struct tt_err *err) TT_MUST_USE;
 /* Deletes the veth pair with the host-side interface `name`, and its routes. Succeeds if it does
  * not exist. */
 int pod_link_remove(const char *name, struct tt_err *err) TT_MUST_USE;
+struct netlink;
+/* Configures the node's end of the veth pair, if it exists: its state, sysctls, neighbour entry and
+ * route. Uses only the name, address and gateway of `link`. */
+int pod_link_configure_host(struct netlink *node, const struct pod_link *link,
+                            struct tt_err *err) TT_MUST_USE;
 
 #endif

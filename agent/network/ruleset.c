@@ -15,6 +15,7 @@
 #include <sys/select.h>
 #include <unistd.h>
 
+#include "agent/network/table_monitor.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/intmath.h"
@@ -50,6 +51,8 @@ struct ruleset {
     struct tt_list rejected; /* sections whose desired rules nftables rejected */
     uint64_t helper_ns;      /* see ruleset_helper_cpu_ns */
     bool is_in_sync;         /* the kernel's table matches `applied` */
+    bool has_drift;          /* see ruleset_take_drift */
+    struct table_monitor monitor;
 };
 
 static void set_scripts(struct scripts *scripts, const struct ruleset_scripts *from)
@@ -343,6 +346,8 @@ static void write_all(struct ruleset *ruleset, struct tt_buf *commands)
     void *value;
     tt_buf_printf(commands, "add table ip %s\ndelete table ip %s\nadd table ip %s\n%s",
                   ruleset->table, ruleset->table, ruleset->table, ruleset->base);
+    tt_buf_printf(commands, "add chain ip %s " TABLE_CANARY "\n", ruleset->table);
+    tt_buf_printf(commands, "add rule ip %s " TABLE_CANARY " return\n", ruleset->table);
     while (tt_map_next(ruleset->sections, &cursor, &key, &value)) {
         write_add(value, commands);
     }
@@ -398,7 +403,11 @@ static int replace_table(struct ruleset *ruleset, bool is_dry, struct tt_err *er
     TT_AUTO_BUF struct tt_buf commands;
     tt_buf_init(&commands, TEXT_MAX);
     write_all(ruleset, &commands);
-    return run(ruleset, &commands, is_dry, err);
+    int r = run(ruleset, &commands, is_dry, err);
+    if (r == TT_OK && !is_dry) {
+        table_monitor_reset(&ruleset->monitor);
+    }
+    return r;
 }
 
 /* ---- rejected sections ---- */
@@ -496,9 +505,27 @@ static void retry_rejected(struct ruleset *ruleset)
     }
 }
 
+static void detect_drift(struct ruleset *ruleset)
+{
+    if (ruleset->is_in_sync && table_monitor_check(&ruleset->monitor)) {
+        ruleset->is_in_sync = false;
+        ruleset->has_drift = true;
+    }
+}
+
+bool ruleset_take_drift(struct ruleset *ruleset)
+{
+    detect_drift(ruleset);
+    bool has_drift = ruleset->has_drift;
+    ruleset->has_drift = false;
+    return has_drift;
+}
+
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
 {
     int r = TT_EIO;
+    table_monitor_pause(&ruleset->monitor);
+    detect_drift(ruleset);
     if (ruleset->is_in_sync) {
         TT_AUTO_BUF struct tt_buf commands;
         tt_buf_init(&commands, TEXT_MAX);
@@ -518,6 +545,7 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
         mark_applied(ruleset);
         retry_rejected(ruleset);
     }
+    table_monitor_resume(&ruleset->monitor);
     return r;
 }
 
@@ -533,6 +561,7 @@ struct ruleset *ruleset_new(const char *table, struct tt_str base)
     TT_ASSERT(strlen(table) < NAME_MAX_SIZE);
     struct ruleset *ruleset = TT_NEW(struct ruleset);
     memcpy(ruleset->table, table, strlen(table) + 1);
+    table_monitor_init(&ruleset->monitor, ruleset->table);
     ruleset->base = tt_str_xdup(base);
     ruleset->sections = tt_map_new(SECTIONS_MAX, section_free);
     tt_list_init(&ruleset->changed);
@@ -544,6 +573,7 @@ void ruleset_free(struct ruleset *ruleset)
 {
     if (ruleset != NULL) {
         tt_map_free(ruleset->sections);
+        table_monitor_fini(&ruleset->monitor);
         tt_free(ruleset->base);
         tt_free(ruleset);
     }

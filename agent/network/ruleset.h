@@ -60,5 +60,8 @@ void ruleset_drop_child(struct ruleset *ruleset, const struct ruleset_child *chi
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
 /* Returns the CPU time that all commits have used outside the calling thread. */
 uint64_t ruleset_helper_cpu_ns(const struct ruleset *ruleset);
+/* Reports whether another program has changed the table since the previous call. The first
+ * ruleset_commit after such a change replaces the table. */
+bool ruleset_take_drift(struct ruleset *ruleset);
 
 #endif

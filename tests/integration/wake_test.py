@@ -82,6 +82,9 @@ class WakeTest(unittest.TestCase):
             with node.place.inside():
                 connections += [self.begin(address, 80), self.begin(node.address, 30001)]
         self.assertEqual([get(connection) for connection in connections], ["first"] * 6)
+        enter = self.nodes["n1"].enter  # the later tests use the restored interface
+        lan.sh("ip link delete wake-tutti", enter)
+        wait_for("it is restored", lambda: "wake-tutti" in lan.sh("ip link ls up", enter))
 
     def test_connection_waits_until_a_pod_without_a_probe_listens(self):
         self.surge.apply_sleeper("slow", 30008, "sleep 1.5; exec httpd -f -h /www", has_probe=False)

@@ -52,6 +52,15 @@ static void pause_ended(struct tt_timer *timer)
     sweep_flows(proxy);
 }
 
+void service_proxy_recheck_flows(struct service_proxy *proxy)
+{
+    struct tt_str key;
+    void *service;
+    for (size_t cursor = 0; tt_map_next(proxy->services->all, &cursor, &key, &service);) {
+        flows_mark_service(proxy->services, service);
+    }
+}
+
 /* ---- announcements ---- */
 
 static struct tt_str key_of(const uint64_t *node)

@@ -28,5 +28,8 @@ void service_proxy_sync_pod(struct service_proxy *proxy, const struct attachment
 /* Repeats recent ARP announcements, then runs service_proxy_sync, which retries what failed, and
  * services_probe_ports. Call it periodically. Does nothing before the first service_proxy_sync. */
 void service_proxy_tick(struct service_proxy *proxy);
+/* Makes the next service_proxy_sync check the UDP flows of all Services, because those that began
+ * while the rules were missing are not translated. */
+void service_proxy_recheck_flows(struct service_proxy *proxy);
 
 #endif

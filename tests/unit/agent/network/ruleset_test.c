@@ -15,6 +15,7 @@
 #include <nftables/libnftables.h>
 
 #include "agent/network/ruleset.h"
+#include "base/buf.h"
 #include "base/mem.h"
 #include "base/os.h"
 
@@ -235,9 +236,64 @@ static void commit_without_a_thread_requires_low_descriptors(void **state)
     ruleset_free(rules);
 }
 
+static void run_nft(const char *commands)
+{
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    assert_int_equal(nft_run_cmd_from_buffer(nft, commands), 0);
+    nft_ctx_free(nft);
+}
+
+/* Changes other tables until the socket for notifications overflows. */
+static void flood_notifications(void)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    tt_buf_c(&text, "add table ip6 t; add table ip t2; add set ip t2 s { type mark; }\n"
+                    "add element ip t2 s { 0");
+    for (int i = 1; i < 8000; i++) {
+        tt_buf_printf(&text, ",%d", i);
+    }
+    tt_buf_c(&text, " }; delete table ip6 t\n");
+    run_nft(text.ptr);
+    run_nft("delete table ip t2");
+}
+
+static void only_external_changes_to_the_table_are_drift(void **state)
+{
+    static const struct {
+        const char *commands;
+        bool is_notification_lost;
+    } cases[] = {
+        {"flush map ip t m", false},
+        {"add table ip t { flags dormant; }", false},
+        {"flush ruleset", true},
+        {"flush table ip t", true},
+        {"add rule ip t canary return", true},
+        {"flush ruleset; add table ip t; add chain ip t canary; add rule ip t canary return", true},
+    };
+    struct ruleset *rules = new_ruleset();
+    (void)state;
+    put(rules, "first", 1, 101);
+    put(rules, "invalid", 70000, 104);
+    assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+    flood_notifications();
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_false(ruleset_take_drift(rules));
+        if (cases[i].is_notification_lost) {
+            flood_notifications();
+        }
+        run_nft(cases[i].commands);
+        assert_int_equal(ruleset_commit(rules, NULL), TT_OK);
+        assert_true(ruleset_take_drift(rules));
+        assert_true(kernel_has(" 1 : 101") && kernel_has("104 : 104"));
+    }
+    ruleset_free(rules);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_external_changes_to_the_table_are_drift),
         cmocka_unit_test(commit_without_a_thread_requires_low_descriptors),
         cmocka_unit_test(rejected_section_falls_back_alone_and_recovers),
         cmocka_unit_test(unguarded_section_fails_the_commit_and_rejects_no_other),
