@@ -1,11 +1,12 @@
-/* Setup waits until the runtime is ready, the informers have synced and a controller has assigned
- * this node a podCIDR. It then configures, in order: the gateway address and IP forwarding, routes
- * to other nodes and nftables rules, the CNI socket, and the runtime's CNI configuration. For each
- * pod, ADD sets up the address, the rules and then the interface.
+/* Setup waits until the runtime is ready or pods are already attached, the informers have synced
+ * and a controller has assigned this node a podCIDR. It then configures, in order: the gateway
+ * address and IP forwarding, routes to other nodes and nftables rules, the CNI socket, and the
+ * runtime's CNI configuration. For each pod, ADD sets up the address, the rules and then the
+ * interface.
  *
  * An agent that starts while the servers are unreachable does not touch the kernel, so running pods
- * keep their connectivity. A failed step is retried on the next tick; until then the runtime has no
- * network, and pods wait with that reason. */
+ * keep their connectivity, and serves DNS from a checkpoint. A failed step is retried on the next
+ * tick; until then the runtime has no network, and pods wait with that reason. */
 #include "agent/network/network.h"
 
 #include <errno.h>
@@ -17,6 +18,7 @@
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"
 #include "agent/network/conntrack.h"
+#include "agent/network/dns/checkpoint.h"
 #include "agent/network/dns/dns_server.h"
 #include "agent/network/isolation.h"
 #include "agent/network/network_internal.h"
@@ -243,7 +245,8 @@ static int set_up(struct network *network, struct tt_err *err)
     struct netlink netlink;
     int r = netlink_open(&netlink, err);
     if (r == TT_OK) {
-        r = node_link_set_up(&netlink, attachments_gateway(network->attachments), TT_SERVICE_DNS, err);
+        r = node_link_set_up(&netlink, attachments_gateway(network->attachments), TT_SERVICE_DNS,
+                             err);
         netlink_close(&netlink);
     }
     if (r == TT_OK && network->own.address != 0) {
@@ -279,20 +282,64 @@ static int install(struct network *network, struct tt_err *err)
     return r;
 }
 
+static bool has_pods(const struct network *network)
+{
+    size_t cursor = 0;
+    return attachments_next(network->attachments, &cursor) != NULL;
+}
+
+/* Updates the DNS checkpoint or, before the setup, serves it to the pods of the previous agent. */
+static void sync_checkpoint(struct network *network)
+{
+    char path[PATH_SIZE];
+    path_in(network, "/dns", path);
+    if (network->is_set_up && !network->is_checkpointed) {
+        network->is_checkpointed =
+            dns_checkpoint_save(network->services, path, &network->checkpoint_hash);
+    }
+    if (network->rules != NULL || network->dns != NULL || !has_pods(network)) {
+        return;
+    }
+    if (network->checkpoint == NULL) {
+        const struct attachment *pod;
+        for (size_t cursor = 0; (pod = attachments_next(network->attachments, &cursor)) != NULL;) {
+            throttle_add_pod(network->throttle, pod->address, tt_str_c(pod->name));
+        }
+        network->checkpoint = dns_checkpoint_load(path);
+    }
+    struct tt_err err;
+    tt_err_init(&err);
+    if (dns_server_new(network->checkpoint, network->throttle, &network->dns, &err) == TT_OK) {
+        TT_LOG(TT_LOG_WARN, "network",
+               "serving DNS from the checkpoint until the network is set up");
+    } else {
+        TT_LOG(TT_LOG_WARN, "network", "failed to serve DNS; will retry", TT_F_ERR(&err));
+    }
+}
+
 /* Starts the DNS and CNI servers and installs the plugin, once the kernel is configured. */
 static int serve(struct network *network, struct tt_err *err)
 {
     int r = TT_OK;
+    if (network->checkpoint != NULL) {
+        dns_server_free(TT_TAKE(network->dns));
+        services_free(TT_TAKE(network->checkpoint));
+    }
     if (network->dns == NULL) {
         r = dns_server_new(network->services, network->throttle, &network->dns, err);
     }
     if (r == TT_OK && !network->is_listening) {
         r = start_cni_server(network, err);
     }
-    if (r == TT_OK && !network->is_installed) {
+    if (r == TT_OK && !network->is_installed && network->plugin_dir[0] != '\0') {
         r = install(network, err);
     }
     return r;
+}
+
+static bool is_needed(const struct network *network)
+{
+    return network->plugin_dir[0] != '\0' || network->rules != NULL || has_pods(network);
 }
 
 /* Performs every setup step and update that is pending and whose preconditions are met. */
@@ -301,7 +348,7 @@ static void sync_network(struct network *network)
     struct tt_err err;
     tt_err_init(&err);
     int r = TT_OK;
-    if (network->plugin_dir[0] == '\0') {
+    if (!is_needed(network)) {
         return; /* no runtime yet: leave the machine unchanged */
     }
     if (network->synced_count == INFORMERS && network->has_range && !network->is_set_up) {
@@ -393,7 +440,9 @@ static void update_services(struct network *network, enum tt_informer_change cha
 static void service_changed(void *ctx, enum tt_informer_change change,
                             const struct tt_informer_object *object)
 {
-    update_services(ctx, change, object, services_set);
+    struct network *network = ctx;
+    network->is_checkpointed = false;
+    update_services(network, change, object, services_set);
 }
 
 static void slice_changed(void *ctx, enum tt_informer_change change,
@@ -506,6 +555,7 @@ static void tick_fired(struct tt_timer *timer)
     }
     sync_network(network);
     network_complete_drained(network, true);
+    sync_checkpoint(network);
 }
 
 static void batch_fired(struct tt_timer *timer)
@@ -671,6 +721,7 @@ void network_free(struct network *network)
     tt_loop_free(network->loop);
     netlink_close(&network->notifications);
     dns_server_free(network->dns);
+    services_free(network->checkpoint);
     ruleset_free(network->rules);
     attachments_free(network->attachments);
     service_proxy_free(network->proxy);

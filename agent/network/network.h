@@ -29,8 +29,8 @@ struct network_config {
 int network_new(const struct network_config *config, struct network **ret_network,
                 struct tt_err *err) TT_MUST_USE;
 /* Sets the container runtime's CNI plugin and configuration directories, where the pod network then
- * installs its files asynchronously. The network is not set up before the first call. Call whenever
- * the runtime becomes ready. The strings are copied. */
+ * installs its files asynchronously. Unless pods are already attached, the network is not set up
+ * before the first call. Call whenever the runtime becomes ready. The strings are copied. */
 void network_set_cni_dirs(struct network *network, const char *plugin_dir, const char *config_dir);
 /* A request from a pod sync step. The caller owns it again once `done` is called. */
 struct network_request {

@@ -49,8 +49,12 @@ struct network {
     struct tt_err failure;      /* startup error raised on the loop */
 
     struct netlink notifications; /* of routing changes; fd -1 = not open */
-    int resync_ticks; /* until the next periodic resync */
-    _Atomic unsigned drifts; /* bit mask for network_take_drift; any thread */
+    int resync_ticks;             /* until the next periodic resync */
+    _Atomic unsigned drifts;      /* bit mask for network_take_drift; any thread */
+
+    struct services *checkpoint; /* owned; what `dns` serves until the setup, or NULL */
+    uint64_t checkpoint_hash;    /* see dns_checkpoint_save */
+    bool is_checkpointed;        /* no Service has changed since the last save */
 };
 
 /* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,

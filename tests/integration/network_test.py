@@ -8,6 +8,7 @@ import json
 import os
 import re
 import select
+import signal
 import socket
 import socketserver
 import subprocess
@@ -707,6 +708,51 @@ class NetworkTest(unittest.TestCase):
         for name in ("edge-1", "edge-2"):
             self.cluster.call("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
         wait_for("no pod responds", lambda: not peer(address, 80))
+
+    # ---- recovery ----
+
+    def test_40_removed_network_state_is_restored(self):
+        node = self.nodes["n1"]
+        self.assertNotIn("has drifted", node.log())
+
+        def state():
+            script = """ip route; ip neigh show nud permanent; bridge fdb | grep dst
+                ip -4 -o address; nft list tables; cd /proc/sys/net/ipv4
+                grep . ip_forward conf/tutti*/arp_filter"""
+            return sorted(lan.sh(f"({script}) || true", node.enter).splitlines())
+
+        before = state()
+        lan.sh("""nft flush ruleset; ip link delete vxlan-tutti; ip address flush lo scope global
+            cd /proc/sys/net/ipv4/conf; echo 0 > ../ip_forward
+            for l in tutti*; do echo 0 > $l/arp_filter; ip link set $l down; done""", node.enter)
+        wait_for("the state is restored", lambda: state() == before)
+        self.assertEqual(peer(node.address, 8080, "/"), ["web"])
+        wait_for("an Event reports it",
+                 lambda: self.get("/api/v1/events?fieldSelector=reason%3DNetworkDrift")["items"])
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_41_agent_serves_dns_without_the_api_or_the_runtime(self):
+        node, servers = self.nodes["n1"], self.cluster.servers.values()
+
+        def resolves(name, address):
+            lookup = f"busybox nslookup -type=a {name}.default.svc.cluster.local 10.96.0.10"
+            return f"{address}\n" in lan.sh(f"timeout 0.5 {lookup} || true", node.enter)
+
+        front = self.get(f"{SERVICES}/front")["spec"]["clusterIP"]
+        node.agent.kill()
+        self.apply(service("new", "web", 80))
+        new = self.get(f"{SERVICES}/new")["spec"]["clusterIP"]
+        node.kill_containerd()
+        self.addCleanup(node.start_containerd)
+        for server in servers:
+            server.process.send_signal(signal.SIGSTOP)
+        try:
+            node.agent.start()
+            wait_for("the checkpoint is served", lambda: resolves("front", front))
+        finally:
+            for server in servers:
+                server.process.send_signal(signal.SIGCONT)
+        wait_for("the current Services are served", lambda: resolves("new", new))
 
     # ---- two nodes ----
 

@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 
+#include "agent/network/proxy/table.h"
 #include "base/cidr.h"
 #include "base/intmath.h"
 #include "lib/dns/parse.h"
@@ -33,6 +34,7 @@ struct reply {
     const char *cname;               /* CNAME target of owner; NULL = none */
     size_t count_max;                /* more records cannot fit in the response */
     bool name_exists;                /* the name exists */
+    bool needs_endpoints;            /* the response depends on ports or endpoints */
     size_t count;                    /* records in the answer section */
 };
 
@@ -97,6 +99,7 @@ static bool push_targets(struct reply *reply, struct tt_str ns, struct tt_str na
     if (!services_find(reply->services, ns, name, &found)) {
         return false;
     }
+    reply->needs_endpoints = true;
     size_t count = services_targets(reply->services, ns, name, port, targets, TARGETS_MAX);
     for (size_t i = 0; i < count && i < reply->count_max && is_query_for(reply, LDNS_RR_TYPE_SRV);
          i++) {
@@ -137,6 +140,7 @@ static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str
         push_address(reply, found.address);
         return;
     }
+    reply->needs_endpoints = true;
     size_t count = services_endpoints(reply->services, ns, name, host, addresses, ADDRESSES_MAX);
     size_t start = count > 0 ? ldns_pkt_id(reply->packet) % count : 0; /* rotates the order */
     for (size_t i = 0; i < count && i < reply->count_max; i++) {
@@ -237,6 +241,12 @@ static void resolve_name(struct reply *reply, struct tt_str name)
 static void finish(struct reply *reply)
 {
     ldns_rr *authority = NULL;
+    if ((reply->needs_endpoints && reply->services->lacks_endpoints) ||
+        (!reply->name_exists && reply->services->lacks_names)) {
+        ldns_pkt_set_aa(reply->packet, false);
+        ldns_pkt_set_rcode(reply->packet, LDNS_RCODE_SERVFAIL);
+        return;
+    }
     if (!reply->name_exists) {
         ldns_pkt_set_rcode(reply->packet, LDNS_RCODE_NXDOMAIN);
     }

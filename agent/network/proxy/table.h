@@ -98,6 +98,8 @@ struct services {
     uint32_t gateway;       /* of this node's pods */
     size_t rules_size;      /* of all Services */
     bool is_dirty;          /* at least one Service has changed */
+    bool lacks_endpoints;   /* and ports; the table is from a DNS checkpoint */
+    bool lacks_names;       /* that checkpoint is missing or invalid */
     pthread_rwlock_t *lock; /* owned */
 };
 

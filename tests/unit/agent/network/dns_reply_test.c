@@ -3,10 +3,13 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 #include <ldns/ldns.h>
 
+#include "agent/network/dns/checkpoint.h"
 #include "agent/network/dns/dns_reply.h"
 
 struct fixture {
@@ -336,9 +339,35 @@ static void no_record_type_leaks(void **state)
     }
 }
 
+static void checkpoint_resolves_names_and_fails_for_missing_data(void **state)
+{
+    struct fixture *f = *state;
+    char path[] = "/tmp/tutti-dns-XXXXXX";
+    uint64_t hash = 0;
+    assert_int_equal(close(mkstemp(path)), 0);
+    assert_true(dns_checkpoint_save(f->services, path, &hash));
+    services_free(f->services);
+    f->services = dns_checkpoint_load(path);
+    assert_record(f, LDNS_RR_TYPE_A, "web.shop.svc.cluster.local", "0 10.96.1.2");
+    assert_record(f, LDNS_RR_TYPE_AAAA, "web.shop.svc.cluster.local", "0");
+    assert_record(f, LDNS_RR_TYPE_CNAME, "outer.shop.svc.cluster.local", "0 www.example.org.");
+    assert_record(f, LDNS_RR_TYPE_A, "example.org.shop.svc.cluster.local", "3");
+    assert_record(f, LDNS_RR_TYPE_A, "db-0.db.shop.svc.cluster.local", "2");
+    assert_record(f, LDNS_RR_TYPE_SRV, "_http._tcp.web.shop.svc.cluster.local", "2");
+
+    assert_int_equal(truncate(path, 30), 0);
+    services_free(f->services);
+    f->services = dns_checkpoint_load(path);
+    assert_int_equal(unlink(path), 0);
+    assert_record(f, LDNS_RR_TYPE_A, "web.shop.svc.cluster.local", "2");
+    assert_record(f, LDNS_RR_TYPE_A, "example.org", "foreign");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(checkpoint_resolves_names_and_fails_for_missing_data,
+                                        set_up, tear_down),
         cmocka_unit_test(records_that_waste_memory_are_rejected),
         cmocka_unit_test(no_record_type_leaks),
         cmocka_unit_test(long_chains_of_compression_pointers_are_rejected),
