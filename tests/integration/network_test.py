@@ -709,8 +709,6 @@ class NetworkTest(unittest.TestCase):
             self.cluster.call("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
         wait_for("no pod responds", lambda: not peer(address, 80))
 
-    # ---- recovery ----
-
     def test_40_removed_network_state_is_restored(self):
         node = self.nodes["n1"]
         self.assertNotIn("has drifted", node.log())
