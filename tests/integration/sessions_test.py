@@ -442,7 +442,8 @@ class SessionsTest(unittest.TestCase):
         wait_for("the administrator's limit",
                  lambda: "limit 1024" in self.ctl.run("exec", "leaky", "--", "true").stderr)
         self.start_pod("probed", readinessProbe={"periodSeconds": 1, "exec": {"command": ["true"]}})
-        self.ctl.ok("patch", "pod/leaky", "-p", '{"spec": {"activeDeadlineSeconds": 1}}')
+        self.cluster.call("PATCH", f"{PODS}/leaky", {"spec": {"activeDeadlineSeconds": 1}},
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         wait_for("its preStop hook lets the container stop",
                  lambda: "exitCode" in str(self.cluster.call("GET", f"{PODS}/leaky")["status"]))
         self.cluster.call("DELETE", f"{PODS}/leaky")
