@@ -3,9 +3,12 @@
  *   startup    the other probes wait until it succeeds; too many failures cause a restart
  *   liveness   too many consecutive failures cause a restart of the recorded instance
  *   readiness  consecutive successes or failures make the container ready or unready
- * The result for an instance that has been replaced is ignored. Each pass starts the probes that
- * are due. */
+ * The result for an instance that has been replaced is ignored, as is a probe that could not run
+ * (ADR 0800). Each pass starts the probes that are due. */
+#include <errno.h>
 #include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "agent/pod/milestones.h"
 #include "agent/pod/sync_node.h"
@@ -14,6 +17,8 @@
 #include "base/log.h"
 
 enum { RUNNING_MAX = 8 }; /* concurrent probes per pod, to protect the loop */
+
+enum result { SUCCESS, FAILURE, UNKNOWN };
 
 /* Holds no reference to the pod, or slow probes would each retain another version of it. */
 struct check_run {
@@ -47,11 +52,12 @@ static uint64_t number(yyjson_val *spec, const char *name, int64_t fallback)
 /* ---- results ---- */
 
 static void record_failure(const struct sync_pod *sp, const struct check_run *run,
-                           const char *message)
+                           enum result result, const char *message)
 {
     static const char *const titles[SYNC_CHECKS] = {"Startup", "Liveness", "Readiness"};
     events_pod(sp->sync->config.events, (struct events_subject){sp->pod, run->index},
-               EVENTS_WARNING, "Unhealthy", "%s probe failed: %s", titles[run->kind], message);
+               EVENTS_WARNING, "Unhealthy", "%s probe %s: %s", titles[run->kind],
+               result == FAILURE ? "failed" : "errored", message);
 }
 
 /* Marks the instance for restart, with the probe's grace period or else the pod's. */
@@ -95,17 +101,21 @@ static unsigned reached_of(const struct sync_slot *slot)
            (slot->ready ? MILESTONE_READY : 0u);
 }
 
-static void record_result(struct sync_pod *sp, const struct check_run *run, bool ok,
+static void record_result(struct sync_pod *sp, const struct check_run *run, enum result result,
                           const char *message)
 {
     struct sync_slot *slot = &sp->containers[run->index];
     struct sync_check *check = &slot->checks[run->kind];
     yyjson_val *spec = spec_of(sp->pod, run->index, run->kind);
+    bool ok = result == SUCCESS;
+    if (!ok) {
+        record_failure(sp, run, result, message);
+    }
+    if (result == UNKNOWN) {
+        return;
+    }
     check->successes = ok ? check->successes + 1 : 0;
     check->failures = ok ? 0 : check->failures + 1;
-    if (!ok) {
-        record_failure(sp, run, message);
-    }
     bool up = check->successes >= number(spec, "successThreshold", 1);
     bool down = check->failures >= number(spec, "failureThreshold", 3);
     switch (run->kind) {
@@ -123,7 +133,7 @@ static void record_result(struct sync_pod *sp, const struct check_run *run, bool
     }
 }
 
-static void finish(struct check_run *run, bool ok, const char *message)
+static void finish(struct check_run *run, enum result result, const char *message)
 {
     struct sync_pod *sp = run->sp;
     struct sync *sync = sp->sync;
@@ -134,7 +144,7 @@ static void finish(struct check_run *run, bool ok, const char *message)
         check->due_ms = sync_mono_ms(sync) +
                         number(spec_of(sp->pod, run->index, run->kind), "periodSeconds", 10) * 1000;
         if (!run->is_canceled) {
-            record_result(sp, run, ok, message);
+            record_result(sp, run, result, message);
             save_milestones(sp, run->index, reached_of(slot));
         }
     }
@@ -154,23 +164,25 @@ static void finish(struct check_run *run, bool ok, const char *message)
 
 static void probe_done(struct probe *probe, bool ok, const char *message)
 {
-    finish(probe->ctx, ok, message);
+    finish(probe->ctx, ok ? SUCCESS : FAILURE, message);
 }
 
 static void grpc_done(struct grpc_check *check, bool ok, const char *message)
 {
-    finish(check->ctx, ok, message);
+    finish(check->ctx, ok ? SUCCESS : FAILURE, message);
 }
 
 static void exec_done(struct rt_call *call, const struct tt_err *err)
 {
     char text[sizeof call->output] = "";
+    enum result result = call->exit_code == 0 ? SUCCESS : FAILURE;
     if (err != NULL) {
+        result = err->code == TT_ETIMEOUT || err->code == TT_ETOOLARGE ? FAILURE : UNKNOWN;
         (void)tt_err_format(err, text, sizeof text);
     } else {
         (void)snprintf(text, sizeof text, "%s", call->output);
     }
-    finish(call->ctx, err == NULL && call->exit_code == 0, text);
+    finish(call->ctx, result, text);
 }
 
 /* ---- starting probes ---- */
@@ -182,6 +194,21 @@ static struct probe_subject subject_of(const struct check_run *run)
                                   .index = run->index,
                                   .pod_ip = run->sp->pod->host_network ? context.host_ip
                                                                        : context.pod_ip};
+}
+
+/* Checks that the agent can attempt a connection, because any later error counts as a failure of
+ * the container. */
+static int check_can_connect(uint16_t port, struct tt_err *err)
+{
+    if (port == 0) {
+        return TT_FAIL(err, TT_ENOTFOUND, "the container has no port with the probe's port name");
+    }
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "create a socket");
+    }
+    (void)close(fd); /* unused */
+    return TT_OK;
 }
 
 static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *target, bool http,
@@ -198,6 +225,9 @@ static int start_network(struct check_run *run, yyjson_val *spec, yyjson_val *ta
         r = probe_init_http(&run->probe, &subject, target, &run->request, err);
     } else {
         probe_init_tcp(&run->probe, &subject, target);
+    }
+    if (r == TT_OK) {
+        r = check_can_connect(run->probe.port, err);
     }
     if (r == TT_OK) {
         probe_start(&run->probe, run->sp->sync->config.loop);
@@ -218,7 +248,8 @@ static int start_grpc(struct check_run *run, yyjson_val *spec, yyjson_val *targe
                                     .timeout_ms = number(spec, "timeoutSeconds", 1) * 1000,
                                     .done = grpc_done,
                                     .ctx = run};
-    return grpc_check_start(&run->grpc, run->sp->sync->config.loop, err);
+    int r = check_can_connect(run->grpc.port, err);
+    return r != TT_OK ? r : grpc_check_start(&run->grpc, run->sp->sync->config.loop, err);
 }
 
 static int start_exec(struct check_run *run, yyjson_val *spec, yyjson_val *command,
@@ -273,7 +304,7 @@ static void start(struct sync_pod *sp, size_t index, enum sync_check_kind kind)
         r = start_exec(run, spec, yyjson_obj_get(exec, "command"), &err);
     }
     if (r != TT_OK) {
-        finish(run, false, tt_err_cause(&err));
+        finish(run, UNKNOWN, tt_err_cause(&err));
     }
 }
 

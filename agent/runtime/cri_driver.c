@@ -22,6 +22,7 @@ enum {
     QUICK_MS = 20000,      /* timeout of status calls */
     STOP_SLACK_MS = 60000, /* added to the grace period */
     EXEC_SLACK_MS = 5000,
+    EXEC_PING_MS = 1000,
     EXEC_OUTPUT_MAX = 256 << 10,
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 256 << 20,
@@ -495,12 +496,34 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
 
 /* ---- exec ---- */
 
+/* Completes an exec that received no response. That is a timeout of the command only if the runtime
+ * responds to another call: containerd waits for child processes that keep the output open. */
+static void exec_pinged(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (err == NULL) {
+        (void)TT_FAIL(&cause, TT_ETIMEOUT, "the command timed out");
+    } else {
+        (void)TT_FAIL(&cause, TT_EUNAVAILABLE, "the container runtime is not responding");
+    }
+    cri_op_end(op, &cause);
+}
+
 /* Completes an exec probe or hook. Only the tail of the output is kept, since it is just for
  * diagnostics and thousands may run at once. */
 static void executed(struct cri_op *op, const struct tt_err *err)
 {
     struct tt_err local_err;
     tt_err_init(&local_err);
+    if (err != NULL && err->code == TT_ETIMEOUT &&
+        op->cri.grpc.status != TT_GRPC_DEADLINE_EXCEEDED) {
+        Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+        op->next = exec_pinged;
+        cri_op_send(op, CRI_RUNTIME "Version", &request.base, &tutti__cri__empty__descriptor,
+                    EXEC_PING_MS);
+        return;
+    }
     if (err != NULL && err->code == TT_ETOOLARGE) {
         (void)TT_FAIL(&local_err, TT_ETOOLARGE, "the command's output exceeds %d KiB",
                       EXEC_OUTPUT_MAX >> 10);

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "agent/pod/milestones.h"
@@ -338,6 +339,63 @@ static void failing_mount_outlives_the_recorder(void **state)
     sync_world_run(stopped_while_mounting);
 }
 
+#define LIVENESS "\"livenessProbe\":{\"exec\":{\"command\":[\"a\"]},\"failureThreshold\":1"
+
+static struct sync_pod *entry(struct test *test)
+{
+    return tt_map_get(test->sync->pods, TT_STR("u1"));
+}
+
+static void probe_errors(struct test *test)
+{
+    static const int errors[] = {TT_EUNAVAILABLE, TT_ECLOSED, TT_EBUSY, TT_EINTERNAL, TT_ETIMEOUT};
+    if (test->phase == 0) {
+        test->sim.exec_error = errors[test->phase++];
+        set_pod_with(test, LIVENESS "}");
+    } else if (test->sim.execs_at_stop > 0) {
+        assert_int_equal(test->sim.execs_at_stop, sizeof errors / sizeof errors[0]);
+        sync_world_end(test);
+    } else if (test->sim.execs == (unsigned)test->phase && test->sim.exec_error != TT_ETIMEOUT) {
+        test->sim.exec_error = errors[test->phase++];
+        entry(test)->containers[0].checks[SYNC_CHECK_LIVENESS].due_ms = 0;
+        sync_requeue_all(test->sync);
+    }
+}
+
+static void no_descriptors(struct test *test)
+{
+    struct rlimit limit;
+    if (test->phase == 0) {
+        set_pod_with(test,
+                     "\"livenessProbe\":{\"tcpSocket\":{\"port\":1},\"initialDelaySeconds\":99},"
+                     "\"readinessProbe\":{\"grpc\":{\"port\":1},\"initialDelaySeconds\":99}");
+        test->phase = 1;
+    } else if (test->phase == 1 && entry(test)->containers[0].instance[0] != '\0') {
+        test->sim.ahead_ms += 99000;
+        assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+        sync_check_pod(entry(test));
+        assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+        test->phase = 2;
+    } else if (test->phase == 2 && entry(test)->check_count == 0) {
+        assert_int_equal(entry(test)->containers[0].checks[SYNC_CHECK_LIVENESS].failures, 0);
+        assert_int_equal(entry(test)->containers[0].checks[SYNC_CHECK_READINESS].failures, 0);
+        sync_world_end(test);
+    }
+}
+
+static void timeout_fails_a_probe_but_runtime_errors_do_not(void **state)
+{
+    (void)state;
+    sync_world_run(probe_errors);
+}
+
+static void lack_of_descriptors_does_not_fail_a_probe(void **state)
+{
+    (void)state;
+    sync_world_run(no_descriptors);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +407,8 @@ int main(void)
         cmocka_unit_test(unparsable_pod_keeps_running),
         cmocka_unit_test(unlisted_pod_keeps_its_name_and_resources_until_the_list_is_complete),
         cmocka_unit_test(pods_that_wait_for_an_unlisted_pod_are_limited_per_namespace),
+        cmocka_unit_test(timeout_fails_a_probe_but_runtime_errors_do_not),
+        cmocka_unit_test(lack_of_descriptors_does_not_fail_a_probe),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

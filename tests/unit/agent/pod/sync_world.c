@@ -124,7 +124,7 @@ static void record_env(struct sim *sim, const struct rt_container_config *contai
                    container->env_count > 0 ? container->env[0].value : "");
 }
 
-/* Simulates an exec. Returns false if the call stays pending. */
+/* Simulates an exec. Returns false if the call has failed or stays pending. */
 static bool sim_exec(struct sim *sim, const struct sim_object *object, struct rt_call *call)
 {
     if (object == NULL || !object->is_up) {
@@ -132,6 +132,13 @@ static bool sim_exec(struct sim *sim, const struct sim_object *object, struct rt
         return false;
     }
     sim->execs++;
+    if (sim->exec_error != TT_OK) {
+        struct tt_err err;
+        tt_err_init(&err);
+        (void)TT_FAIL(&err, sim->exec_error, "no exit code");
+        call->done(call, &err);
+        return false;
+    }
     call->exit_code = sim->exec_code;
     if (sim->execs_hang) {
         assert_true(sim->hanging_count < QUEUE_MAX);
@@ -255,7 +262,10 @@ static void sim_fired(struct tt_timer *timer)
 static int sim_start(struct rt_driver *driver, struct rt_call *call, struct tt_err *err)
 {
     struct sim *sim = TT_CONTAINER_OF(driver, struct sim, base);
-    (void)err;
+    if (call->verb == RT_EXEC && sim->exec_error == TT_EBUSY) {
+        sim->execs++;
+        return TT_FAIL(err, TT_EBUSY, "too many execs");
+    }
     assert_true(sim->queued < QUEUE_MAX);
     sim->queue[sim->queued++] = call;
     tt_timer_start(&sim->timer, 1, 0);

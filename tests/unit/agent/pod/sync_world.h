@@ -50,6 +50,7 @@ struct sim {
     unsigned execs;
     unsigned execs_at_stop; /* value of execs at the last container stop */
     int exec_code;          /* exit code of subsequent execs */
+    int exec_error;         /* their error code, or TT_OK; TT_EBUSY fails rt_start */
     bool execs_hang;        /* subsequent execs never complete */
     bool starts_hang;       /* the same for container starts */
     const char *stalled;    /* namespace whose new sandboxes and resizes hang; may be NULL */
