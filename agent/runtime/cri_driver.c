@@ -476,8 +476,11 @@ static int start_by_id(struct cri_op *op, const char *path, struct tt_err *err)
     return cri_op_first(op, path, &request.base, &tutti__cri__empty__descriptor, STEP_MS, err);
 }
 
-static void pod_finished(struct cri_op *op, const struct tt_err *err)
+static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
 {
+    if (err == NULL || is_missing(op, err)) {
+        cri_details_set_stopped(op->driver, op->id);
+    }
     if (op->call->pod_uid != NULL) {
         pod_cgroup_remove(POD_CGROUP_MOUNT, op->call->pod_uid);
     }
@@ -489,7 +492,7 @@ static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
     Tutti__Cri__SandboxId request;
     tutti__cri__sandbox_id__init(&request);
     request.id = op->id;
-    op->next = op->call->verb == RT_STOP_SANDBOX ? pod_finished : cri_remove_stopped_sandbox;
+    op->next = op->call->verb == RT_STOP_SANDBOX ? sandbox_stopped : cri_remove_stopped_sandbox;
     return cri_op_first(op, CRI_RUNTIME "StopPodSandbox", &request.base,
                         &tutti__cri__empty__descriptor, STEP_MS, err);
 }

@@ -139,6 +139,8 @@ struct cri_execs {
     uint64_t expire_ms; /* of the cached count */
 };
 struct cri_execs *cri_details_execs(void *detail);
+/* Omits the sandbox's address from later snapshots, even if its state does not change. */
+void cri_details_set_stopped(struct cri_driver *driver, const char *sandbox_id);
 /* Returns TT_EBUSY if containerd holds too many execs for the namespace of the container op->id. */
 int cri_check_execs(const struct cri_op *op, bool has_priority, struct tt_err *err) TT_MUST_USE;
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */

@@ -25,6 +25,7 @@ struct detail {
     int32_t state;       /* state when the status was fetched */
     uint64_t round;      /* last round that listed the item */
     bool is_gone;        /* removed between the list and its status call */
+    bool is_stopped;     /* a sandbox that has released `ip` */
     bool valid;          /* the fields below are set */
     int64_t started_ms;  /* Unix time; 0 if not started or a sandbox */
     int64_t finished_ms; /* Unix time; 0 if not exited or a sandbox */
@@ -61,7 +62,8 @@ static void detail_clear(struct detail *detail)
     tt_free(detail->reason);
     tt_free(detail->message);
     tt_free(detail->ip);
-    *detail = (struct detail){.round = detail->round, .execs = detail->execs};
+    *detail = (struct detail){
+        .round = detail->round, .is_stopped = detail->is_stopped, .execs = detail->execs};
 }
 
 void cri_details_free(void *value)
@@ -73,6 +75,14 @@ void cri_details_free(void *value)
 struct cri_execs *cri_details_execs(void *detail)
 {
     return &((struct detail *)detail)->execs;
+}
+
+void cri_details_set_stopped(struct cri_driver *driver, const char *sandbox_id)
+{
+    struct detail *detail = tt_map_get(driver->details, tt_str_c(sandbox_id));
+    if (detail != NULL) {
+        detail->is_stopped = true;
+    }
 }
 
 static struct detail *detail_of(struct cri_driver *driver, const char *id)
@@ -160,7 +170,7 @@ static void add_sandbox(struct recover *recover, struct rt_snapshot *snapshot,
         .attempt = item->metadata->attempt,
         .ready = item->state == STATE_READY,
         .grace_s = number(lookup(item->annotations, item->n_annotations, CRI_ANNOT_GRACE), 30),
-        .ip = copy_string(snapshot, detail != NULL ? detail->ip : NULL),
+        .ip = copy_string(snapshot, detail != NULL && !detail->is_stopped ? detail->ip : NULL),
     };
 }
 

@@ -35,7 +35,7 @@ struct rt_sandbox {
     uint32_t attempt;    /* starts at 0 */
     bool ready;          /* PodSandboxState is READY */
     uint64_t grace_s;    /* the pod's grace period, used for orphans */
-    const char *ip;      /* "" with hostNetwork */
+    const char *ip;      /* "" with hostNetwork, and after RT_STOP_SANDBOX */
 };
 struct rt_snapshot {
     struct tt_arena *arena;          /* owned; holds all strings */

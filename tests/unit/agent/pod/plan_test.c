@@ -89,7 +89,7 @@ static struct rt_snapshot *make_snapshot(yyjson_val *item)
                                 .attempt = (uint32_t)tt_json_get_i64(one, "attempt", 0),
                                 .ready = yyjson_is_true(yyjson_obj_get(one, "ready")),
                                 .grace_s = (uint64_t)tt_json_get_i64(one, "grace", 30),
-                                .ip = ""};
+                                .ip = text_of(arena, one, "ip", "")};
     }
     yyjson_arr_foreach(yyjson_obj_get(item, "containers"), i, n, one)
     {
