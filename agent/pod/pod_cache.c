@@ -11,7 +11,8 @@
 #include "base/log.h"
 
 enum { PATH_SIZE = 600, POD_SIZE_MAX = 2 << 20 };
-#define SUFFIX ".json"
+#define SUFFIX            ".json"
+#define CHECKPOINT_SUFFIX ".checkpoint"
 
 static bool path_of(const char *root, struct tt_str uid, const char *suffix, char out[PATH_SIZE])
 {
@@ -38,12 +39,12 @@ static int write_file(const char *path, struct tt_str bytes)
     return failed;
 }
 
-void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json)
+static void put(const char *root, struct tt_str uid, const char *suffix, struct tt_str json)
 {
     char path[PATH_SIZE];
     char temp_path[PATH_SIZE];
     char directory[PATH_SIZE];
-    if (!path_of(root, uid, SUFFIX, path) || !path_of(root, uid, ".new", temp_path)) {
+    if (!path_of(root, uid, suffix, path) || !path_of(root, uid, ".new", temp_path)) {
         return;
     }
     (void)snprintf(directory, sizeof directory, "%s/specs", root);
@@ -57,9 +58,30 @@ void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json)
     }
 }
 
+void pod_cache_put(const char *root, struct tt_str uid, struct tt_str json)
+{
+    put(root, uid, SUFFIX, json);
+}
+
+void pod_cache_put_checkpoint(const char *root, struct tt_str uid, struct tt_str json)
+{
+    put(root, uid, CHECKPOINT_SUFFIX, json);
+}
+
+bool pod_cache_get_checkpoint(const char *root, struct tt_str uid, struct tt_buf *ret_json)
+{
+    char path[PATH_SIZE];
+    tt_buf_init(ret_json, POD_CHECKPOINT_MAX);
+    return path_of(root, uid, CHECKPOINT_SUFFIX, path) &&
+           tt_file_read(path, POD_CHECKPOINT_MAX, ret_json, NULL) == TT_OK;
+}
+
 void pod_cache_drop(const char *root, struct tt_str uid)
 {
     char path[PATH_SIZE];
+    if (path_of(root, uid, CHECKPOINT_SUFFIX, path)) {
+        (void)unlink(path); /* most pods have none */
+    }
     if (path_of(root, uid, SUFFIX, path)) {
         (void)unlink(path); /* the first list corrects a stale file */
     }

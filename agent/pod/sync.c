@@ -257,7 +257,11 @@ static void update_pod(struct sync *sync, struct tt_str json, bool is_cached)
         pod_unref(pod);
         return;
     }
+    bool is_first = sp->pod == NULL;
     set_pod(sp, pod);
+    if (is_first) {
+        sync_load_checkpoint(sp);
+    }
     sync_reject_reduced(sp);
     sp->is_cached = is_cached;
     sync_requeue(sp, 0);
@@ -502,6 +506,7 @@ static void mark_refs(struct sync *sync)
 void sync_reject(struct sync_pod *sp, const char *reason)
 {
     (void)snprintf(sp->rejected_reason, sizeof sp->rejected_reason, "%s", reason);
+    sync_save_checkpoint(sp);
     TT_LOG(TT_LOG_WARN, "sync", "pod rejected", TT_F_C("namespace", sp->pod->namespace),
            TT_F_C("name", sp->pod->name), TT_F_C("err", sp->rejected_message));
     events_pod(sp->sync->config.events, (struct events_subject){sp->pod, SIZE_MAX}, EVENTS_WARNING,

@@ -68,6 +68,7 @@ static void mark_unhealthy(struct sync_pod *sp, const struct check_run *run, con
                                      "terminationGracePeriodSeconds", (int64_t)sp->pod->grace_s);
     (void)snprintf(slot->unhealthy_id, sizeof slot->unhealthy_id, "%s", slot->instance);
     slot->unhealthy_ms = sync_wall_ms(sp->sync);
+    sync_save_checkpoint(sp);
     TT_LOG(TT_LOG_WARN, "sync", "restarting an unhealthy container",
            TT_F_C("namespace", sp->pod->namespace), TT_F_C("name", sp->pod->name),
            TT_F_C("container", sp->pod->containers[run->index].name),
@@ -331,8 +332,10 @@ static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_co
     struct sync_slot *slot = &sp->containers[index];
     uint64_t now_ms = sync_mono_ms(sp->sync);
     (void)snprintf(slot->instance, sizeof slot->instance, "%s", container->id);
-    slot->unhealthy_id[0] = '\0';
-    slot->restarts_to_resize = false;
+    if (strcmp(slot->unhealthy_id, container->id) != 0) {
+        slot->unhealthy_id[0] = '\0';
+        slot->restarts_to_resize = false;
+    }
     slot->reached = milestones_read(sp->sync->root, sp->pod, index, container->id);
     slot->started = spec_of(sp->pod, index, SYNC_CHECK_STARTUP) == NULL ||
                     (slot->reached & MILESTONE_STARTED) != 0;

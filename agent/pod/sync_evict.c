@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "agent/eviction/usage.h"
+#include "agent/pod/pod_cache.h"
 #include "agent/pod/sync_node.h"
 #include "base/intmath.h"
+#include "base/json.h"
 #include "model/kinds/core/pod_slots.h"
 
 #define EVICTED "Evicted"
@@ -119,6 +121,93 @@ bool sync_check_overdue(struct sync_pod *sp)
     sync_cancel_pod_hooks(sp);
     sync_cancel_pod_checks(sp);
     return true;
+}
+
+/* ---- checkpoints ---- */
+
+/* Reports whether the pod has a failure that must outlive the agent. A pod that always restarts
+ * cannot appear to have succeeded, so it may run again after an unreported node shutdown. */
+static bool has_lasting_failure(const struct sync_pod *sp)
+{
+    return sp->rejected_reason[0] != '\0' &&
+           (sp->pod->restart != POD_RESTART_ALWAYS || sp->eviction != PLAN_NOT_EVICTED);
+}
+
+void sync_save_checkpoint(const struct sync_pod *sp)
+{
+    const struct rt_pod observed = sync_observed(sp->sync, sp);
+    if (!is_present(sp, &observed)) {
+        return; /* the next agent repeats the admission */
+    }
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_json_writer json;
+    tt_buf_init(&text, POD_CHECKPOINT_MAX);
+    tt_json_begin(&json, &text);
+    tt_json_object(&json, NULL);
+    if (has_lasting_failure(sp)) {
+        tt_json_c(&json, "reason", sp->rejected_reason);
+        tt_json_c(&json, "message", sp->rejected_message);
+        tt_json_bool(&json, "disrupted", sp->is_disrupted);
+        tt_json_bool(&json, "evicted", sp->eviction != PLAN_NOT_EVICTED);
+    }
+    tt_json_object(&json, "restarts");
+    for (size_t i = 0; i < sp->pod->container_count; i++) {
+        const struct sync_slot *slot = &sp->containers[i];
+        if (slot->unhealthy_id[0] != '\0') {
+            tt_json_object(&json, sp->pod->containers[i].name);
+            tt_json_c(&json, "id", slot->unhealthy_id);
+            tt_json_u64(&json, "timeMs", slot->unhealthy_ms);
+            tt_json_u64(&json, "graceSeconds", slot->unhealthy_grace_s);
+            tt_json_bool(&json, "resize", slot->restarts_to_resize);
+            tt_json_object_end(&json);
+        }
+    }
+    tt_json_object_end(&json);
+    tt_json_object_end(&json);
+    if (tt_buf_ok(&text)) {
+        pod_cache_put_checkpoint(sp->sync->root, tt_str_c(sp->uid), tt_buf_view(&text));
+    }
+}
+
+static void load_text(yyjson_val *object, const char *key, char *out, size_t size)
+{
+    const char *text = yyjson_get_str(yyjson_obj_get(object, key));
+    (void)snprintf(out, size, "%s", text != NULL ? text : "");
+}
+
+void sync_load_checkpoint(struct sync_pod *sp)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    if (!pod_cache_get_checkpoint(sp->sync->root, tt_str_c(sp->uid), &text) ||
+        sp->pod->is_finished) {
+        return;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(8 << 10, 4 << 20);
+    yyjson_doc *doc = NULL;
+    if (tt_json_read(arena, tt_buf_view(&text), &doc, NULL) != TT_OK) {
+        return; /* truncated by a power loss */
+    }
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    if (tt_json_get_str(root, "reason").len > 0) {
+        load_text(root, "reason", sp->rejected_reason, sizeof sp->rejected_reason);
+        load_text(root, "message", sp->rejected_message, sizeof sp->rejected_message);
+        sp->is_disrupted = yyjson_is_true(yyjson_obj_get(root, "disrupted"));
+        sp->eviction =
+            yyjson_is_true(yyjson_obj_get(root, "evicted")) ? PLAN_EVICTING : sp->eviction;
+        sp->is_admitted = true;
+    }
+    for (size_t i = 0; i < sp->pod->container_count; i++) {
+        struct sync_slot *slot = &sp->containers[i];
+        yyjson_val *restart =
+            yyjson_obj_get(yyjson_obj_get(root, "restarts"), sp->pod->containers[i].name);
+        load_text(restart, "id", slot->unhealthy_id, sizeof slot->unhealthy_id);
+        slot->unhealthy_ms = (uint64_t)tt_json_get_i64(restart, "timeMs", 0);
+        slot->unhealthy_grace_s = (uint64_t)tt_json_get_i64(restart, "graceSeconds", 0);
+        slot->restarts_to_resize = yyjson_is_true(yyjson_obj_get(restart, "resize"));
+    }
+    if (sp->sync->snapshot != NULL) {
+        sync_mark_restarting(sp->sync);
+    }
 }
 
 /* ---- admission ---- */

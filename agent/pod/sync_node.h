@@ -116,4 +116,10 @@ int sync_limit_memory(struct sync_pod *sp, struct pod **pod, struct tt_str json,
 /* Rejects the pod if it is active and sync_limit_memory has reduced it. */
 void sync_reject_reduced(struct sync_pod *sp);
 
+/* Records on disk that the pod has failed, or which of its containers must restart. Call before
+ * stopping them, because their exit codes may be 0. */
+void sync_save_checkpoint(const struct sync_pod *sp);
+/* Restores what a previous agent saved. Call when the entry receives its first pod. */
+void sync_load_checkpoint(struct sync_pod *sp);
+
 #endif

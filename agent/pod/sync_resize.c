@@ -200,6 +200,7 @@ static void actuate(struct sync_pod *sp, size_t index)
         slot->unhealthy_grace_s = sp->pod->grace_s;
         slot->unhealthy_ms = sync_wall_ms(sp->sync);
         slot->restarts_to_resize = true;
+        sync_save_checkpoint(sp);
         return;
     }
     if (!sync_heavy_has_room(sp)) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/pod/milestones.h"
+#include "agent/pod/pod_cache.h"
 #include "agent/pod/sync_internal.h"
 #include "agent/runtime/cri_config.h"
 
@@ -396,6 +397,100 @@ static void lack_of_descriptors_does_not_fail_a_probe(void **state)
     sync_world_run(no_descriptors);
 }
 
+/* Adds a pod whose container does not stop until the test makes it exit. */
+static void set_job_pod(struct test *test)
+{
+    sync_pod_changed(
+        test->sync,
+        TT_STR("{\"metadata\":{\"name\":\"p\",\"namespace\":\"d\",\"uid\":\"u1\"},\"spec\":{"
+               "\"restartPolicy\":\"OnFailure\",\"terminationGracePeriodSeconds\":100000,"
+               "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"," LIVENESS "}}]}}"));
+}
+
+static void killed(struct test *test)
+{
+    if (test->phase == 0) {
+        test->sim.exec_code = 1;
+        set_job_pod(test);
+        test->phase = 1;
+    } else if (test->phase == 1 && test->sim.hanging_count == 1) {
+        test->sim.exec_code = 0;
+        replace_agent(test);
+        set_job_pod(test);
+        test->phase = 2;
+    } else if (test->phase == 2 && test->sim.hanging_count == 2) { /* the stop has resumed */
+        replace_agent(test);
+        sim_exit(running(test, "u1"), 0);
+        sim_end_hanging(&test->sim);
+        test->phase = 3;
+    } else if (test->phase == 3 && test->sync->snapshot != NULL) {
+        set_job_pod(test);
+        test->phase = 4;
+    } else if (test->phase == 4 && test->sim.starts == 2) {
+        sync_world_end(test);
+    }
+}
+
+static void shut_down(struct test *test)
+{
+    if (test->phase == 0) {
+        set_job_pod(test);
+        set_pod(test, "always", "");
+        test->phase = 1;
+    } else if (test->phase == 1 && test->sim.execs == 1 && running(test, "always")) {
+        (void)sync_shut_down(test->sync,
+                             (struct sync_shutdown){.end_ms = sync_mono_ms(test->sync) + 9000});
+        test->phase = 2;
+    } else if (test->phase == 2 && !running(test, "u1") && !running(test, "always")) {
+        replace_agent(test);
+        set_job_pod(test);
+        set_pod(test, "always", "");
+        test->phase = 3;
+    } else if (test->phase == 3 && running(test, "always")) {
+        assert_string_equal(entry(test)->rejected_reason, "Terminated");
+        assert_true(entry(test)->is_disrupted);
+        assert_null(running(test, "u1"));
+        sync_world_end(test);
+    }
+}
+
+static void evicted(struct test *test)
+{
+    if (test->phase == 0) {
+        set_pod(test, "u1", "");
+        test->phase = 1;
+    } else if (test->phase == 1 && running(test, "u1")) {
+        sync_evict(test->sync, "u1", "low on memory", true);
+        replace_agent(test);
+        set_pod(test, "u1", "");
+        test->phase = 2;
+    } else if (test->phase == 2 && test->sim.count == 0) {
+        TT_AUTO_BUF struct tt_buf text;
+        assert_non_null(strstr(entry(test)->final_status, "low on memory"));
+        pod_cache_drop(test->root, TT_STR("u1"));
+        assert_false(pod_cache_get_checkpoint(test->root, TT_STR("u1"), &text));
+        sync_world_end(test);
+    }
+}
+
+static void unhealthy_container_restarts_despite_exit_code_0(void **state)
+{
+    (void)state;
+    sync_world_run(killed);
+}
+
+static void unreported_shutdown_fails_only_pods_that_can_complete(void **state)
+{
+    (void)state;
+    sync_world_run(shut_down);
+}
+
+static void unreported_eviction_is_resumed(void **state)
+{
+    (void)state;
+    sync_world_run(evicted);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -409,6 +504,9 @@ int main(void)
         cmocka_unit_test(pods_that_wait_for_an_unlisted_pod_are_limited_per_namespace),
         cmocka_unit_test(timeout_fails_a_probe_but_runtime_errors_do_not),
         cmocka_unit_test(lack_of_descriptors_does_not_fail_a_probe),
+        cmocka_unit_test(unhealthy_container_restarts_despite_exit_code_0),
+        cmocka_unit_test(unreported_shutdown_fails_only_pods_that_can_complete),
+        cmocka_unit_test(unreported_eviction_is_resumed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
