@@ -14,6 +14,7 @@
 #include "agent/pod/sync_node.h"
 #include "agent/probes/grpc_check.h"
 #include "agent/probes/hook.h"
+#include "base/intmath.h"
 #include "base/log.h"
 
 enum { RUNNING_MAX = 8 }; /* concurrent probes per pod, to protect the loop */
@@ -341,10 +342,15 @@ static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_co
                     (slot->reached & MILESTONE_STARTED) != 0;
     slot->ready = spec_of(sp->pod, index, SYNC_CHECK_READINESS) == NULL ||
                   (slot->reached & MILESTONE_READY) != 0;
+    uint64_t wall_ms = sync_wall_ms(sp->sync);
+    uint64_t age_ms = container->started_ms > 0
+                          ? wall_ms - tt_u64_min(wall_ms, (uint64_t)container->started_ms)
+                          : 0;
     for (int kind = 0; kind < SYNC_CHECKS; kind++) {
         yyjson_val *spec = spec_of(sp->pod, index, (enum sync_check_kind)kind);
+        uint64_t delay_ms = number(spec, "initialDelaySeconds", 0) * 1000;
         slot->checks[kind] =
-            (struct sync_check){.due_ms = now_ms + number(spec, "initialDelaySeconds", 0) * 1000};
+            (struct sync_check){.due_ms = now_ms + delay_ms - tt_u64_min(delay_ms, age_ms)};
     }
 }
 

@@ -491,6 +491,30 @@ static void unreported_eviction_is_resumed(void **state)
     sync_world_run(evicted);
 }
 
+static void delayed(struct test *test)
+{
+    static const char probe[] = LIVENESS ",\"initialDelaySeconds\":600}";
+    if (test->phase == 0) {
+        set_pod_with(test, probe);
+        test->phase = 1;
+    } else if (test->phase == 1 && entry(test)->containers[0].instance[0] != '\0') {
+        assert_int_equal(test->sim.execs + entry(test)->check_count, 0);
+        /* The simulated runtime also reports this as the start time. */
+        running(test, "u1")->finished_ms = sync_wall_ms(test->sync) - 599950;
+        replace_agent(test);
+        set_pod_with(test, probe);
+        test->phase = 2;
+    } else if (test->phase == 2 && test->sim.execs == 1) {
+        sync_world_end(test);
+    }
+}
+
+static void initial_delay_counts_from_the_start_of_the_container(void **state)
+{
+    (void)state;
+    sync_world_run(delayed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -507,6 +531,7 @@ int main(void)
         cmocka_unit_test(unhealthy_container_restarts_despite_exit_code_0),
         cmocka_unit_test(unreported_shutdown_fails_only_pods_that_can_complete),
         cmocka_unit_test(unreported_eviction_is_resumed),
+        cmocka_unit_test(initial_delay_counts_from_the_start_of_the_container),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
