@@ -241,6 +241,17 @@ class NetworkTest(unittest.TestCase):
         self.assertEqual(own, "web\n", "programs of the node reach it by loopback, too")
         self.assertEqual(self.fetch("web", f"{self.nodes['n1'].address}:8080"), "web")
 
+    def test_03_pod_keeps_its_host_port_after_its_sandbox_dies(self):
+        node = self.nodes["n1"]
+        self.apply(pod("port", "n1", "trap exit TERM; sleep 1000 & wait",
+                       ports=[{"containerPort": 80, "hostPort": 8079}]))  # fmt: skip
+        self.wait_ready("port")
+        sandbox = 'labels."io.kubernetes.pod.name"==port,labels."io.cri-containerd.kind"==sandbox'
+        node.kill_container(node.ctr("containers", "ls", "-q", sandbox).strip())
+        wait_for("the container runs in a new sandbox", lambda: self.get(f"{PODS}/port")
+                 ["status"]["containerStatuses"][0]["restartCount"])  # fmt: skip
+        self.delete("port")
+
     def test_04_spoofed_source_addresses_are_dropped(self):
         web = self.get(f"{PODS}/web")["status"]["podIP"]
         self.inside("client", "true")

@@ -134,6 +134,37 @@ static void hanging_exec_probes_do_not_block_other_calls(void **state)
     assert_true(test->saw_probe && test->saw_removal);
 }
 
+static void *hang(void *ctx)
+{
+    return ctx; /* connections remain in the listener's backlog */
+}
+
+static void expect_unavailable(struct rt_call *call, const struct tt_err *err)
+{
+    struct test *test = call->ctx;
+    assert_true(err != NULL && err->code == TT_EUNAVAILABLE);
+    test->driver->ops->close(test->driver, closed, test);
+}
+
+static void start_one_probe(void *ctx)
+{
+    struct test *test = ctx;
+    const struct cri_driver_config config = {.endpoint = test->address.sun_path,
+                                             .root = test->root};
+    assert_int_equal(cri_driver_new(test->loop, &config, &test->driver, NULL), TT_OK);
+    test->probes[0] =
+        (struct rt_call){.verb = RT_EXEC, .id = "c", .done = expect_unavailable, .ctx = test};
+    assert_int_equal(rt_start(test->driver, &test->probes[0], NULL), TT_OK);
+}
+
+static void hung_runtime_is_not_a_timeout_of_the_command(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    run(test, start_one_probe, hang);
+    (void)close(test->listener);
+}
+
 static void send_frame(int fd, const char *type_and_flags, const unsigned char *request,
                        struct tt_str payload)
 {
@@ -277,6 +308,7 @@ int main(void)
         cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
         cmocka_unit_test(an_oversized_image_list_does_not_prevent_a_pull),
         cmocka_unit_test(the_runtime_is_told_the_size_limit_for_errors),
+        cmocka_unit_test(hung_runtime_is_not_a_timeout_of_the_command),
         cmocka_unit_test(hanging_exec_probes_do_not_block_other_calls)};
     (void)signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
