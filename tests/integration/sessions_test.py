@@ -412,9 +412,10 @@ class SessionsTest(unittest.TestCase):
         wait_for("output releases the sessions", is_released)
         self.upgrade(f"{path}&stdin=true", "v5.channel.k8s.io")
 
-    def start_pod(self, name, **more):
+    def start_pod(self, name, grace_s=0, **more):
         """Starts a pod, and returns containerd's directory for the FIFOs of its container."""
         spec = {**pod(0)["spec"], "containers": [container("main", ["sleep", "600"], **more)]}
+        spec["terminationGracePeriodSeconds"] = grace_s
         self.apply({**pod(0), "metadata": {"name": name}, "spec": spec})
         self.addCleanup(self.cluster.call, "DELETE", f"{PODS}/{name}", codes=(200, 404))
         self.ctl.ok("wait", f"pod/{name}", "--for=condition=Ready", f"--timeout={HANG_S}s")
@@ -426,7 +427,7 @@ class SessionsTest(unittest.TestCase):
         rule = {"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["create"]}
         self.apply({**ROLE, "rules": ROLE["rules"] + [rule]})
         self.addCleanup(self.apply, ROLE)
-        fifos = self.start_pod("leaky", lifecycle={"preStop": {"exec": {"command": ["true"]}}})
+        fifos = self.start_pod("leaky", 2, lifecycle={"preStop": {"exec": {"command": ["true"]}}})
         path = exec_path("sleep 600 &", "stdout=true")
         self.upgrade(path, "channel.k8s.io", name="leaky").close()
         for i in range(255):  # simulates further execs
@@ -446,6 +447,8 @@ class SessionsTest(unittest.TestCase):
                           {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         wait_for("its preStop hook lets the container stop",
                  lambda: "exitCode" in str(self.cluster.call("GET", f"{PODS}/leaky")["status"]))
+        events = str(self.cluster.call("GET", PODS.replace("/pods", "/events")))
+        self.assertNotIn("unfinished execs", events)
         self.cluster.call("DELETE", f"{PODS}/leaky")
         wait_for("the release", lambda: self.eve.run(*words).returncode == 0)
 
