@@ -312,7 +312,7 @@ static bool has_started(const struct writer *w)
     bool has_any = false, has_all = true;
     for (size_t i = pod->init_count; i < pod->main_end; i++) {
         const struct rt_container *newest = instance(w, i, 0);
-        bool is_started = newest != NULL && newest->state != RT_CREATED;
+        bool is_started = newest != NULL && (newest->state != RT_CREATED || newest->attempt > 0);
         has_any |= is_started;
         has_all &= is_started;
     }
