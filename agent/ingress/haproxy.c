@@ -154,6 +154,19 @@ static size_t limit_draining(const char *dir)
     return count;
 }
 
+/* Returns the process that may hold the ports, or 0. Without a valid PID file, it is the newest. */
+static pid_t previous_process(const char *dir)
+{
+    struct haproxy_processes processes = {0};
+    pid_t newest = 0;
+    haproxy_list(dir, &processes);
+    for (size_t i = 0; i < processes.count; i++) {
+        pid_t pid = processes.pids[i];
+        newest = i == 0 || start_time_of(pid) > start_time_of(newest) ? pid : newest;
+    }
+    return processes.current != 0 ? processes.current : newest;
+}
+
 /* Starts HAProxy in the directory with its output in the file "output". Returns an errno value. */
 static int spawn(const char *dir, const char *const argv[], pid_t *ret_pid)
 {
@@ -210,7 +223,8 @@ static int run(const char *dir, const char *const argv[], struct tt_err *err)
     const char *alert = strstr(read_head(haproxy_path(dir, "output", path), text).ptr, "[ALERT]");
     const char *colon = alert != NULL ? strchr(alert, ':') : NULL;
     const char *message = colon != NULL ? colon + 1 : " no message";
-    return TT_FAIL(err, TT_EINVALID, "HAProxy failed:%.*s", (int)strcspn(message, "\n"), message);
+    return TT_FAIL(err, alert != NULL ? TT_EINVALID : TT_EUNAVAILABLE, "HAProxy failed:%.*s",
+                   (int)strcspn(message, "\n"), message);
 }
 
 bool haproxy_needs_reload(const char *dir, bool is_complete)
@@ -228,15 +242,18 @@ int haproxy_reload(const char *dir, uint64_t budget, size_t *ret_draining, struc
     uint64_t limit = budget / 2 * 3 + (uint64_t)sysconf(_SC_NPROCESSORS_ONLN) * THREAD_SIZE;
     (void)snprintf(script, sizeof script, "ulimit -d %llu; PATH=/usr/sbin; exec haproxy \"$@\"",
                    (unsigned long long)(limit >> 10));
-    pid_t pid = current_process(dir);
+    pid_t pid = previous_process(dir);
+    /* Without the socket, HAProxy makes the previous process release the ports (SIGTTOU). */
+    bool has_socket =
+        current_process(dir) != 0 && tt_path_exists(haproxy_path(dir, "admin.sock", config));
     (void)snprintf(previous, sizeof previous, "%d", pid);
     const char *const argv[] = {"/bin/sh",    "-c",
                                 script,       "sh",
                                 "-f",         haproxy_path(dir, "haproxy.cfg", config),
                                 "-D",         "-p",
-                                "pid.new",    pid != 0 ? "-x" : NULL,
-                                "admin.sock", "-sf",
-                                previous,     NULL};
+                                "pid.new",    pid != 0 ? "-sf" : NULL,
+                                previous,     has_socket ? "-x" : NULL,
+                                "admin.sock", NULL};
     *ret_draining = limit_draining(dir);
     int r = run(dir, argv, err);
     if (r != TT_OK) {
@@ -247,7 +264,7 @@ int haproxy_reload(const char *dir, uint64_t budget, size_t *ret_draining, struc
 
 int haproxy_remove(const char *dir, struct tt_err *err)
 {
-    pid_t pid = current_process(dir);
+    pid_t pid = tt_path_exists(dir) ? previous_process(dir) : 0;
     if (pid != 0) {
         (void)kill(pid, SIGUSR1); /* it may have exited */
     }
@@ -279,6 +296,17 @@ int haproxy_put_file(const char *dir, const char *name, struct tt_str text, stru
                : r;
 }
 
+/* Repeats a failed check with a valid certificate, and reports whether it fails again. */
+static bool is_check_broken(const char *dir, const char *const argv[])
+{
+    char path[HAPROXY_PATH_SIZE];
+    bool is_broken =
+        symlink(INGRESS_SELF_SIGNED_CERTIFICATE, haproxy_path(dir, "candidate", path)) != 0 ||
+        run(dir, argv, NULL) != TT_OK;
+    (void)unlink(path); /* the next check would replace it */
+    return is_broken;
+}
+
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
                             const char *checked, struct tt_err *err)
 {
@@ -302,6 +330,9 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
     if (r == TT_OK) {
         r = run(dir, argv, err);
         (void)unlink(haproxy_path(dir, "candidate", path)); /* the next check would replace it */
+    }
+    if (r == TT_EINVALID && is_check_broken(dir, argv)) {
+        return TT_WRAP(err, TT_EUNAVAILABLE, "HAProxy cannot check any certificate");
     }
     return r == TT_OK ? haproxy_put_file(dir, name, pem, err) : r;
 }

@@ -50,6 +50,7 @@ struct host {
     bool is_served;            /* as of the last sync */
     bool is_fetched;           /* the current revision of the Secret has been processed */
     bool is_omitted;           /* its certificate does not fit into the certificate list */
+    bool is_refused;           /* the last fetch failed for a reason specific to this host */
     uint64_t retry_at_ms;
 };
 struct ingress {
@@ -78,6 +79,7 @@ struct ingress {
     uint64_t wait_until_ms;              /* for certificates; 0: not waiting */
     uint64_t sync_at_ms;                 /* when the timer fires */
     struct tt_err failure;               /* of the last write or reload */
+    bool has_config; /* haproxy.cfg has been written and was not found missing */
     bool is_dirty, is_fetch_stale, is_reporting, is_stopping;
 };
 
@@ -138,6 +140,7 @@ static void secret_fetched(void *ctx, int status, struct tt_str response,
     int r = status == 200 ? store_certificate(ingress, host, response, &err)
                           : TT_FAIL(&err, TT_EUNAVAILABLE, "get the Secret: status %d", status);
     host->is_fetched = r == TT_OK || r == TT_EINVALID;
+    host->is_refused = status == 403 || status == 404 || r == TT_ETOOLARGE;
     ingress->is_dirty |= r == TT_OK;
     if (r != TT_OK && (host->retry_at_ms == 0 || host->is_fetched)) {
         TT_LOG(TT_LOG_WARN, "ingress", "failed to load a certificate",
@@ -338,6 +341,7 @@ static int write_files(struct ingress *ingress, struct tt_err *err)
     ingress_config_fini(&config);
     if (r == TT_OK) {
         remove_unused_certificates(ingress);
+        ingress->has_config = true;
     }
     return r;
 }
@@ -407,6 +411,29 @@ static void report(struct ingress *ingress)
     ingress->is_reporting = request_send(ingress->client, &request, NULL) == TT_OK;
 }
 
+/* Fetches the certificates again if the directory was removed. Returns true while a running HAProxy
+ * must not be replaced, because it may have certificates that the directory still lacks. */
+static bool restore_directory(struct ingress *ingress)
+{
+    char path[HAPROXY_PATH_SIZE];
+    bool is_pending = false;
+    struct tt_str key;
+    void *value;
+    if (tt_path_exists(haproxy_path(ingress->dir, "haproxy.cfg", path))) {
+        return false;
+    }
+    for (size_t cursor = 0; tt_map_next(ingress->hosts, &cursor, &key, &value);) {
+        struct host *host = value;
+        host->is_fetched &= !ingress->has_config;
+        is_pending |= host->is_served && !host->is_fetched && !host->is_refused &&
+                      tt_json_get_i64(host->spec, "secretRevision", 0) > 0;
+    }
+    ingress->is_dirty |= ingress->has_config;
+    ingress->has_config = false;
+    haproxy_list(ingress->dir, &ingress->processes);
+    return is_pending && ingress->processes.count > 0;
+}
+
 static void sync_fired(struct tt_timer *timer)
 {
     struct ingress *ingress = TT_CONTAINER_OF(timer, struct ingress, timer);
@@ -421,13 +448,14 @@ static void sync_fired(struct tt_timer *timer)
     if (is_synced && ingress->is_dirty) {
         select_hosts(ingress);
     }
+    bool is_restoring = restore_directory(ingress);
     fetch_next(ingress);
     /* A new host waits briefly for its certificate, but missing ones cannot block other changes. */
     if (ingress->fetching[0] != '\0' && ingress->wait_until_ms == 0) {
         ingress->wait_until_ms = now_ms + TICK_MS;
     }
     bool is_waiting = ingress->fetching[0] != '\0' && now_ms < ingress->wait_until_ms;
-    if (now_ms >= ingress->reload_at_ms && !is_waiting) {
+    if (now_ms >= ingress->reload_at_ms && !is_waiting && !is_restoring) {
         ingress->wait_until_ms = 0;
         apply(ingress, is_synced);
         if (is_synced) {

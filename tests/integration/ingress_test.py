@@ -26,6 +26,7 @@ from nodes import Nodes, processes_below, skip_reason  # noqa: E402
 NETWORKING = "/apis/networking.k8s.io/v1"
 APPLY = {"Content-Type": "application/apply-patch+yaml"}
 MERGE = {"Content-Type": "application/merge-patch+json"}
+CLONE_NEWNS = 0x20000
 SITE = "site.example.com"
 
 
@@ -91,6 +92,9 @@ class IngressTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
+        if lan.LIBC.unshare(CLONE_NEWNS) != 0:  # a test mounts over HAProxy
+            raise OSError("cannot create a mount namespace")
+        lan.sh("mount --make-rslave /")
         net = cls.enterClassContext(lan.Lan())
         cls.cluster = cls.enterClassContext(Cluster(1, address=lan.HUB))
         cls.node = cls.enterClassContext(Nodes(cls.cluster, 1, net))["n1"]
@@ -534,6 +538,23 @@ class IngressTest(unittest.TestCase):
         wait_for("the old processes have drained", lambda: len(self.processes()) == 1, HANG_S, 0.1)
         os.kill(self.processes()[0], signal.SIGKILL)
         self.wait_served("a", SITE, "/", [self.certificate])
+
+    def test_7a_removed_directory_is_restored(self):
+        (old,) = self.processes()
+        os.rename(f"{self.node.data_dir}/ingress", f"{self.node.data_dir}/removed")
+        wait_for("the old process has exited", lambda: old not in self.processes(), HANG_S, 0.05)
+        self.assertEqual(self.request(SITE, "/", [self.certificate])["name"], "a")
+
+    def test_7b_certificate_is_checked_again_after_haproxy_has_failed(self):
+        renewed = ingress.Certificate(self.cluster.dir, SITE)
+        lan.sh("mount --bind /bin/false /usr/sbin/haproxy")
+        try:
+            self.apply("secrets", renewed.secret("site"))
+            wait_for("the check fails", lambda: "failed: no message" in self.node.log())
+        finally:
+            lan.sh("umount --lazy /usr/sbin/haproxy")
+        self.wait_served("a", SITE, "/", [renewed])
+        type(self).certificate = renewed
 
     def test_8_deselected_node_releases_its_ports_and_keys(self):
         selector = {"metadata": {"annotations": {"ingress.tutti.dev/node-selector": "role=edge"}}}
