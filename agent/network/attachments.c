@@ -4,12 +4,17 @@
  * reallocated after a restart. An unreadable file is logged and skipped. */
 #include "agent/network/attachments.h"
 
+#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/network/pod_link.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -17,6 +22,7 @@
 enum {
     ENTRIES_MAX = 4096,
     FILE_SIZE_MAX = 64 << 10,
+    COLLECT_MS = 10000,
     PATH_SIZE = 1024,
     DIRECTORY_MODE = 0700,
     FILE_MODE = 0600,
@@ -24,13 +30,20 @@ enum {
     FIRST_POD = 2       /* offset of the first pod address; the last address is not used */
 };
 
+/* The address of a pod whose file was missing at startup. */
+struct reservation {
+    char link[IFNAMSIZ]; /* the address is in use while this interface exists */
+    uint32_t address;
+};
 struct attachments {
     char directory[512];
-    struct attachment **entries; /* owned, including the entries */
-    size_t count;                /* at most ENTRIES_MAX */
-    struct tt_cidr range;        /* CIDR for new allocations */
-    bool has_range;              /* range is valid */
-    uint64_t next;               /* offset in range of the next candidate */
+    struct attachment **entries;  /* owned, including the entries */
+    size_t count;                 /* at most ENTRIES_MAX */
+    struct tt_cidr range;         /* CIDR for new allocations */
+    bool has_range;               /* range is valid */
+    uint64_t next;                /* offset in range of the next candidate */
+    struct reservation *reserved; /* owned */
+    size_t reserved_count;        /* at most ENTRIES_MAX */
 };
 
 static bool is_id(struct tt_str text)
@@ -53,6 +66,7 @@ static void entry_free(struct attachment *entry)
 {
     if (entry != NULL) {
         tt_free(entry->ports);
+        tt_free(entry->record);
         tt_free(entry);
     }
 }
@@ -171,8 +185,18 @@ static int check_port(const struct attachments *table, const struct attachment_p
 
 /* ---- addresses ---- */
 
+static bool is_link_gone(const char *name)
+{
+    return if_nametoindex(name) == 0 && errno == ENODEV;
+}
+
 static bool is_taken(const struct attachments *table, uint32_t address)
 {
+    for (size_t i = 0; i < table->reserved_count; i++) {
+        if (table->reserved[i].address == address && !is_link_gone(table->reserved[i].link)) {
+            return true;
+        }
+    }
     for (size_t i = 0; i < table->count; i++) {
         if (table->entries[i]->address == address) {
             return true;
@@ -222,13 +246,21 @@ uint32_t attachments_gateway(const struct attachments *table)
 
 /* ---- entries ---- */
 
-static int write_entry(const struct attachments *table, const struct attachment *entry,
-                       yyjson_val *ports, struct tt_err *err)
+static int write_record(const struct attachments *table, const struct attachment *entry,
+                        struct tt_err *err)
+{
+    char path[PATH_SIZE];
+    path_of(table, entry->sandbox, path);
+    int r = tt_dir_create(table->directory, DIRECTORY_MODE, err);
+    return r != TT_OK ? r : tt_file_write_atomic(path, tt_str_c(entry->record), FILE_MODE, err);
+}
+
+static int write_entry(const struct attachments *table, struct attachment *entry, yyjson_val *ports,
+                       struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf text;
     TT_AUTO_BUF struct tt_buf list;
     struct tt_json_writer json;
-    char path[PATH_SIZE];
     char address[TT_IPV4_TEXT_SIZE];
     tt_buf_init(&text, FILE_SIZE_MAX);
     tt_buf_init(&list, FILE_SIZE_MAX);
@@ -238,6 +270,7 @@ static int write_entry(const struct attachments *table, const struct attachment 
     tt_json_c(&json, "name", entry->name);
     tt_json_c(&json, "uid", entry->uid);
     tt_json_c(&json, "address", address);
+    tt_json_i64(&json, "netns", (int64_t)entry->netns);
     if (entry->port_count > 0) {
         tt_json_write(&list, ports);
         tt_json_raw(&json, "ports", tt_buf_view(&list));
@@ -246,8 +279,8 @@ static int write_entry(const struct attachments *table, const struct attachment 
     if (!tt_buf_ok(&text) || !tt_buf_ok(&list)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the pod has too many host ports");
     }
-    path_of(table, entry->sandbox, path);
-    return tt_file_write_atomic(path, tt_buf_view(&text), FILE_MODE, err);
+    entry->record = tt_xstrndup(tt_buf_view(&text).ptr, text.len);
+    return write_record(table, entry, err);
 }
 
 static void append_entry(struct attachments *table, struct attachment *entry)
@@ -262,6 +295,7 @@ static struct attachment *entry_new(struct tt_str sandbox, const struct attachme
     (void)snprintf(entry->sandbox, sizeof entry->sandbox, "%.*s", TT_STR_ARG(sandbox));
     (void)snprintf(entry->name, sizeof entry->name, "%.*s", TT_STR_ARG(pod->name));
     (void)snprintf(entry->uid, sizeof entry->uid, "%.*s", TT_STR_ARG(pod->uid));
+    entry->netns = pod->netns;
     return entry;
 }
 
@@ -281,6 +315,7 @@ int attachments_add(struct attachments *table, struct tt_str sandbox,
         return TT_FAIL(err, TT_EBUSY, "more than %d pods on one node", ENTRIES_MAX);
     }
     struct attachment *entry = entry_new(sandbox, pod);
+    entry->collect_at_ms = tt_clock_ms(tt_clock_real()) + COLLECT_MS;
     int r = read_ports(entry, ports, err);
     for (size_t i = 0; r == TT_OK && i < entry->port_count; i++) {
         r = check_port(table, &entry->ports[i], err);
@@ -333,6 +368,52 @@ const struct attachment *attachments_next(const struct attachments *table, size_
     return *cursor < table->count ? table->entries[(*cursor)++] : NULL;
 }
 
+/* ---- maintenance ---- */
+
+bool attachments_restore(const struct attachments *table)
+{
+    bool is_missing = false;
+    for (size_t i = 0; i < table->count; i++) {
+        char path[PATH_SIZE];
+        path_of(table, table->entries[i]->sandbox, path);
+        if (!tt_path_exists(path)) {
+            is_missing = true;
+            TT_IGNORE(write_record(table, table->entries[i], NULL)); /* the next call retries */
+        }
+    }
+    return is_missing;
+}
+
+/* Reports whether a network namespace is known to have no process. */
+static bool is_netns_empty(uint64_t netns)
+{
+    glob_t found = {0};
+    bool is_empty = netns != 0 && glob("/proc/[0-9]*", GLOB_NOSORT | GLOB_ERR, NULL, &found) == 0;
+    for (size_t i = 0; is_empty && i < found.gl_pathc; i++) {
+        char path[PATH_SIZE];
+        struct stat status;
+        (void)snprintf(path, sizeof path, "%s/ns/net", found.gl_pathv[i]);
+        /* The link requires ptrace access, which init may deny. Init is never in a pod. */
+        is_empty = stat(path, &status) == 0
+                       ? status.st_ino != netns
+                       : errno == ENOENT || strcmp(path, "/proc/1/ns/net") == 0;
+    }
+    globfree(&found);
+    return is_empty;
+}
+
+bool attachments_check_stale(struct attachments *table, struct tt_str sandbox, uint64_t listed_ms)
+{
+    char link[IFNAMSIZ];
+    size_t i = find(table, sandbox);
+    if (i == table->count || listed_ms < table->entries[i]->collect_at_ms) {
+        return false;
+    }
+    table->entries[i]->collect_at_ms = listed_ms + COLLECT_MS;
+    pod_link_name(sandbox, link);
+    return is_link_gone(link) || is_netns_empty(table->entries[i]->netns);
+}
+
 /* ---- startup ---- */
 
 static int load_entry(struct attachments *table, const char *path, struct tt_str sandbox,
@@ -349,8 +430,10 @@ static int load_entry(struct attachments *table, const char *path, struct tt_str
         return r;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    const struct attachment_pod pod = {tt_json_get_str(root, "name"), tt_json_get_str(root, "uid")};
+    const struct attachment_pod pod = {tt_json_get_str(root, "name"), tt_json_get_str(root, "uid"),
+                                       (uint64_t)tt_json_get_i64(root, "netns", 0)};
     struct attachment *entry = entry_new(sandbox, &pod);
+    entry->record = tt_xstrndup(tt_buf_view(&text).ptr, text.len);
     r = tt_ipv4_parse(tt_json_get_str(root, "address"), &entry->address)
             ? read_ports(entry, yyjson_obj_get(root, "ports"), err)
             : TT_FAIL(err, TT_ECORRUPT, "missing or invalid address");
@@ -373,12 +456,34 @@ static void load(struct attachments *table, struct tt_str sandbox)
     }
     (void)snprintf(path, sizeof path, "%s/%.*s", table->directory, TT_STR_ARG(sandbox));
     pod_link_name(sandbox, link);
-    if (if_nametoindex(link) == 0) {
+    if (is_link_gone(link)) {
         (void)unlink(path); /* the interface is gone, so the address is free */
     } else if (load_entry(table, path, sandbox, &err) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "network", "failed to read the address allocation of a sandbox",
                TT_F_STR("name", sandbox), TT_F_ERR(&err));
     }
+}
+
+/* Reserves the addresses that are routed to a pod interface but have no entry. */
+static void reserve_routed(struct attachments *table)
+{
+    char line[PATH_SIZE];
+    FILE *routes = fopen("/proc/thread-self/net/route", "re");
+    if (routes == NULL) {
+        return;
+    }
+    while (table->reserved_count < ENTRIES_MAX && fgets(line, sizeof line, routes) != NULL) {
+        struct tt_str link = tt_str(line, strcspn(line, "\t"));
+        uint32_t address = ntohl((uint32_t)strtoul(line + link.len, NULL, 16));
+        if (tt_str_starts(link, TT_STR(POD_LINK_PREFIX)) && !is_taken(table, address)) {
+            struct reservation *reservation = &table->reserved[table->reserved_count++];
+            (void)snprintf(reservation->link, IFNAMSIZ, "%.*s", TT_STR_ARG(link));
+            reservation->address = address;
+            TT_LOG(TT_LOG_WARN, "network", "a pod interface has no allocation; recreate the pod",
+                   TT_F_STR("name", link));
+        }
+    }
+    (void)fclose(routes);
 }
 
 int attachments_new(const char *directory, struct attachments **ret_table, struct tt_err *err)
@@ -396,6 +501,8 @@ int attachments_new(const char *directory, struct attachments **ret_table, struc
         load(table, tt_str_c(file->d_name));
     }
     (void)closedir(files);
+    table->reserved = tt_xcalloc(ENTRIES_MAX, sizeof *table->reserved);
+    reserve_routed(table);
     *ret_table = table;
     return TT_OK;
 }
@@ -409,5 +516,6 @@ void attachments_free(struct attachments *table)
         entry_free(table->entries[i]);
     }
     tt_free(table->entries);
+    tt_free(table->reserved);
     tt_free(table);
 }

@@ -29,10 +29,14 @@ struct attachment {
     uint32_t address;                 /* in the node's current or a previous CIDR */
     struct attachment_port *ports;    /* owned */
     size_t port_count;                /* at most ATTACHMENT_PORTS_MAX */
+    uint64_t netns;                   /* inode of the network namespace; 0 = unknown */
+    uint64_t collect_at_ms;           /* earliest garbage collection; monotonic */
+    char *record;                     /* owned; content of the file */
 };
 struct attachment_pod {
     struct tt_str name; /* namespace/name */
     struct tt_str uid;  /* may be empty */
+    uint64_t netns;     /* as in struct attachment */
 };
 struct attachments;
 /* Creates the table of pod IP and host port allocations, loading those stored in `directory`, which
@@ -59,5 +63,12 @@ void attachments_remove(struct attachments *table, struct tt_str sandbox);
 /* Returns the next sandbox's IP and host port allocation, or NULL after the last. Start with
  * *cursor set to 0. The order is unspecified; do not remove entries while iterating. */
 const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
+/* Rewrites the files of allocations that another program has removed. Returns true if any were
+ * missing. The next call retries a failed write. */
+bool attachments_restore(const struct attachments *table);
+/* Reports whether a sandbox that the runtime did not list at `listed_ms` (monotonic) has lost its
+ * interface or all of its processes. Returns false if that is unknown, and for 10 seconds after the
+ * allocation or the previous check. */
+bool attachments_check_stale(struct attachments *table, struct tt_str sandbox, uint64_t listed_ms);
 
 #endif

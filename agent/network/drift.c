@@ -5,19 +5,31 @@
 #include <arpa/inet.h>
 #include <linux/filter.h>
 #include <stdatomic.h>
+#include <stdio.h>
+#include <sys/stat.h>
 
 #include "agent/network/activators.h"
 #include "agent/network/network_internal.h"
 #include "agent/network/node_link.h"
 #include "agent/network/peers.h"
+#include "agent/network/plugin_files.h"
 #include "agent/network/pod_link.h"
 #include "agent/network/proxy/flows.h"
 #include "agent/network/proxy/proxy.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "model/kinds/core/service_range.h"
 
 enum { RESYNC_TICKS = 15 }; /* some sysctls have no notification */
-enum drift { DRIFT_RULES, DRIFT_NODE, DRIFT_OVERLAY, DRIFT_PODS, DRIFT_ACTIVATOR, DRIFT_COUNT };
+enum drift {
+    DRIFT_RULES,
+    DRIFT_NODE,
+    DRIFT_OVERLAY,
+    DRIFT_PODS,
+    DRIFT_ACTIVATOR,
+    DRIFT_FILES,
+    DRIFT_COUNT
+};
 
 #define MESSAGE(what) ("Restoring " what " after a change by another program.")
 static const char *const messages[DRIFT_COUNT] = {
@@ -26,6 +38,7 @@ static const char *const messages[DRIFT_COUNT] = {
     [DRIFT_OVERLAY] = MESSAGE("the VXLAN interface or the routes to other nodes"),
     [DRIFT_PODS] = MESSAGE("the interfaces or routes of pods"),
     [DRIFT_ACTIVATOR] = MESSAGE("the interface for held connections"),
+    [DRIFT_FILES] = MESSAGE("the CNI files or the address allocations"),
 };
 
 static void report(struct network *network, enum drift drift)
@@ -86,7 +99,7 @@ static bool resync(struct network *network)
     }
     bool is_complete = true;
     netlink.keeps_existing = true;
-    for (enum drift drift = DRIFT_NODE; drift < DRIFT_COUNT; drift++) {
+    for (enum drift drift = DRIFT_NODE; drift <= DRIFT_ACTIVATOR; drift++) {
         struct tt_err err;
         tt_err_init(&err);
         netlink.changes = 0;
@@ -128,8 +141,30 @@ static int discard(void *ctx, struct tt_str body)
     return TT_OK;
 }
 
+/* Restores removed allocations, and makes a later sync recreate the CNI files and socket. */
+static void check_files(struct network *network)
+{
+    char directory[PATH_SIZE];
+    bool is_missing = attachments_restore(network->attachments);
+    if (network->is_installed && !plugin_files_exist(network->plugin_dir, network->config_dir)) {
+        network->is_installed = false;
+        is_missing = true;
+    }
+    (void)snprintf(directory, sizeof directory, "%s/network", network->config.root);
+    network->is_socket_closing = network->is_listening && !tt_path_exists(network->server.path) &&
+                                 tt_dir_create(directory, S_IRWXU, NULL) == TT_OK;
+    if (network->is_socket_closing) {
+        cni_server_close(&network->server);
+        network->is_listening = false;
+    }
+    if (is_missing || network->is_socket_closing) {
+        report(network, DRIFT_FILES);
+    }
+}
+
 void network_check_drift(struct network *network)
 {
+    check_files(network);
     if (ruleset_take_drift(network->rules)) {
         const struct attachment *pod;
         report(network, DRIFT_RULES);

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/network/activators.h"
@@ -111,7 +112,7 @@ static int apply_changes(struct network *network, struct ruleset *rules, bool is
     return r;
 }
 
-static int detach(struct network *network, struct tt_str sandbox, struct tt_err *err)
+int network_detach(struct network *network, struct tt_str sandbox, struct tt_err *err)
 {
     char name[IFNAMSIZ];
     pod_link_name(sandbox, name);
@@ -175,13 +176,15 @@ static int attach(struct network *network, const struct cni_request *request,
     if (link.namespace_fd < 0) {
         return TT_FAIL_ERRNO(err, errno, "open the pod's network namespace %s", path);
     }
-    const struct attachment_pod identity = {request->pod, request->uid};
+    struct stat netns;
+    const struct attachment_pod identity = {
+        request->pod, request->uid, fstat(link.namespace_fd, &netns) == 0 ? netns.st_ino : 0};
     int r = attachments_add(network->attachments, request->sandbox, &identity, request->ports, &pod,
                             err);
     if (r == TT_OK) {
         r = connect_pod(network, pod, &link, err);
         if (r != TT_OK) {
-            TT_IGNORE(detach(network, request->sandbox, NULL)); /* the runtime will also send DEL */
+            TT_IGNORE(network_detach(network, request->sandbox, NULL)); /* DEL retries */
         }
     }
     (void)close(link.namespace_fd); /* the interface is set up by now */
@@ -201,7 +204,7 @@ static int handle(void *ctx, const struct cni_request *request, struct tt_buf *r
     if (tt_str_eq_c(request->command, "ADD")) {
         r = attach(network, request, response, err);
     } else if (tt_str_eq_c(request->command, "DEL")) {
-        r = detach(network, request->sandbox, err);
+        r = network_detach(network, request->sandbox, err);
     }
     if (r != TT_OK) {
         TT_LOG(TT_LOG_WARN, "network", "failed to set up or tear down a pod's network",
@@ -328,7 +331,7 @@ static int serve(struct network *network, struct tt_err *err)
     if (network->dns == NULL) {
         r = dns_server_new(network->services, network->throttle, &network->dns, err);
     }
-    if (r == TT_OK && !network->is_listening) {
+    if (r == TT_OK && !network->is_listening && !network->is_socket_closing) {
         r = start_cni_server(network, err);
     }
     if (r == TT_OK && !network->is_installed && network->plugin_dir[0] != '\0') {
@@ -660,6 +663,7 @@ static void loop_stopping(void *ctx)
     activators_close(network->activators);
     if (network->is_listening) {
         cni_server_close(&network->server);
+        network->is_listening = false;
     }
     size_t count = network->informer_count;
     for (size_t i = 0; i < count; i++) {

@@ -57,6 +57,10 @@ enum { NETWORK_DRAIN_S = 4 };
  * most NETWORK_DRAIN_S seconds. Does not block. Does not wait if the network thread's mailbox is
  * full. Set request->loop, done, namespace and address first. */
 void network_wait_drained(struct network *network, struct network_request *request);
+/* Releases the addresses and host ports of vanished sandboxes asynchronously (ADR 0802). `valid` is
+ * copied. It has a line for each sandbox ID of a successful list that began at `listed_ms`
+ * (monotonic), and for the UID of each pod with a sandbox operation in progress. */
+void network_collect(struct network *network, struct tt_str valid, uint64_t listed_ms);
 struct network_tables {
     const struct services *services;
     struct peers *peers;

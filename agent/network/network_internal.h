@@ -43,6 +43,7 @@ struct network {
     bool is_dirty;              /* peers, limits or deferred rules are not yet applied */
     bool is_set_up;             /* the kernel is configured for the CIDR */
     bool is_listening;          /* the CNI socket is open */
+    bool is_socket_closing;     /* it is reopened on the next tick */
     bool is_installed;          /* the CNI configuration is installed */
     char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
     char config_dir[PATH_SIZE]; /* "" until the runtime is ready */
@@ -57,6 +58,8 @@ struct network {
     bool is_checkpointed;        /* no Service has changed since the last save */
 };
 
+/* Removes the interface, rules and allocation of a sandbox, as far as they exist. */
+int network_detach(struct network *network, struct tt_str sandbox, struct tt_err *err) TT_MUST_USE;
 /* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
  * also completes those that have waited since the previous tick. */
 void network_complete_drained(struct network *network, bool is_tick);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -91,6 +92,17 @@ int plugin_files_install(const char *plugin_dir, const char *config_dir, const c
     tt_json_object_end(&json);
     (void)snprintf(path, sizeof path, "%s/" CONFIGURATION, config_dir);
     return tt_file_write_atomic(path, tt_buf_view(&text), CONFIG_MODE, err);
+}
+
+bool plugin_files_exist(const char *plugin_dir, const char *config_dir)
+{
+    char plugin[PATH_SIZE], loopback[PATH_SIZE], config[PATH_SIZE];
+    struct stat status;
+    (void)snprintf(plugin, sizeof plugin, "%s/" PLUGIN, plugin_dir);
+    (void)snprintf(loopback, sizeof loopback, "%s/loopback", plugin_dir);
+    (void)snprintf(config, sizeof config, "%s/" CONFIGURATION, config_dir);
+    return stat(plugin, &status) == 0 && (status.st_mode & S_IXUSR) != 0 &&
+           tt_path_exists(loopback) && tt_path_exists(config);
 }
 
 void plugin_files_uninstall(const char *config_dir)

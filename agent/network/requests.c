@@ -92,3 +92,55 @@ void network_wait_drained(struct network *network, struct network_request *reque
 {
     post_request(network, request, handle_wait_drained);
 }
+
+struct collection {
+    struct tt_msg msg;       /* freed on the network loop */
+    struct network *network; /* borrowed */
+    char *valid;             /* owned */
+    uint64_t listed_ms;
+};
+
+/* Detaches the sandbox if it has vanished. Returns true if its entry was removed. */
+static bool collect(const struct collection *collection, const struct attachment *entry)
+{
+    const struct attachment pod = *entry; /* outlives the entry */
+    struct network *network = collection->network;
+    struct tt_str sandbox = tt_str_c(pod.sandbox);
+    if (pod.uid[0] == '\0' || strstr(collection->valid, pod.sandbox) != NULL ||
+        strstr(collection->valid, pod.uid) != NULL ||
+        !attachments_check_stale(network->attachments, sandbox, collection->listed_ms)) {
+        return false;
+    }
+    TT_LOG(TT_LOG_WARN, "network", "releasing the address and host ports of a vanished sandbox",
+           TT_F_C("name", pod.name));
+    return network_detach(network, sandbox, NULL) == TT_OK; /* a later list retries */
+}
+
+static void handle_collect(struct tt_msg *msg)
+{
+    struct collection *collection = TT_CONTAINER_OF(msg, struct collection, msg);
+    const struct network *network = collection->network;
+    const struct attachment *pod;
+    size_t cursor = 0;
+    while (network->is_listening &&
+           (pod = attachments_next(network->attachments, &cursor)) != NULL) {
+        if (collect(collection, pod)) {
+            cursor = 0;
+        }
+    }
+    tt_free(collection->valid);
+    tt_free(collection);
+}
+
+void network_collect(struct network *network, struct tt_str valid, uint64_t listed_ms)
+{
+    struct collection *collection = TT_NEW(struct collection);
+    collection->msg.run = handle_collect;
+    collection->network = network;
+    collection->valid = tt_xstrndup(valid.ptr, valid.len);
+    collection->listed_ms = listed_ms;
+    if (tt_loop_post(network->loop, &collection->msg) != TT_OK) { /* the next list retries */
+        tt_free(collection->valid);
+        tt_free(collection);
+    }
+}

@@ -416,6 +416,7 @@ static void listed(struct rt_call *call, const struct tt_err *err)
             sync_mark_restarting(sync);
             adopt_unknown(sync);
             sync_link_logs(sync);
+            sync_collect_attachments(sync);
         }
     } else {
         TT_LOG(TT_LOG_DEBUG, "sync", "failed to list the runtime's sandboxes and containers",

@@ -115,6 +115,8 @@ int sync_limit_memory(struct sync_pod *sp, struct pod **pod, struct tt_str json,
                       struct tt_err *err) TT_MUST_USE;
 /* Rejects the pod if it is active and sync_limit_memory has reduced it. */
 void sync_reject_reduced(struct sync_pod *sp);
+/* Passes the latest snapshot to the pod network, which collects the sandboxes that it lacks. */
+void sync_collect_attachments(const struct sync *sync);
 
 /* Records on disk that the pod has failed, or which of its containers must restart. Call before
  * stopping them, because their exit codes may be 0. */

@@ -1,6 +1,7 @@
 /* Requests from pod steps to the network thread: a container's Service variables just before it
  * starts, and waiting for Services to stop routing to a terminating pod. */
 #include "agent/pod/sync_internal.h"
+#include "agent/pod/sync_node.h"
 #include "base/cidr.h"
 
 bool sync_get_services(const struct sync_pod *sp, const struct pod *pod,
@@ -44,4 +45,25 @@ bool sync_wait_drained(const struct sync_pod *sp, const struct pod *pod,
         .loop = config->loop, .done = done, .namespace = pod->namespace, .address = address};
     network_wait_drained(config->network, request);
     return true;
+}
+
+void sync_collect_attachments(const struct sync *sync)
+{
+    enum { VALID_SIZE_MAX = 4 << 20 };
+    TT_AUTO_BUF struct tt_buf valid;
+    struct tt_str uid;
+    void *value;
+    tt_buf_init(&valid, VALID_SIZE_MAX);
+    for (size_t i = 0; i < sync->snapshot->sandbox_count; i++) {
+        tt_buf_printf(&valid, "%s\n", sync->snapshot->sandboxes[i].id);
+    }
+    for (size_t cursor = 0; tt_map_next(sync->pods, &cursor, &uid, &value);) {
+        const struct sync_pod *sp = value;
+        if (sync_slot_busy(sync, &sp->sandbox)) {
+            tt_buf_printf(&valid, "%s\n", sp->uid);
+        }
+    }
+    if (sync->config.network != NULL && tt_buf_ok(&valid)) {
+        network_collect(sync->config.network, tt_buf_view(&valid), sync->list_began_ms);
+    }
 }

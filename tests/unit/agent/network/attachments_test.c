@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "agent/network/attachments.h"
+#include "base/clock.h"
 #include "base/file.h"
 
 struct fixture {
@@ -47,7 +48,7 @@ static int add(struct fixture *fixture, const char *sandbox, const char *ports, 
     const struct attachment *entry = NULL;
     yyjson_doc *doc = NULL;
     assert_int_equal(tt_json_read(fixture->arena, tt_str_c(ports), &doc, NULL), 0);
-    const struct attachment_pod pod = {TT_STR("default/web"), TT_STR("")};
+    const struct attachment_pod pod = {TT_STR("default/web"), TT_STR(""), 0};
     int r = attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, yyjson_doc_get_root(doc),
                             &entry, NULL);
     *address = r == 0 ? entry->address : 0;
@@ -113,6 +114,16 @@ static void an_address_without_a_link_is_free_after_a_restart(void **state)
     assert_null(attachments_next(fixture->attachments, &cursor));
 }
 
+static void new_allocation_is_not_stale(void **state)
+{
+    struct fixture *fixture = *state;
+    uint32_t address;
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    assert_int_equal(add(fixture, "a", "[]", &address), 0);
+    assert_false(attachments_check_stale(fixture->attachments, TT_STR("a"), now_ms));
+    assert_true(attachments_check_stale(fixture->attachments, TT_STR("a"), now_ms + 600000));
+}
+
 static void invalid_sandbox_ids_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
@@ -129,6 +140,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(host_port_maps_to_one_pod, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_address_without_a_link_is_free_after_a_restart, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(new_allocation_is_not_stale, set_up, tear_down),
         cmocka_unit_test_setup_teardown(invalid_sandbox_ids_are_rejected, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -136,7 +136,7 @@ static const struct attachment *attach(struct fixture *fixture, const char *name
 {
     const struct attachment *entry = NULL;
     char sandbox[64];
-    const struct attachment_pod pod = {tt_str_c(name), tt_str_c(uid)};
+    const struct attachment_pod pod = {tt_str_c(name), tt_str_c(uid), 0};
     (void)snprintf(sandbox, sizeof sandbox, "s-%s", strchr(name, '/') + 1);
     assert_int_equal(
         attachments_add(fixture->attachments, tt_str_c(sandbox), &pod, NULL, &entry, NULL), 0);

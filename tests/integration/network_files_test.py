@@ -1,0 +1,59 @@
+"""Tests how the pod network recovers from removed files and sandboxes. The tests run in order."""
+import json
+import os
+import sys
+import unittest
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+
+import lan  # noqa: E402
+from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from network_test import PODS, pod  # noqa: E402
+from nodes import Nodes, skip_reason  # noqa: E402
+
+
+class NetworkFilesTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        network = cls.enterClassContext(lan.Lan())
+        cls.cluster = cls.enterClassContext(Cluster(address=lan.HUB))
+        cls.node = cls.enterClassContext(Nodes(cls.cluster, 1, network))["n1"]
+
+    def start(self, name):
+        """Creates a pod and returns its address."""
+        def address():
+            return self.cluster.call("GET", f"{PODS}/{name}")["status"].get("podIP")
+
+        self.cluster.call("POST", PODS, pod(name, "n1"), codes=(201,))
+        return wait_for(f"pod {name} has an address", address, HANG_S, 0.05)
+
+    def test_1_only_vanished_sandboxes_release_their_addresses(self):
+        node = self.node
+        files, web = f"{node.data_dir}/network/pods", self.start("web")
+        subnet, own = web.rpartition(".")[0], os.stat("/proc/self/ns/net").st_ino
+        node.agent.kill()
+        for host, (name, netns) in enumerate({"dead": 1, "live": own, "old": 0}.items(), 200):
+            lan.sh(f"ip link add tutti{name}x type veth", node.enter)
+            with open(f"{files}/{name}x", "w") as file:
+                json.dump(dict(name="a/b", uid="x", address=f"{subnet}.{host}", netns=netns), file)
+        lan.sh(f"ip link add tuttix up type veth; ip route add {subnet}.203 dev tuttix", node.enter)
+        node.agent.start()
+        self.assertEqual(self.start("next"), f"{subnet}.204")
+        wait_for("the sandbox is collected", lambda: "deadx" not in os.listdir(files))
+        self.assertLess({"livex", "oldx"}, set(os.listdir(files)))
+
+    def test_2_removed_files_are_restored(self):
+        network, cni = f"{self.node.data_dir}/network", f"{self.node.runtime_dir}/cni"
+        paths = lan.sh(f"ls {network}/cni.sock {network}/pods/*x {cni}/* {cni}.d/*").split()
+        lan.sh(f"mv {network} {network}.old; rm {cni}/* {cni}.d/*")
+        wait_for("the files exist", lambda: all(map(os.path.exists, paths)))
+        self.start("restored")
+
+
+if __name__ == "__main__":
+    reason = skip_reason() or lan.skip_reason()
+    if reason:
+        print(f"skipped: {reason}")
+        sys.exit(SKIP)
+    lan.enter()
+    run_tests(__doc__)
