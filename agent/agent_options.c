@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/cidr.h"
 #include "base/duration.h"
@@ -12,7 +11,7 @@
 #include "base/host_port.h"
 
 enum {
-    OPTION_COUNT = 33,
+    OPTION_COUNT = 32,
     FIRST_COUNT = 16,
     SHUTDOWN_S = 30,
     SHUTDOWN_CRITICAL_S = 10,
@@ -22,8 +21,6 @@ enum {
     COMMAND_ONLY = 2,
     DIR_MODE = 0700
 };
-
-enum { INGRESS_MIB_MIN = 64, INGRESS_MIB_DEFAULT_MAX = 4096, INGRESS_MIB_MAX = 1 << 20 };
 
 #define SYSTEM_ROOT "/var/lib/tutti-agent"
 #define PLUGIN_DIR  "/var/lib/kubelet/device-plugins"
@@ -57,8 +54,6 @@ static void fill_rest(struct agent_options *o, struct tt_option *table)
         {"ingress-listen", 0, TT_OPTION_STRING, &o->ingress_listen, "ADDRESS",
          "IPv4 address on which to serve Ingresses at ports 80 and 443, or none (default: "
          "0.0.0.0)"},
-        {"ingress-memory", 0, TT_OPTION_U64, &o->ingress_memory_mib, "MIB",
-         "Memory of HAProxy above which connections are closed (default: 25%, at most 4096)"},
         {"log-dir", 0, TT_OPTION_STRING, &o->log_dir, "DIR",
          "Publish container logs in DIR/pods and DIR/containers, or \"none\" (default: /var/log if "
          "--data-dir is " SYSTEM_ROOT ")"},
@@ -294,20 +289,6 @@ static int check_host_options(struct agent_options *o, struct tt_err *err)
                       : r;
 }
 
-static int check_ingress(const struct agent_options *o, struct tt_err *err)
-{
-    uint32_t ip;
-    if (strcmp(o->ingress_listen, "none") != 0 &&
-        !tt_ipv4_parse(tt_str_c(o->ingress_listen), &ip)) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--ingress-listen must be an IPv4 address or none");
-    }
-    if (o->ingress_memory_mib < INGRESS_MIB_MIN || o->ingress_memory_mib > INGRESS_MIB_MAX) {
-        return TT_FAIL(err, TT_EBADREQUEST, "--ingress-memory must be %d to %d", INGRESS_MIB_MIN,
-                       INGRESS_MIB_MAX);
-    }
-    return TT_OK;
-}
-
 static int check(struct agent_options *o, struct tt_err *err)
 {
     if (o->name == NULL || o->data_dir == NULL) {
@@ -320,11 +301,12 @@ static int check(struct agent_options *o, struct tt_err *err)
     if (strcmp(o->pod_network, "tutti") != 0 && strcmp(o->pod_network, "runtime") != 0) {
         return TT_FAIL(err, TT_EBADREQUEST, "--pod-network must be tutti or runtime");
     }
-    int r = check_ingress(o, err);
-    if (r != TT_OK) {
-        return r;
+    uint32_t ip;
+    if (strcmp(o->ingress_listen, "none") != 0 &&
+        !tt_ipv4_parse(tt_str_c(o->ingress_listen), &ip)) {
+        return TT_FAIL(err, TT_EBADREQUEST, "--ingress-listen must be an IPv4 address or none");
     }
-    r = tt_host_port(o->listen, o->listen_host, sizeof o->listen_host, &o->listen_port, err);
+    int r = tt_host_port(o->listen, o->listen_host, sizeof o->listen_host, &o->listen_port, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r, "--listen");
     }
@@ -341,14 +323,6 @@ static int check(struct agent_options *o, struct tt_err *err)
     return r == TT_OK ? read_paths(o, err) : r;
 }
 
-static uint64_t default_ingress_mib(void)
-{
-    uint64_t mib = ((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) / 4) >> 20;
-    return mib < INGRESS_MIB_MIN           ? INGRESS_MIB_MIN
-           : mib > INGRESS_MIB_DEFAULT_MAX ? INGRESS_MIB_DEFAULT_MAX
-                                           : mib;
-}
-
 int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct tt_err *err)
 {
     struct agent_options *o = ret;
@@ -357,7 +331,6 @@ int agent_options_parse(int argc, char **argv, struct agent_options *ret, struct
         .runtime_endpoint = "unix:///run/containerd/containerd.sock",
         .pod_network = "tutti",
         .ingress_listen = "0.0.0.0",
-        .ingress_memory_mib = default_ingress_mib(),
         .has_seccomp_default = true,
         .pids_limit = PIDS_DEFAULT,
         .shutdown_s = SHUTDOWN_S,

@@ -28,7 +28,6 @@ struct agent_options {
     bool has_seccomp_default;     /* containers without a profile get a default */
     const char *pod_network;      /* "tutti", or "runtime" for its own CNI setup */
     const char *ingress_listen;   /* IPv4 address of HAProxy, or "none" */
-    uint64_t ingress_memory_mib;  /* budget of all HAProxy processes */
     uint64_t pids_limit;          /* per container; 0 = unlimited */
     const char *eviction_hard, *system_reserved, *transition_period, *image_age;
     const char *log_dir;           /* where logs are published; "" = nowhere */

@@ -17,8 +17,6 @@ enum {
     SUBNET_CONNECTIONS = 64,
     /* What each pod or node may hold once they have three eighths. They get at most half. */
     MEMBER_CONNECTIONS = 16,
-    MEMBER_DIVISOR = 64, /* of the free requests, for each pod or node once half are in use */
-    MEMBER_REQUESTS = 4, /* of each pod or node once 13/16 are in use */
     SUBNET_BITS = 24,
     SUBNETS_MAX = 256,    /* of one pod CIDR */
     EXCLUSIONS_MAX = 1000 /* HAProxy rejects a line of the certificate list with 2,048 words */
@@ -59,29 +57,22 @@ static const char settings[] =
     "    stick-table type ip size 100k expire 1s store conn_cur\n"
     "backend members\n"
     "    stick-table type ip size 100k expire 1s store conn_cur\n"
-    "backend limited\n" /* written by overload.c */
-    "    stick-table type ip size 100k expire 1m store gpt0\n"
     "backend requests\n"
-    "    stick-table type string len 20 size 100k expire 1s store conn_cur\n";
-
-/* A client can stall any response with a body, so backends send them and be_conn counts them. */
-static const char backend[] =
+    "    stick-table type string len 80 size 100k expire 1s store conn_cur\n"
+    "backend services\n"
     "    option http-server-close\n"
     "    http-reuse never\n"
     "    retries 3\n"
     "    retry-on conn-failure empty-response\n"
     "    http-request disable-l7-retry unless METH_GET\n"
-    "    http-request return status 404 content-type text/plain"
-    " string \"No Ingress matches this host and path.\\n\" "
-    "unless { var(txn.route) -m found }\n"
-    "    http-request redirect scheme https code 308"
-    " if !{ ssl_fc } { var(txn.route) -m end :redirect }\n"
-    "    http-request return status 503 content-type text/plain"
-    " string \"The backend of this Ingress is invalid.\\n\" if { var(txn.route) -m beg none: }\n"
-    /* A namespace can have seven requests in progress for each connection that remains free. */
-    "    http-request deny status 503 content-type text/plain hdr Connection close"
-    " string \"This namespace has too many requests in progress.\\n\""
-    " if { str(=capacity),map_str(routes.map),sub(txn.all),mul(7),sub(txn.own) -m int lt 0 }\n"
+    /* A failed rewrite has a response body, so it must occur where be_conn counts it. */
+    "    http-request del-header Forwarded\n"
+    "    http-request del-header Proxy\n"
+    "    http-request set-header X-Real-IP %[src]\n"
+    "    http-request set-header X-Forwarded-For %[src]\n"
+    "    http-request set-header X-Forwarded-Host %[req.fhdr(host)]\n"
+    "    http-request set-header X-Forwarded-Port %[dst_port]\n"
+    "    http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]\n"
     "    http-request set-dst var(txn.route),field(1,:)\n"
     "    http-request set-dst-port var(txn.route),field(2,:)\n"
     "    server service 0.0.0.0:0\n";
@@ -100,26 +91,37 @@ static const char rules[] =
     "map_str(routes.map)\n"
     "    http-request set-var(txn.route) var(txn.host),concat(|,txn.path,/),map_beg(routes.map)"
     " unless has_route\n"
-    /* HAProxy 2.6 has three counters, and the connection of a member occupies two. The first rule
-     * for a counter applies, so a member's request counts only toward its address. */
-    "    http-request track-sc0 src,concat(/32) table requests if { sc2_tracked }\n"
-    "    http-request set-var(txn.member) sc0_conn_cur\n"
-    "    http-request track-sc0 var(txn.route),field(3,:)\n"
-    "    http-request track-sc0 str(-)\n"
-    "    http-request track-sc2 src,ipmask(24) table requests\n"
-    "    http-request set-var(txn.subnet) sc2_conn_cur unless { var(txn.member) -m found }\n"
-    "    http-request set-var(txn.own) sc0_conn_cur\n"
-    "    http-request set-var(txn.streams) be_conn(streams)\n"
-    "    http-request set-var(txn.all) be_conn(services),add(txn.streams)\n"
+    /* An HTTP/2 client can stall a response body, and no limit counts these responses. */
     "    acl is_h2 fc_http_major 2\n"
-    "    acl is_shared str(=capacity),map_str(routes.map) -m found\n"
-    "    http-request del-header Forwarded\n"
-    "    http-request del-header Proxy\n"
-    "    http-request set-header X-Real-IP %[src]\n"
-    "    http-request set-header X-Forwarded-For %[src]\n"
-    "    http-request set-header X-Forwarded-Host %[req.fhdr(host)]\n"
-    "    http-request set-header X-Forwarded-Port %[dst_port]\n"
-    "    http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]\n";
+    "    http-request return status 404 if is_h2 !has_route\n"
+    "    http-request return status 404 content-type text/plain"
+    " string \"No Ingress matches this host and path.\\n\" unless has_route\n"
+    "    http-request redirect scheme https code 308"
+    " if !{ ssl_fc } { var(txn.route) -m end :redirect }\n"
+    "    acl is_invalid var(txn.route) -m beg none:\n"
+    "    http-request return status 503 if is_h2 is_invalid\n"
+    "    http-request return status 503 content-type text/plain"
+    " string \"The backend of this Ingress is invalid.\\n\" if is_invalid\n"
+    /* A namespace can have seven requests in progress for each connection that remains free. */
+    "    http-request set-var(txn.namespace) var(txn.route),field(3,:)\n"
+    "    http-request track-sc0 var(txn.namespace)\n"
+    "    http-request set-var(txn.capacity) str(=capacity),map_str(routes.map)\n"
+    "    http-request set-var(txn.load) be_conn(services),mul(7)\n"
+    "    http-request set-var(txn.load) sc0_conn_cur,add(txn.load)"
+    " if { var(txn.capacity) -m found }\n"
+    "    http-request set-var(txn.capacity,ifnotset) var(proc.capacity)\n"
+    /* A subnet leaves about 1/64 of the share to the namespace's other clients (ADR 0795).
+     * HAProxy 2.6 has three counters, and the connection of a member already occupies the last. */
+    "    http-request set-var(txn.reserve) int(0) if { sc2_tracked }\n"
+    "    http-request track-sc2 src,ipmask(24),concat(/,txn.namespace) table requests\n"
+    "    http-request set-var(txn.reserve,ifnotset) sc2_conn_cur,div(8)\n"
+    "    http-request set-var(txn.load) var(txn.load),add(txn.reserve)\n"
+    /* Subtract only once: in HAProxy 2.6.12, a subtraction from a negative number overflows. */
+    "    acl is_full var(txn.capacity),mul(7),sub(txn.load) -m int lt 0\n"
+    "    http-request return status 503 if is_h2 is_full\n"
+    "    http-request deny status 503 content-type text/plain hdr Connection close"
+    " string \"This namespace has too many requests in progress.\\n\" if is_full\n"
+    "    default_backend services\n";
 
 /* Returns HAProxy's approximate connection limit. A proxied connection needs two descriptors. */
 static unsigned capacity(void)
@@ -127,31 +129,6 @@ static unsigned capacity(void)
     struct rlimit limit;
     bool is_lower = getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_max < DESCRIPTORS_MAX;
     return (is_lower ? (unsigned)limit.rlim_max : DESCRIPTORS_MAX) / 2;
-}
-
-/* Appends rules that divide `limit` requests among sources (ADR 0795). `used` is the variable that
- * counts them, and `acl` selects them. The response has no body, which a client could stall. */
-static void add_request_limit(struct tt_buf *out, const char *acl, const char *used, unsigned limit)
-{
-    static const char deny[] = "    http-request return status 503 hdr Retry-After 1 if";
-    static const char is_dominant[] = "{ var(txn.subnet),sub(txn.free) -m int gt 0 }";
-    static const char is_large[] = "{ var(txn.subnet),mul(4),sub(txn.free) -m int gt 0 }";
-    tt_buf_printf(out, "    http-request set-var(txn.free) int(%u),sub(txn.%s)\n", limit, used);
-    tt_buf_printf(out, "%s %s { var(txn.free) -m int lt %u } %s\n", deny, acl, limit / 16,
-                  is_large);
-    tt_buf_printf(out, "%s %s { var(txn.free) -m int lt %u } %s\n", deny, acl, limit / 8,
-                  is_dominant);
-    /* Leave an eighth to the other namespaces behind the same load balancer. */
-    tt_buf_printf(out,
-                  "%s %s { var(txn.free) -m int lt %u } %s is_shared"
-                  " { var(txn.own),sub(txn.free) -m int gt 0 }\n",
-                  deny, acl, limit / 4, is_dominant);
-    tt_buf_printf(out,
-                  "%s %s { var(txn.free) -m int lt %u }"
-                  " { var(txn.member),mul(%d),sub(txn.free) -m int gt 0 }\n",
-                  deny, acl, limit / 2, MEMBER_DIVISOR);
-    tt_buf_printf(out, "%s %s { var(txn.free) -m int lt %u } { var(txn.member) -m int gt %d }\n",
-                  deny, acl, limit / 16 * 3, MEMBER_REQUESTS);
 }
 
 static void free_declared(void *value)
@@ -163,7 +140,7 @@ static void free_declared(void *value)
 }
 
 void ingress_config_init(struct ingress_config *config, const struct services *services,
-                         const char *listen, uint64_t budget, bool is_shared)
+                         const char *listen, bool is_shared)
 {
     config->services = services;
     config->domains = tt_map_new(INGRESS_FILE_SIZE_MAX, free_declared);
@@ -172,7 +149,9 @@ void ingress_config_init(struct ingress_config *config, const struct services *s
     }
     tt_buf_printf(
         &config->files[INGRESS_MAIN],
-        "%sfrontend ingress\n"
+        "%sglobal\n"
+        "    set-var proc.capacity int(%u)\n"
+        "frontend ingress\n"
         "    bind %s:80\n"
         "    bind %s:443 ssl crt-list certificates.list alpn h2,http/1.1\n"
         "    acl is_member src,concat(/32),map_str(routes.map) -m found\n"
@@ -180,21 +159,11 @@ void ingress_config_init(struct ingress_config *config, const struct services *s
         "    tcp-request connection track-sc1 src table members if is_member\n"
         "    tcp-request connection track-sc1 src,ipmask(24) table clients\n"
         "    tcp-request connection track-sc2 ipv4(0.0.0.0) table members if is_member\n"
-        "    tcp-request connection set-var(sess.limit) src,table_gpt0(limited)\n"
-        "    tcp-request connection reject if { var(sess.limit) -m int gt 0 }"
-        " { sc1_conn_cur,sub(sess.limit) gt 0 }\n"
         "    tcp-request connection reject if { sc2_conn_cur gt %u }\n"
         "    tcp-request connection reject if { sc1_conn_cur gt %d } { sc2_conn_cur gt %u }\n"
         "    tcp-request connection reject if { sc1_conn_cur gt %d } { fe_conn gt %u }\n%s",
-        settings, listen, listen, capacity() / 2, MEMBER_CONNECTIONS, capacity() / 8 * 3,
-        SUBNET_CONNECTIONS, capacity() / 8 * 7, rules);
-    struct tt_buf *out = &config->files[INGRESS_MAIN];
-    add_request_limit(out, "TRUE", "all", capacity());
-    add_request_limit(out, "is_h2", "streams", (unsigned)(budget / INGRESS_STREAM_SIZE));
-    tt_buf_printf(out,
-                  "    use_backend streams if is_h2\n    default_backend services\n"
-                  "backend services\n%sbackend streams\n%s",
-                  backend, backend);
+        settings, capacity(), listen, listen, capacity() / 2, MEMBER_CONNECTIONS,
+        capacity() / 8 * 3, SUBNET_CONNECTIONS, capacity() / 8 * 7, rules);
     /* With a filter, HAProxy ignores the names in a certificate, which its owner can choose. */
     tt_buf_c(&config->files[INGRESS_CERTIFICATES], INGRESS_FALLBACK_CERTIFICATE " !*\n");
     if (is_shared) {

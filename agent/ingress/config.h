@@ -1,6 +1,6 @@
 /* Generates the configuration of HAProxy from VirtualHosts (ADR 0439).
  *
- * The configuration file is constant apart from the node's options. Values from users appear only
+ * The configuration file is constant apart from the listen address. Values from users appear only
  * in the map file and in the certificate list, and are validated again here.
  *
  * Ownership: arguments are borrowed; release the buffers with ingress_config_fini.
@@ -19,8 +19,6 @@
 #define INGRESS_CERTIFICATE_LIST        "certificates.list"
 
 enum { INGRESS_FILE_SIZE_MAX = 1 << 30 };
-/* The approximate memory of a stream, or of an HTTP/1.1 connection, whose buffers are full. */
-enum { INGRESS_STREAM_SIZE = 128 << 10 };
 
 enum ingress_file {
     INGRESS_CERTIFICATES, /* files and the server names that select them */
@@ -40,10 +38,9 @@ struct ingress_config {
 extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
 
 /* Initializes a configuration without hosts that listens on the IPv4 address `listen`. If
- * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free.
- * `budget` is the memory of HAProxy in bytes, which determines the limit on HTTP/2 streams. */
+ * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free. */
 void ingress_config_init(struct ingress_config *config, const struct services *services,
-                         const char *listen, uint64_t budget, bool is_shared);
+                         const char *listen, bool is_shared);
 /* Lets HAProxy recognize the connections of the cluster's pods and nodes. */
 void ingress_config_add_peers(struct ingress_config *config, struct peers *peers);
 /* Declares the VirtualHost with this `spec`, which must outlive `config`. Declare all hosts before

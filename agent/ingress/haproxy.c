@@ -25,7 +25,6 @@
 enum {
     DRAINING_MAX = 32,
     DRAINING_FOR_CERTIFICATES_MAX = 4,
-    THREAD_SIZE = 12 << 20, /* a stack and an arena, which are mostly not resident */
     POLL_MS = 5,
     TIMEOUT_MS = 120000,
     TEXT_SIZE = 4096,
@@ -104,50 +103,32 @@ static uint64_t start_time_of(pid_t pid)
     return at != NULL ? strtoull(at, NULL, 10) : UINT64_MAX;
 }
 
-void haproxy_list(const char *dir, struct haproxy_processes *processes)
+/* Counts the processes other than the current one, and finds the oldest and the newest. */
+static size_t find_others(const char *dir, pid_t *ret_oldest, pid_t *ret_newest)
 {
-    pid_t current = current_process(dir);
-    if (processes->is_listed && processes->current == current) {
-        for (size_t i = processes->count; i-- > 0;) {
-            if (!is_own(dir, processes->pids[i])) {
-                processes->pids[i] = processes->pids[--processes->count];
-            }
-        }
-        return;
-    }
     glob_t found = {0};
-    *processes = (struct haproxy_processes){.current = current};
-    processes->is_listed = glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &found) == 0;
-    for (size_t i = 0; i < found.gl_pathc && processes->count < HAPROXY_PROCESSES_MAX; i++) {
+    pid_t current = current_process(dir), oldest = 0, newest = 0;
+    size_t count = 0;
+    (void)glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &found); /* no match is fine */
+    for (size_t i = 0; i < found.gl_pathc; i++) {
         pid_t pid = (pid_t)strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
-        if (is_own(dir, pid)) {
-            processes->pids[processes->count++] = pid;
+        if (pid != current && is_own(dir, pid)) {
+            oldest = count == 0 || start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
+            newest = count == 0 || start_time_of(pid) > start_time_of(newest) ? pid : newest;
+            count++;
         }
     }
     globfree(&found);
-}
-
-uint64_t haproxy_memory(pid_t pid)
-{
-    char path[HAPROXY_PATH_SIZE], text[TEXT_SIZE];
-    (void)snprintf(path, sizeof path, "/proc/%d/status", pid);
-    const char *at = strstr(read_head(path, text).ptr, "\nRssAnon:");
-    return at != NULL ? strtoull(at + strlen("\nRssAnon:"), NULL, 10) << 10 : 0;
+    *ret_oldest = oldest;
+    *ret_newest = newest;
+    return count;
 }
 
 /* Returns the number of draining processes, and terminates the oldest if there are too many. */
 static size_t limit_draining(const char *dir)
 {
-    struct haproxy_processes processes = {0};
-    pid_t oldest = 0;
-    size_t count = 0;
-    haproxy_list(dir, &processes);
-    for (size_t i = 0; i < processes.count; i++) {
-        pid_t pid = processes.pids[i];
-        if (pid != processes.current) {
-            oldest = count++ == 0 || start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
-        }
-    }
+    pid_t oldest, newest;
+    size_t count = find_others(dir, &oldest, &newest);
     if (count > DRAINING_MAX) {
         (void)kill(oldest, SIGTERM); /* it may have exited */
     }
@@ -157,23 +138,14 @@ static size_t limit_draining(const char *dir)
 /* Returns the process that may hold the ports, or 0. Without a valid PID file, it is the newest. */
 static pid_t previous_process(const char *dir)
 {
-    struct haproxy_processes processes = {0};
-    pid_t newest = 0;
-    haproxy_list(dir, &processes);
-    for (size_t i = 0; i < processes.count; i++) {
-        pid_t pid = processes.pids[i];
-        newest = i == 0 || start_time_of(pid) > start_time_of(newest) ? pid : newest;
-    }
-    return processes.current != 0 ? processes.current : newest;
+    pid_t current = current_process(dir), oldest, newest;
+    return current == 0 && find_others(dir, &oldest, &newest) > 0 ? newest : current;
 }
 
 /* Starts HAProxy in the directory with its output in the file "output". Returns an errno value. */
 static int spawn(const char *dir, const char *const argv[], pid_t *ret_pid)
 {
-    /* Make glibc and jemalloc fill allocations. Otherwise, mostly empty buffers could reach the
-     * allocation limit while the resident memory is within the budget. */
-    char glibc[] = "MALLOC_PERTURB_=255", jemalloc[] = "MALLOC_CONF=junk:alloc";
-    char *const environment[] = {glibc, jemalloc, NULL};
+    char *const environment[] = {NULL};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t none;
@@ -187,7 +159,7 @@ static int spawn(const char *dir, const char *const argv[], pid_t *ret_pid)
                                                FILE_MODE) == 0 &&
               posix_spawn_file_actions_adddup2(&actions, 1, 2) == 0 &&
               posix_spawn_file_actions_addclosefrom_np(&actions, 3) == 0;
-    int error = ok ? posix_spawn(ret_pid, argv[0], &actions, &attributes,
+    int error = ok ? posix_spawn(ret_pid, PROGRAM, &actions, &attributes,
                                  (char *const *)(uintptr_t)argv, environment)
                    : ENOMEM;
     (void)posix_spawn_file_actions_destroy(&actions);
@@ -201,7 +173,7 @@ static int run(const char *dir, const char *const argv[], struct tt_err *err)
     char path[HAPROXY_PATH_SIZE], text[TEXT_SIZE];
     int status = -1;
     pid_t pid = 0;
-    int error = tt_path_exists(PROGRAM) ? spawn(dir, argv, &pid) : ENOENT;
+    int error = spawn(dir, argv, &pid);
     if (error != 0) {
         return error == ENOENT
                    ? TT_FAIL(err, TT_EUNAVAILABLE, PROGRAM " is missing: install HAProxy 2.6+")
@@ -227,6 +199,11 @@ static int run(const char *dir, const char *const argv[], struct tt_err *err)
                    (int)strcspn(message, "\n"), message);
 }
 
+bool haproxy_is_running(const char *dir)
+{
+    return previous_process(dir) != 0;
+}
+
 bool haproxy_needs_reload(const char *dir, bool is_complete)
 {
     char path[HAPROXY_PATH_SIZE];
@@ -235,25 +212,25 @@ bool haproxy_needs_reload(const char *dir, bool is_complete)
             current_process(dir) == 0);
 }
 
-int haproxy_reload(const char *dir, uint64_t budget, size_t *ret_draining, struct tt_err *err)
+int haproxy_reload(const char *dir, size_t *ret_draining, struct tt_err *err)
 {
-    char config[HAPROXY_PATH_SIZE], previous[16], script[TEXT_SIZE];
-    /* HAProxy's option -m limits the address space in 2.6, most of which malloc only reserves. */
-    uint64_t limit = budget / 2 * 3 + (uint64_t)sysconf(_SC_NPROCESSORS_ONLN) * THREAD_SIZE;
-    (void)snprintf(script, sizeof script, "ulimit -d %llu; PATH=/usr/sbin; exec haproxy \"$@\"",
-                   (unsigned long long)(limit >> 10));
+    char config[HAPROXY_PATH_SIZE], previous[16];
     pid_t pid = previous_process(dir);
     /* Without the socket, HAProxy makes the previous process release the ports (SIGTTOU). */
     bool has_socket =
         current_process(dir) != 0 && tt_path_exists(haproxy_path(dir, "admin.sock", config));
     (void)snprintf(previous, sizeof previous, "%d", pid);
-    const char *const argv[] = {"/bin/sh",    "-c",
-                                script,       "sh",
-                                "-f",         haproxy_path(dir, "haproxy.cfg", config),
-                                "-D",         "-p",
-                                "pid.new",    pid != 0 ? "-sf" : NULL,
-                                previous,     has_socket ? "-x" : NULL,
-                                "admin.sock", NULL};
+    const char *const argv[] = {"haproxy",
+                                "-f",
+                                haproxy_path(dir, "haproxy.cfg", config),
+                                "-D",
+                                "-p",
+                                "pid.new",
+                                pid != 0 ? "-sf" : NULL,
+                                previous,
+                                has_socket ? "-x" : NULL,
+                                "admin.sock",
+                                NULL};
     *ret_draining = limit_draining(dir);
     int r = run(dir, argv, err);
     if (r != TT_OK) {
@@ -312,7 +289,7 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
 {
     static const char check[] = "frontend check\n    timeout client 1s\n"
                                 "    bind 127.0.0.1:443 ssl crt candidate\n";
-    static const char *const argv[] = {PROGRAM, "-c", "-f", "check.cfg", NULL};
+    static const char *const argv[] = {"haproxy", "-c", "-f", "check.cfg", NULL};
     char path[HAPROXY_PATH_SIZE];
     if (has_content(dir, name, pem)) {
         return TT_OK;

@@ -9,18 +9,9 @@
 #ifndef AGENT_INGRESS_HAPROXY_H
 #define AGENT_INGRESS_HAPROXY_H
 
-#include <sys/types.h>
-
 #include "base/buf.h"
 
-enum { HAPROXY_PATH_SIZE = 512, HAPROXY_PROCESSES_MAX = 64 };
-
-struct haproxy_processes {
-    pid_t current;                     /* accepts connections; 0: none */
-    pid_t pids[HAPROXY_PROCESSES_MAX]; /* includes `current` */
-    size_t count;
-    bool is_listed;
-};
+enum { HAPROXY_PATH_SIZE = 512 };
 
 /* Writes the path of a file in the directory to `out`, and returns `out`. */
 const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PATH_SIZE]);
@@ -38,15 +29,12 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
 /* Reports whether haproxy.cfg exists and either HAProxy is not running, or `is_complete` is set and
  * HAProxy has not loaded the current files. Pass false if some files could not be written. */
 bool haproxy_needs_reload(const char *dir, bool is_complete);
-/* Updates a list, which is initially zeroed. Searches /proc only if the current process changed. */
-void haproxy_list(const char *dir, struct haproxy_processes *processes);
-/* Returns the resident anonymous memory of a process in bytes, or 0 if it has exited. */
-uint64_t haproxy_memory(pid_t pid);
+/* Reports whether any process of this directory runs, even if the directory was removed. */
+bool haproxy_is_running(const char *dir);
 /* Starts or reloads HAProxy. Sets *ret_draining to the number of processes that were already
  * draining, and terminates the oldest if there are more than 32. After a failure, the running
- * process continues with its configuration. The new process can allocate 1.5 times `budget`. */
-int haproxy_reload(const char *dir, uint64_t budget, size_t *ret_draining,
-                   struct tt_err *err) TT_MUST_USE;
+ * process continues with its configuration. */
+int haproxy_reload(const char *dir, size_t *ret_draining, struct tt_err *err) TT_MUST_USE;
 /* Signals HAProxy, if it is running, to release its ports and drain, and removes `dir` with its
  * contents. Does not wait for HAProxy. */
 int haproxy_remove(const char *dir, struct tt_err *err) TT_MUST_USE;

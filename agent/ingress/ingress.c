@@ -13,7 +13,6 @@
 
 #include "agent/ingress/config.h"
 #include "agent/ingress/haproxy.h"
-#include "agent/ingress/overload.h"
 #include "agent/network/peers.h"
 #include "agent/network/proxy/owners.h"
 #include "agent/request.h"
@@ -35,7 +34,6 @@ enum {
     ARENA_SIZE_MAX = 32 << 20,
     BATCH_MS = 100,
     TICK_MS = 1000,
-    OVERLOAD_MS = 200,
     RETRY_MS = 2000,
     DEFERRED_RETRY_MS = 60000,
     DRAINING_FREE = 4, /* each further draining process delays the next reload by a tick */
@@ -65,9 +63,6 @@ struct ingress {
     struct tt_informer *informers[INFORMERS];
     size_t informer_count;
     struct tt_timer timer;
-    struct tt_timer overload_timer;
-    struct haproxy_processes processes;
-    uint64_t budget;             /* of memory, in bytes */
     struct tt_map *hosts;        /* owned; struct host by file */
     struct tt_arena *node_arena; /* owned; holds `node` */
     yyjson_val *node;            /* the last known Node, or NULL */
@@ -287,8 +282,7 @@ static const char *generate(const struct ingress *ingress, struct ingress_config
         }
     }
     qsort(hosts, count, sizeof *hosts, compare_hosts);
-    ingress_config_init(ret_config, ingress->services, ingress->options->ingress_listen,
-                        ingress->budget, is_shared);
+    ingress_config_init(ret_config, ingress->services, ingress->options->ingress_listen, is_shared);
     ingress_config_add_peers(ret_config, ingress->peers);
     for (size_t i = 0; i < count; i++) {
         ingress_config_declare(ret_config, ((const struct host *)hosts[i])->spec);
@@ -361,7 +355,7 @@ static void apply(struct ingress *ingress, bool is_synced)
         }
     }
     if (haproxy_needs_reload(ingress->dir, err.code == TT_OK)) {
-        if (haproxy_reload(ingress->dir, ingress->budget, &draining, &err) == TT_OK) {
+        if (haproxy_reload(ingress->dir, &draining, &err) == TT_OK) {
             TT_LOG(TT_LOG_INFO, "ingress", "HAProxy has loaded its configuration");
         }
         uv_update_time(tt_loop_uv(ingress->loop));
@@ -430,8 +424,7 @@ static bool restore_directory(struct ingress *ingress)
     }
     ingress->is_dirty |= ingress->has_config;
     ingress->has_config = false;
-    haproxy_list(ingress->dir, &ingress->processes);
-    return is_pending && ingress->processes.count > 0;
+    return is_pending && haproxy_is_running(ingress->dir);
 }
 
 static void sync_fired(struct tt_timer *timer)
@@ -464,15 +457,6 @@ static void sync_fired(struct tt_timer *timer)
     }
     now_ms = tt_loop_now_ms(ingress->loop);
     schedule(ingress, ingress->reload_at_ms > now_ms ? ingress->reload_at_ms - now_ms : TICK_MS);
-}
-
-static void overload_fired(struct tt_timer *timer)
-{
-    struct ingress *ingress = TT_CONTAINER_OF(timer, struct ingress, overload_timer);
-    haproxy_list(ingress->dir, &ingress->processes);
-    bool is_exceeded = overload_check(&ingress->processes, ingress->dir, ingress->budget);
-    uv_update_time(tt_loop_uv(ingress->loop));
-    tt_timer_start(timer, is_exceeded || ingress->processes.count == 0 ? TICK_MS : OVERLOAD_MS, 0);
 }
 
 /* ---- watches ---- */
@@ -594,8 +578,6 @@ static void loop_started(void *ctx)
 {
     struct ingress *ingress = ctx;
     tt_timer_init(&ingress->timer, ingress->loop, sync_fired);
-    tt_timer_init(&ingress->overload_timer, ingress->loop, overload_fired);
-    tt_timer_start(&ingress->overload_timer, TICK_MS, 0);
     migrate_certificates(ingress);
     if (open_watches(ingress, &ingress->failure) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "ingress", "failed to start", TT_F_ERR(&ingress->failure));
@@ -622,7 +604,6 @@ static void loop_stopping(void *ctx)
     size_t count = ingress->informer_count;
     ingress->is_stopping = true;
     tt_timer_close(&ingress->timer, NULL);
-    tt_timer_close(&ingress->overload_timer, NULL);
     for (size_t i = 0; i < count; i++) {
         tt_informer_close(ingress->informers[i], informer_closed, ingress);
     }
@@ -642,7 +623,6 @@ int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
                                         .stall_ms_max = STALL_MS,
                                         .ctx = ingress};
     ingress->options = options;
-    ingress->budget = options->ingress_memory_mib << 20;
     ingress->tls = tls;
     ingress->services = tables.services;
     ingress->peers = tables.peers;

@@ -10,7 +10,6 @@
 
 #include "agent/ingress/config.h"
 #include "agent/ingress/haproxy.h"
-#include "base/cidr.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -185,14 +184,6 @@ static bool update_list(const char *dir, struct tt_str before, struct tt_str aft
     tt_map_free(loaded);
     tt_map_free(desired);
     return ok;
-}
-
-bool runtime_limit_source(const char *dir, uint32_t address, size_t count)
-{
-    char text[TT_IPV4_TEXT_SIZE];
-    tt_ipv4_format(address, text);
-    TT_AUTO_FREE char *entry = tt_xasprintf("limited key %s data.gpt0 %zu", text, count);
-    return run(dir, "set table", entry, TT_STR(""), "");
 }
 
 bool runtime_update(const char *dir, const char *name, struct tt_str before, struct tt_str after)

@@ -1,7 +1,7 @@
 /* Applies changed files to the running HAProxy through its runtime API (ADR 0492).
  *
  * Ownership: arguments are borrowed.
- * Thread: one; the functions block.
+ * Thread: one; the function blocks.
  * Errors: after a failure, HAProxy may have applied part of the change and needs a reload. */
 #ifndef AGENT_INGRESS_RUNTIME_H
 #define AGENT_INGRESS_RUNTIME_H
@@ -13,7 +13,5 @@ enum { RUNTIME_PAYLOAD_MAX = 15 << 10 }; /* a larger certificate requires a relo
 /* Updates the HAProxy of `dir`, which has loaded the file `name` with the content `before`, to the
  * content `after`. Returns false if the change requires a reload. */
 bool runtime_update(const char *dir, const char *name, struct tt_str before, struct tt_str after);
-/* Makes HAProxy reject connections from `address` for a minute while its source has `count`. */
-bool runtime_limit_source(const char *dir, uint32_t address, size_t count);
 
 #endif

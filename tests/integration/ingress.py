@@ -70,10 +70,3 @@ def stall_streams(client, host):
             if header[3] == headers:
                 stalled.append(not header[4] & end_stream)
     return sum(stalled)
-
-
-def stall_handshake(client):
-    """Sends most of a ClientHello of 128 KiB, in records of 16,000 bytes."""
-    hello = b"\1\2\0\0".ljust(128000, b"\3")
-    client.sendall(b"".join(b"\x16\3\1\x3e\x80" + hello[at : at + 16000]
-                            for at in range(0, len(hello), 16000)))  # fmt: skip

@@ -2,7 +2,6 @@
 without selectors; shop_test.py covers pods. The tests run in numeric order.
 """
 import base64
-import contextlib
 import glob
 import http.client
 import json
@@ -118,6 +117,7 @@ class IngressTest(unittest.TestCase):
     @classmethod
     def add_service(cls, name, namespace, **spec):
         server = ThreadingHTTPServer((lan.HUB, 0), Echo)
+        server.socket.listen(128)  # for the streams of one HTTP/2 connection
         server.name = name
         threading.Thread(target=server.serve_forever, daemon=True).start()
         cls.addClassCleanup(server.server_close)
@@ -310,6 +310,19 @@ class IngressTest(unittest.TestCase):
         while tunnel.recv(4096):
             pass
         self.admin("set map routes.map =capacity 1000")
+
+    def stall_streams(self, source, host):
+        client = socket.create_connection((self.node.address, 80), HANG_S, (source, 0))
+        return ingress.stall_streams(self.enterContext(client), host)
+
+    def test_5ba_one_subnet_cannot_take_the_share_of_a_namespace(self):
+        self.admin("set map routes.map =capacity 200")
+        self.addCleanup(self.admin, "set map routes.map =capacity 1000")
+        self.assertEqual(self.stall_streams(lan.OUTSIDE, "evil.test"), 100)
+        wait_for("the subnet is rejected without a body",
+                 lambda: self.stall_streams(lan.OUTSIDE, "evil.test") == 0, HANG_S)  # fmt: skip
+        self.assertEqual(self.request("evil.test")["name"], "evil")
+        self.assertGreater(self.stall_streams(lan.OUTSIDE, SITE), 0)
 
     def connect_idle(self, source):
         """Leaves a connection from `source` open, and returns whether HAProxy has accepted it."""
@@ -568,43 +581,15 @@ class IngressTest(unittest.TestCase):
                           MERGE)  # fmt: skip
         self.wait_served("a", SITE, "/", [self.certificate])
 
-    def connect_outside(self, port):
-        address = (self.node.address, port)
-        return self.enterContext(socket.create_connection(address, HANG_S, (lan.OUTSIDE, 0)))
-
-    def stall_handshakes(self, count):
-        for _ in range(count):
-            with contextlib.suppress(ConnectionError):
-                ingress.stall_handshake(self.connect_outside(443))
-
-    def test_9_draining_process_counts_toward_the_memory_budget(self):
-        (old,) = self.processes()
-        self.open_tunnel(SITE)
-        self.stall_handshakes(400)
-        self.node.agent.stop()
-        self.node.agent.options += ["--ingress-memory", "64"]
-        self.node.agent.start()
-        wait_for("the old process has exited", lambda: old not in self.processes(), HANG_S, 0.1)
-        self.wait_served("a", SITE)
-
-    def test_9a_one_source_cannot_take_all_streams(self):
+    def test_9_requests_without_a_route_cannot_be_stalled(self):
         self.cluster.call("DELETE", f"{NETWORKING}/namespaces/evil/ingresses/all")
         self.wait_served(404, "none.test")
-        stalled = [ingress.stall_streams(self.connect_outside(80), "none.test") for _ in range(6)]
-        self.assertEqual((stalled[0], stalled[-1]), (100, 0))
-        with ingress.connect(self.node.address, SITE) as other:
-            self.assertGreater(ingress.stall_streams(other.sock, "none.test"), 0)
+        self.assertEqual(self.stall_streams(lan.OUTSIDE, "none.test"), 0)
 
-    def test_9b_largest_source_is_shed_above_the_memory_budget(self):
-        (pid,) = self.processes()
-        with open(f"/proc/{pid}/limits") as limits:
-            self.assertRegex(limits.read(), r"Max data size +\d")
-        tunnel, _ = self.open_tunnel(SITE)
-        self.stall_handshakes(400)
-        wait_for("the source is limited", lambda: not self.connect_idle(lan.OUTSIDE), HANG_S, 0.1)
-        self.assertEqual(self.request(SITE)["name"], "a")
-        tunnel.sendall(b"still open\n")
-        self.assertEqual(tunnel.recv(4096), b"still open\n")
+    def test_9a_requests_of_a_single_namespace_are_limited(self):
+        self.admin("del map routes.map =capacity")
+        self.admin("experimental-mode on; set var proc.capacity int(60)")
+        self.assertIn(self.stall_streams(lan.OUTSIDE, SITE), range(1, 70))
 
 
 if __name__ == "__main__":

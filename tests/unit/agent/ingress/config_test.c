@@ -32,7 +32,7 @@ static void put_service(struct services *services, const char *ns, const char *n
 static bool is_routed(const struct services *services)
 {
     struct ingress_config config;
-    ingress_config_init(&config, services, "0.0.0.0", 1 << 30, false);
+    ingress_config_init(&config, services, "0.0.0.0", false);
     add(&config,
         "{\"host\":\"a.test\",\"namespace\":\"n\",\"routes\":["
         "{\"match\":\"Default\",\"address\":\"10.96.0.20\",\"port\":80}]}",
@@ -67,7 +67,7 @@ static void only_valid_hosts_paths_and_cluster_ips_are_written(void **state)
     put_service(services, "n", "a", "10.96.0.20");
     put_service(services, "n", "b", "10.96.0.21");
     put_service(services, "n", "c", "169.254.169.254");
-    ingress_config_init(&config, services, "0.0.0.0", 1 << 30, false);
+    ingress_config_init(&config, services, "0.0.0.0", false);
     add(&config, "{\"host\":\"a.test b.test\",\"routes\":[{\"match\":\"Default\"}]}", true);
     add(&config, "{\"host\":\"elsewhere.test\",\"routes\":[{\"match\":\"Default\"}]}", false);
     add(&config, "{\"host\":\"c.test\",\"namespace\":\"n\\n\",\"routes\":[{}]}", true);
@@ -96,7 +96,7 @@ static int count_exclusions(int count, int label_size)
     TT_AUTO(tt_arena) arena = tt_arena_new(4096, 16 << 20);
     struct ingress_config config;
     int found = 0;
-    ingress_config_init(&config, NULL, "0.0.0.0", 1 << 30, false);
+    ingress_config_init(&config, NULL, "0.0.0.0", false);
     for (int i = 0; i <= count; i++) {
         const char *json = tt_arena_printf(arena, "{\"host\":\"%0*d.a\",\"namespace\":\"%s\"}",
                                            label_size, i, i == 0 ? "own" : "other");
