@@ -140,7 +140,8 @@ static void resolve_service(struct reply *reply, struct tt_str ns, struct tt_str
         push_address(reply, found.address);
         return;
     }
-    reply->needs_endpoints = true;
+    /* A search domain turns SERVICE.NAMESPACE into such a name, and musl stops at SERVFAIL. */
+    reply->needs_endpoints |= found.address == 0;
     size_t count = services_endpoints(reply->services, ns, name, host, addresses, ADDRESSES_MAX);
     size_t start = count > 0 ? ldns_pkt_id(reply->packet) % count : 0; /* rotates the order */
     for (size_t i = 0; i < count && i < reply->count_max; i++) {

@@ -352,6 +352,7 @@ static void checkpoint_resolves_names_and_fails_for_missing_data(void **state)
     assert_record(f, LDNS_RR_TYPE_AAAA, "web.shop.svc.cluster.local", "0");
     assert_record(f, LDNS_RR_TYPE_CNAME, "outer.shop.svc.cluster.local", "0 www.example.org.");
     assert_record(f, LDNS_RR_TYPE_A, "example.org.shop.svc.cluster.local", "3");
+    assert_record(f, LDNS_RR_TYPE_A, "x.web.shop.svc.cluster.local", "3");
     assert_record(f, LDNS_RR_TYPE_A, "db-0.db.shop.svc.cluster.local", "2");
     assert_record(f, LDNS_RR_TYPE_SRV, "_http._tcp.web.shop.svc.cluster.local", "2");
 
