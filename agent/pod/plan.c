@@ -350,14 +350,16 @@ static void plan_running(struct step *step)
 
 /* Adds a stop for each sandbox that is ready or has an address, and returns true if there is one. A
  * sandbox whose process has died keeps its address and host ports until it is stopped. */
-static bool stop_sandboxes(const struct plan_input *input, struct plan *plan)
+static bool stop_sandboxes(const struct plan_input *input, bool keeps_cgroup, struct plan *plan)
 {
     bool any = false;
     for (size_t i = 0; i < input->observed.sandbox_count; i++) {
         const struct rt_sandbox *sandbox = &input->observed.sandboxes[i];
         if (sandbox->ready || sandbox->ip[0] != '\0') {
-            add(plan, (struct plan_action){
-                          .verb = PLAN_STOP_SANDBOX, .id = sandbox->id, .index = SIZE_MAX});
+            add(plan, (struct plan_action){.verb = PLAN_STOP_SANDBOX,
+                                           .id = sandbox->id,
+                                           .index = SIZE_MAX,
+                                           .keeps_cgroup = keeps_cgroup});
             any = true;
         }
     }
@@ -369,7 +371,7 @@ static void plan_sandbox(const struct plan_input *input, struct plan *plan)
     uint32_t attempt = 0;
     if (input->observed.sandbox_count > 0) {
         attempt = input->observed.sandboxes[0].attempt + 1;
-        if (stop_all(input, plan) || stop_sandboxes(input, plan)) {
+        if (stop_all(input, plan) || stop_sandboxes(input, true, plan)) {
             return; /* the newest sandbox is no longer ready */
         }
     }
@@ -385,7 +387,7 @@ static void plan_finished(const struct plan_input *input, struct plan *plan)
     if (stop_all(input, plan) || (input->rejected && any_busy(input))) {
         return; /* stopping the sandbox would kill a starting container without a grace period */
     }
-    (void)stop_sandboxes(input, plan); /* no action follows */
+    (void)stop_sandboxes(input, false, plan); /* no action follows */
 }
 
 bool plan_is_running(const struct rt_pod *observed)

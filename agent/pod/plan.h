@@ -42,6 +42,7 @@ struct plan_action {
     uint32_t attempt;    /* of the instance to create or remove */
     uint64_t backoff_ms; /* delay before the next restart */
     uint64_t grace_s;    /* PLAN_STOP: time from SIGTERM to SIGKILL */
+    bool keeps_cgroup; /* PLAN_STOP_SANDBOX: the pod runs on, and its memory volumes stay charged */
 };
 /* The agent's own state for one container. */
 struct plan_record {

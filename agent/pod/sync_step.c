@@ -703,7 +703,7 @@ static void begin_simple(struct step *step, enum rt_verb verb)
     const struct pod *pod = step->pod;
     step->call = (struct rt_call){.verb = verb,
                                   .id = step->id,
-                                  .pod_uid = step->sp->uid,
+                                  .pod_uid = step->action.keeps_cgroup ? NULL : step->sp->uid,
                                   .grace_s = step->action.grace_s,
                                   .done = simple_done,
                                   .ctx = step};

@@ -122,7 +122,7 @@ enum rt_image_policy { RT_IMAGE_NEVER, RT_IMAGE_IF_NOT_PRESENT, RT_IMAGE_ALWAYS 
 struct rt_call {
     enum rt_verb verb;
     const char *id;                              /* sandbox or container ID */
-    const char *pod_uid;                         /* RT_STOP_SANDBOX */
+    const char *pod_uid;                         /* RT_STOP_SANDBOX; NULL: keep its cgroup */
     const struct pod *pod;                       /* RT_PREPARE */
     uint32_t attempt;                            /* RT_PREPARE */
     const char *log_directory;                   /* RT_PREPARE */

@@ -153,7 +153,8 @@ static void describe(const struct pod *pod, const struct plan_action *action, ch
     case PLAN_REMOVE_CONTAINER:
     case PLAN_STOP_SANDBOX:
     case PLAN_REMOVE_SANDBOX:
-        (void)snprintf(out, 128, "%s %s", verb, action->id);
+        (void)snprintf(out, 128, "%s %s%s", verb, action->id,
+                       action->keeps_cgroup ? " keep-cgroup" : "");
         break;
     case PLAN_CLEAN:
     case PLAN_DELETE:
