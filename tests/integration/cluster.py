@@ -134,6 +134,18 @@ def is_idle(sock):
 KEEP_ALIVE = KeepAlive()
 
 
+def is_suspended(pid):
+    """Reports whether all threads have stopped, which happens some time after SIGSTOP."""
+    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
+        try:
+            with open(path, encoding="ascii") as handle:
+                if handle.read().rpartition(")")[2].split()[0] != "T":
+                    return False
+        except OSError:  # the thread has exited
+            continue
+    return True
+
+
 def wait_for(what, condition, timeout_s=READY_S, step_s=None, strict=False):
     """Waits until condition() is true and returns its value, or raises AssertionError.
 
@@ -341,17 +353,7 @@ class Server:
         """Suspends the server with SIGSTOP and waits until all its threads have stopped."""
         self.process.send_signal(signal.SIGSTOP)
         self.paused = True
-        wait_for(f"{self.name} is suspended", self.is_suspended, 10, 0.001)
-
-    def is_suspended(self):
-        for path in glob.glob(f"/proc/{self.pid}/task/*/stat"):
-            try:
-                with open(path, encoding="ascii") as handle:
-                    if handle.read().rpartition(")")[2].split()[0] != "T":
-                        return False
-            except OSError:  # the thread has exited
-                continue
-        return True
+        wait_for(f"{self.name} is suspended", lambda: is_suspended(self.pid), 10, 0.001)
 
     def resume(self):
         if self.paused:

@@ -26,7 +26,7 @@ import zlib
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from cluster import (  # noqa: E402
-    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, run_tests, wait_for,
+    HANG_S, SKIP, SLOWDOWN_MAX, Cluster, free_ports, is_suspended, run_tests, wait_for,
 )  # fmt: skip
 from console_session_test import Tab, console_cluster  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
@@ -70,6 +70,7 @@ def sockets(pid, state="established"):
 def suspended(pid):
     os.kill(pid, signal.SIGSTOP)
     try:
+        wait_for("the process is suspended", lambda: is_suspended(pid), step_s=0.001)
         yield
     finally:
         os.kill(pid, signal.SIGCONT)
