@@ -490,9 +490,10 @@ static void open_node(struct agent *agent, struct sync_limits capacity)
                                              .sampler = agent->sampler,
                                              .claims = agent->claims,
                                              .root = o->root,
+                                             .overload = ingress_overload(agent->ingress),
                                              .options = &o->eviction};
     agent->eviction = eviction_new(&eviction);
-    agent->memory = memory_monitor_new(agent->loop, agent->sync);
+    agent->memory = memory_monitor_new(agent->loop, agent->sync, eviction.overload);
 }
 
 /* Returns the directory in which container logs are published, or NULL. */

@@ -1,7 +1,7 @@
 /* About every second, the manager reads the signals and updates the conditions. While a threshold
  * is met, it reclaims the resource in this order, and reads the signals again after each step:
  *
- *   1. stop the containers of force-deleted pods
+ *   1. stop the containers of force-deleted pods; memory: kill an overloaded HAProxy
  *   2. disk: remove unused images, one at a time
  *   3. disk: remove the containers, volumes and logs of finished pods
  *   4. disk: cancel the image pulls of one namespace
@@ -22,6 +22,7 @@
 #include "agent/eviction/eviction_internal.h"
 #include "agent/eviction/orphan_inodes.h"
 #include "agent/eviction/usage.h"
+#include "agent/ingress/overload.h"
 #include "agent/metrics/meter.h"
 #include "agent/runtime/pod_cgroup.h"
 #include "base/intmath.h"
@@ -291,6 +292,14 @@ static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kin
     const struct usage_query query = {eviction->pressures[kind].signal, false};
     struct usages usages = {.eviction = eviction};
     if (!must_reclaim(eviction, &eviction->pressures[kind])) {
+        return;
+    }
+    if (kind == TT_PRESSURE_MEMORY &&
+        overload_reclaim(eviction->config.overload, now_ms(eviction))) {
+        node_warn(eviction->config.node, "IngressOverloaded",
+                  "The node was low on memory, and HAProxy exceeded its entitlement. The agent "
+                  "killed the process, which closed its connections.");
+        eviction->pressures[kind].resume_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
     sync_each_present(eviction->config.sync, list_running, &usages);

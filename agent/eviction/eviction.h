@@ -20,7 +20,8 @@ struct eviction_config {
     struct rt_driver *driver;
     const struct sampler *sampler;
     struct claims *claims;
-    const char *root; /* the data directory */
+    struct overload *overload; /* NULL: the node serves no Ingresses */
+    const char *root;          /* the data directory */
     const struct eviction_options *options;
 };
 /* Returns what pods may request: `capacity` minus the reservations and the memory.available and

@@ -78,6 +78,13 @@ static const char settings[] =
     "    server service 0.0.0.0:0\n";
 
 static const char rules[] =
+    /* The map has these limits only after repeated overloads (ADR 0803). */
+    "    acl is_private src 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 172.16.0.0/12 192.168.0.0/16\n"
+    "    tcp-request connection set-var(sess.connections) str(=connections),map_str(routes.map)"
+    " if { sc2_tracked } || !is_private\n"
+    "    tcp-request connection reject if { sc1_conn_cur,sub(sess.connections) gt 0 }\n"
+    "    tcp-request connection reject if { sc1_conn_cur gt 4 }"
+    " { sc2_conn_cur,sub(sess.connections) gt 0 }\n"
     "    stick-table type string len 64 size 1m expire 1m store conn_cur\n"
     "    acl has_host var(txn.host) -m found\n"
     "    acl has_route var(txn.route) -m found\n"
@@ -113,11 +120,16 @@ static const char rules[] =
     /* A subnet leaves about 1/64 of the share to the namespace's other clients (ADR 0795).
      * HAProxy 2.6 has three counters, and the connection of a member already occupies the last. */
     "    http-request set-var(txn.reserve) int(0) if { sc2_tracked }\n"
+    "    http-request set-var(txn.held) sc0_conn_cur if { sc2_tracked } is_h2\n"
     "    http-request track-sc2 src,ipmask(24),concat(/,txn.namespace) table requests\n"
     "    http-request set-var(txn.reserve,ifnotset) sc2_conn_cur,div(8)\n"
     "    http-request set-var(txn.load) var(txn.load),add(txn.reserve)\n"
     /* Subtract only once: in HAProxy 2.6.12, a subtraction from a negative number overflows. */
     "    acl is_full var(txn.capacity),mul(7),sub(txn.load) -m int lt 0\n"
+    "    http-request set-var(txn.requests) str(=requests),map_str(routes.map)"
+    " if { var(sess.connections) -m found }\n"
+    "    http-request set-var(txn.held,ifnotset) sc2_conn_cur\n"
+    "    acl is_full var(txn.held),sub(txn.requests) -m int gt 0\n"
     "    http-request return status 503 if is_h2 is_full\n"
     "    http-request deny status 503 content-type text/plain hdr Connection close"
     " string \"This namespace has too many requests in progress.\\n\" if is_full\n"
@@ -168,6 +180,15 @@ void ingress_config_init(struct ingress_config *config, const struct services *s
     tt_buf_c(&config->files[INGRESS_CERTIFICATES], INGRESS_FALLBACK_CERTIFICATE " !*\n");
     if (is_shared) {
         tt_buf_printf(&config->files[INGRESS_ROUTES], "=capacity %u\n", capacity());
+    }
+}
+
+void ingress_config_limit_sources(struct ingress_config *config,
+                                  struct ingress_source_limits limits)
+{
+    if (limits.connections > 0) {
+        tt_buf_printf(&config->files[INGRESS_ROUTES], "=connections %u\n=requests %u\n",
+                      limits.connections, limits.requests);
     }
 }
 

@@ -35,12 +35,20 @@ struct ingress_config {
     const struct services *services; /* borrowed */
     struct tt_map *domains;          /* owned; the declared hosts, by their parent domain */
 };
+/* What a public /24 subnet, or the cluster's pods and nodes together, may hold. 0: no limits. */
+struct ingress_source_limits {
+    unsigned connections;
+    unsigned requests; /* to each namespace */
+};
 extern const char *const ingress_file_names[INGRESS_FILE_COUNT];
 
 /* Initializes a configuration without hosts that listens on the IPv4 address `listen`. If
  * `is_shared` is set, a namespace can use 7/8 of the connections that the others leave free. */
 void ingress_config_init(struct ingress_config *config, const struct services *services,
                          const char *listen, bool is_shared);
+/* Applies the limits. Other private addresses are exempt, because load balancers use them. */
+void ingress_config_limit_sources(struct ingress_config *config,
+                                  struct ingress_source_limits limits);
 /* Lets HAProxy recognize the connections of the cluster's pods and nodes. */
 void ingress_config_add_peers(struct ingress_config *config, struct peers *peers);
 /* Declares the VirtualHost with this `spec`, which must outlive `config`. Declare all hosts before

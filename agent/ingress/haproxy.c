@@ -103,25 +103,34 @@ static uint64_t start_time_of(pid_t pid)
     return at != NULL ? strtoull(at, NULL, 10) : UINT64_MAX;
 }
 
-/* Counts the processes other than the current one, and finds the oldest and the newest. */
-static size_t find_others(const char *dir, pid_t *ret_oldest, pid_t *ret_newest)
+struct haproxy_processes haproxy_list(const char *dir)
 {
+    struct haproxy_processes all = {.current = current_process(dir)};
     glob_t found = {0};
-    pid_t current = current_process(dir), oldest = 0, newest = 0;
-    size_t count = 0;
     (void)glob("/proc/[0-9]*", GLOB_NOSORT, NULL, &found); /* no match is fine */
-    for (size_t i = 0; i < found.gl_pathc; i++) {
+    for (size_t i = 0; i < found.gl_pathc && all.other_count < HAPROXY_PROCESSES_MAX - 1; i++) {
         pid_t pid = (pid_t)strtol(found.gl_pathv[i] + strlen("/proc/"), NULL, 10);
-        if (pid != current && is_own(dir, pid)) {
-            oldest = count == 0 || start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
-            newest = count == 0 || start_time_of(pid) > start_time_of(newest) ? pid : newest;
-            count++;
+        if (pid != all.current && is_own(dir, pid)) {
+            all.others[all.other_count++] = pid;
         }
     }
     globfree(&found);
+    return all;
+}
+
+/* Counts the processes other than the current one, and finds the oldest and the newest. */
+static size_t find_others(const char *dir, pid_t *ret_oldest, pid_t *ret_newest)
+{
+    const struct haproxy_processes all = haproxy_list(dir);
+    pid_t oldest = all.others[0], newest = oldest;
+    for (size_t i = 1; i < all.other_count; i++) {
+        pid_t pid = all.others[i];
+        oldest = start_time_of(pid) < start_time_of(oldest) ? pid : oldest;
+        newest = start_time_of(pid) > start_time_of(newest) ? pid : newest;
+    }
     *ret_oldest = oldest;
     *ret_newest = newest;
-    return count;
+    return all.other_count;
 }
 
 /* Returns the number of draining processes, and terminates the oldest if there are too many. */

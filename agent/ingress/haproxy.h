@@ -9,9 +9,17 @@
 #ifndef AGENT_INGRESS_HAPROXY_H
 #define AGENT_INGRESS_HAPROXY_H
 
+#include <sys/types.h>
+
 #include "base/buf.h"
 
-enum { HAPROXY_PATH_SIZE = 512 };
+enum { HAPROXY_PATH_SIZE = 512, HAPROXY_PROCESSES_MAX = 64 };
+
+struct haproxy_processes {
+    pid_t current; /* accepts connections; 0: none */
+    pid_t others[HAPROXY_PROCESSES_MAX - 1];
+    size_t other_count;
+};
 
 /* Writes the path of a file in the directory to `out`, and returns `out`. */
 const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PATH_SIZE]);
@@ -31,6 +39,8 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
 bool haproxy_needs_reload(const char *dir, bool is_complete);
 /* Reports whether any process of this directory runs, even if the directory was removed. */
 bool haproxy_is_running(const char *dir);
+/* Lists the running processes of this directory. */
+struct haproxy_processes haproxy_list(const char *dir);
 /* Starts or reloads HAProxy. Sets *ret_draining to the number of processes that were already
  * draining, and terminates the oldest if there are more than 32. After a failure, the running
  * process continues with its configuration. */

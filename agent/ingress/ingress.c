@@ -13,15 +13,19 @@
 
 #include "agent/ingress/config.h"
 #include "agent/ingress/haproxy.h"
+#include "agent/ingress/overload.h"
+#include "agent/metrics/counters.h"
 #include "agent/network/peers.h"
 #include "agent/network/proxy/owners.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
 #include "base/file.h"
+#include "base/intmath.h"
 #include "base/log.h"
 #include "base/loop.h"
 #include "base/map.h"
 #include "lib/tls/pem/key_pair.h"
+#include "lib/tls/pem/reader.h"
 #include "lib/tls/pki.h"
 #include "model/kinds/network/virtual_host.h"
 
@@ -36,7 +40,8 @@ enum {
     TICK_MS = 1000,
     RETRY_MS = 2000,
     DEFERRED_RETRY_MS = 60000,
-    DRAINING_FREE = 4, /* each further draining process delays the next reload by a tick */
+    DRAINING_FREE = 4,       /* each further draining process delays the next reload by a tick */
+    ENTITLEMENT_DIVISOR = 8, /* of the node's memory */
     STALL_MS = 10000,
     INFORMERS = 2
 };
@@ -49,6 +54,7 @@ struct host {
     bool is_fetched;           /* the current revision of the Secret has been processed */
     bool is_omitted;           /* its certificate does not fit into the certificate list */
     bool is_refused;           /* the last fetch failed for a reason specific to this host */
+    size_t memory;             /* of the stored certificate in HAProxy; 0: unknown */
     uint64_t retry_at_ms;
 };
 struct ingress {
@@ -56,7 +62,9 @@ struct ingress {
     struct tt_tls_context *tls;
     const struct services *services;
     struct peers *peers;
-    uint64_t tables_version; /* of `services` and `peers` at the last sync */
+    struct overload *overload;           /* owned */
+    struct ingress_source_limits limits; /* at the last sync */
+    uint64_t tables_version;             /* of `services` and `peers` at the last sync */
     char dir[HAPROXY_PATH_SIZE - FILE_NAME_SIZE - 1];
     struct tt_loop *loop; /* owned */
     struct tt_api_client *client;
@@ -96,7 +104,52 @@ static yyjson_val *parse(struct tt_arena *arena, struct tt_str json)
 
 /* ---- certificates ---- */
 
-static int store_certificate(struct ingress *ingress, const struct host *host, struct tt_str secret,
+static size_t excess_of(size_t memory)
+{
+    return memory - tt_size_min(memory, TT_CERTIFICATE_ALLOWANCE);
+}
+
+/* Returns the memory of the host's stored certificate, which can outlive its Secret. */
+static size_t stored_memory(const struct ingress *ingress, struct host *host)
+{
+    char path[HAPROXY_PATH_SIZE];
+    struct tt_buf pem = {0};
+    if (host->memory == 0) {
+        int r = tt_file_read(haproxy_path(ingress->dir, host->file, path), TT_KEY_PAIR_SIZE_MAX,
+                             &pem, NULL);
+        host->memory = tt_pem_chain_memory(r == TT_OK ? tt_buf_view(&pem) : TT_STR(""));
+    }
+    tt_pki_buf_wipe(&pem);
+    return host->memory;
+}
+
+/* Checks that the host's namespace has room for a new certificate that needs this much memory. */
+static int check_memory(const struct ingress *ingress, struct host *host, size_t memory,
+                        struct tt_err *err)
+{
+    struct tt_str key, namespace = tt_json_get_str(host->spec, "namespace");
+    size_t excess = excess_of(memory);
+    void *value;
+    if (excess == 0) {
+        return TT_OK;
+    }
+    for (size_t cursor = 0; tt_map_next(ingress->hosts, &cursor, &key, &value);) {
+        struct host *other = value;
+        if (other != host && tt_str_eq(tt_json_get_str(other->spec, "namespace"), namespace)) {
+            excess += excess_of(stored_memory(ingress, other));
+        }
+    }
+    /* A renewed certificate can be slightly larger, and must not be refused at the limit. */
+    size_t before = stored_memory(ingress, host), limit = TT_CERTIFICATE_EXCESS_MAX;
+    return memory <= before || excess <= limit + (excess_of(before) > 0 ? limit / 4 : 0)
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "the certificates of namespace %.*s exceed their memory limit; use "
+                         "certificates with fewer names",
+                         TT_STR_ARG(namespace));
+}
+
+static int store_certificate(struct ingress *ingress, struct host *host, struct tt_str secret,
                              struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);
@@ -106,6 +159,10 @@ static int store_certificate(struct ingress *ingress, const struct host *host, s
     int r = tt_key_pair_read(tt_json_str_of(yyjson_obj_get(data, "tls.crt")),
                              tt_json_str_of(yyjson_obj_get(data, "tls.key")), &pem, err);
     if (r == TT_OK) {
+        r = check_memory(ingress, host, tt_pem_chain_memory(tt_buf_view(&pem)), err);
+    }
+    if (r == TT_OK) {
+        host->memory = 0;
         r = haproxy_prepare(ingress->dir, err);
     }
     if (r == TT_OK) {
@@ -216,8 +273,10 @@ static void remove_unused_certificates(const struct ingress *ingress)
                &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *file = found.gl_pathv[i] + strlen(ingress->dir) + 1;
-        if (!has_tls(tt_map_get(ingress->hosts, tt_str_c(file)))) {
-            (void)unlink(found.gl_pathv[i]); /* the next change retries */
+        struct host *host = tt_map_get(ingress->hosts, tt_str_c(file));
+        /* The next change retries a failed removal. */
+        if (!has_tls(host) && unlink(found.gl_pathv[i]) == 0 && host != NULL) {
+            host->memory = 0;
         }
     }
     globfree(&found);
@@ -283,6 +342,7 @@ static const char *generate(const struct ingress *ingress, struct ingress_config
     }
     qsort(hosts, count, sizeof *hosts, compare_hosts);
     ingress_config_init(ret_config, ingress->services, ingress->options->ingress_listen, is_shared);
+    ingress_config_limit_sources(ret_config, ingress->limits);
     ingress_config_add_peers(ret_config, ingress->peers);
     for (size_t i = 0; i < count; i++) {
         ingress_config_declare(ret_config, ((const struct host *)hosts[i])->spec);
@@ -340,6 +400,28 @@ static int write_files(struct ingress *ingress, struct tt_err *err)
     return r;
 }
 
+static void track_processes(struct ingress *ingress, bool has_just_started)
+{
+    const struct haproxy_processes processes = haproxy_list(ingress->dir);
+    overload_track(ingress->overload, &processes, has_just_started, tt_clock_ms(tt_clock_real()));
+}
+
+static void update_limits(struct ingress *ingress)
+{
+    const struct ingress_source_limits limits =
+        overload_limits(ingress->overload, tt_clock_ms(tt_clock_real()));
+    if (limits.connections == ingress->limits.connections) {
+        return;
+    }
+    ingress->limits = limits;
+    ingress->is_dirty = true;
+    if (limits.connections > 0) {
+        TT_LOG(TT_LOG_WARN, "ingress", "limiting each traffic source after repeated overloads");
+    } else {
+        TT_LOG(TT_LOG_INFO, "ingress", "the limits on traffic sources have expired");
+    }
+}
+
 /* Writes the files and reloads HAProxy as needed. A full disk does not prevent a restart. */
 static void apply(struct ingress *ingress, bool is_synced)
 {
@@ -356,6 +438,7 @@ static void apply(struct ingress *ingress, bool is_synced)
     }
     if (haproxy_needs_reload(ingress->dir, err.code == TT_OK)) {
         if (haproxy_reload(ingress->dir, &draining, &err) == TT_OK) {
+            track_processes(ingress, true);
             TT_LOG(TT_LOG_INFO, "ingress", "HAProxy has loaded its configuration");
         }
         uv_update_time(tt_loop_uv(ingress->loop));
@@ -438,6 +521,7 @@ static void sync_fired(struct tt_timer *timer)
     ingress->is_dirty |= version != ingress->tables_version;
     ingress->tables_version = version;
     ingress->sync_at_ms = UINT64_MAX;
+    update_limits(ingress);
     if (is_synced && ingress->is_dirty) {
         select_hosts(ingress);
     }
@@ -518,6 +602,7 @@ static void host_changed(void *ctx, enum tt_informer_change change,
     }
     bool is_same = old != NULL && has_same_secret(old->spec, host->spec);
     host->is_served = old != NULL && old->is_served;
+    host->memory = old != NULL ? old->memory : 0;
     host->is_fetched = is_same && old->is_fetched;
     ingress->is_fetch_stale |= !is_same && strcmp(ingress->fetching, file) == 0;
     if (tt_map_set(ingress->hosts, tt_str_c(file), host, NULL) != TT_OK) {
@@ -579,6 +664,7 @@ static void loop_started(void *ctx)
     struct ingress *ingress = ctx;
     tt_timer_init(&ingress->timer, ingress->loop, sync_fired);
     migrate_certificates(ingress);
+    track_processes(ingress, false);
     if (open_watches(ingress, &ingress->failure) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "ingress", "failed to start", TT_F_ERR(&ingress->failure));
     }
@@ -626,6 +712,9 @@ int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
     ingress->tls = tls;
     ingress->services = tables.services;
     ingress->peers = tables.peers;
+    ingress->overload =
+        overload_new(tt_u64_max(counters_memory_supply("").capacity / ENTITLEMENT_DIVISOR,
+                                (uint64_t)options->eviction.reserved.memory));
     ingress->sync_at_ms = UINT64_MAX;
     ingress->hosts = tt_map_new(HOSTS_MAX, free_host);
     ingress->node_arena = tt_arena_new(ARENA_CHUNK_SIZE, ARENA_SIZE_MAX);
@@ -641,10 +730,16 @@ int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
     return TT_OK;
 }
 
+struct overload *ingress_overload(const struct ingress *ingress)
+{
+    return ingress != NULL ? ingress->overload : NULL;
+}
+
 void ingress_free(struct ingress *ingress)
 {
     if (ingress != NULL) {
         tt_loop_free(ingress->loop);
+        overload_free(ingress->overload);
         tt_map_free(ingress->hosts);
         tt_arena_free(ingress->node_arena);
         tt_free(ingress);

@@ -17,6 +17,8 @@ struct ingress;
 int ingress_new(const struct agent_options *options, struct tt_tls_context *tls,
                 struct network_tables tables, struct ingress **ret_ingress,
                 struct tt_err *err) TT_MUST_USE;
+/* Returns the overload manager, which `ingress` owns, or NULL if `ingress` is NULL. */
+struct overload *ingress_overload(const struct ingress *ingress);
 /* Stops the thread and frees `ingress`. HAProxy keeps running. Accepts NULL. */
 void ingress_free(struct ingress *ingress);
 

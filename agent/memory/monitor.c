@@ -38,6 +38,7 @@ struct pod_state {
 struct memory_monitor {
     struct tt_loop *loop;
     struct sync *sync;
+    struct overload *overload;
     struct counters_host host;
     struct tt_timer timer;
     uv_work_t work;
@@ -111,6 +112,7 @@ static void sample(uv_work_t *work)
 {
     struct memory_monitor *monitor = TT_CONTAINER_OF(work, struct memory_monitor, work);
     struct pod_state *pod;
+    overload_sample(monitor->overload, monitor->now_ms);
     find_borrowers(monitor);
     for (size_t cursor = 0; (pod = next_value(monitor->pods, &cursor)) != NULL;) {
         update_score(monitor, pod);
@@ -178,11 +180,13 @@ static void timer_fired(struct tt_timer *timer)
     TT_ASSERT(r == 0); /* fails only without a callback */
 }
 
-struct memory_monitor *memory_monitor_new(struct tt_loop *loop, struct sync *sync)
+struct memory_monitor *memory_monitor_new(struct tt_loop *loop, struct sync *sync,
+                                          struct overload *overload)
 {
     struct memory_monitor *monitor = TT_NEW(struct memory_monitor);
     monitor->loop = loop;
     monitor->sync = sync;
+    monitor->overload = overload;
     monitor->host = counters_host("");
     monitor->pods = tt_map_new(ENTRIES_MAX, tt_free);
     tt_timer_init(&monitor->timer, loop, timer_fired);

@@ -10,6 +10,9 @@ import tempfile
 
 from cluster import HANG_S
 
+# A TLS record with the first 100 bytes of a 128 KiB message, for which the server allocates memory.
+INCOMPLETE_CLIENT_HELLO = b"\x16\3\1\0\x64" + b"\1\2\0\0".ljust(100, b"\3")
+
 
 def skip_reason():
     return "" if os.path.exists("/usr/sbin/haproxy") else "HAProxy is not installed"

@@ -591,6 +591,90 @@ class IngressTest(unittest.TestCase):
         self.admin("experimental-mode on; set var proc.capacity int(60)")
         self.assertIn(self.stall_streams(lan.OUTSIDE, SITE), range(1, 70))
 
+    def test_9b_memory_of_the_certificates_of_a_namespace_is_limited(self):
+        def loaded():
+            return self.admin("show ssl crt-list certificates.list").count(".large.test")
+
+        hosts = [f"{i}.large.test" for i in range(100)]
+        large = ingress.Certificate(self.cluster.dir, *["x"] * 3400)
+        self.apply("secrets", large.secret("large"), "evil")
+        self.put("large", *({"host": host} for host in hosts), namespace="evil",
+                 tls=[{"secretName": "large"}])  # fmt: skip
+        self.wait_event("evil", "large", "LargeCertificate")
+        wait_for("a certificate is refused", lambda: "their memory limit" in self.node.log())
+        for namespace, padding in (("evil", []), ("default", ["x"] * 3400)):
+            host = f"{namespace}.more.test"
+            certificate = ingress.Certificate(self.cluster.dir, host, *padding)
+            self.apply("secrets", certificate.secret("more"), namespace)
+            self.put("more", {"host": host}, namespace=namespace, tls=[{"secretName": "more"}])
+            self.wait_served(404, host, "/", [certificate])
+        self.assertIn(loaded(), range(70, 95))
+        self.cluster.call("DELETE", f"{NETWORKING}/namespaces/evil/ingresses/large")
+
+    def report_memory(self, available_mib):
+        """Sets the content of the file that replaces /proc/meminfo, without truncating it."""
+        path = f"{self.cluster.dir}/meminfo"
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT), "w") as file:
+            file.write(f"MemTotal: {128 << 10} kB\nMemAvailable: {available_mib << 10:6} kB\n")
+        return path
+
+    def overload(self):
+        """Stalls handshakes until the agent has made HAProxy the OOM victim. Returns its PID."""
+        (pid,) = self.processes()
+
+        def is_victim():
+            with open(f"/proc/{pid}/oom_score_adj") as score:
+                return int(score.read()) == 1000
+
+        self.assertFalse(is_victim())
+        for _ in range(200):
+            client = socket.create_connection((self.node.address, 443), HANG_S, (lan.OUTSIDE, 0))
+            self.enterContext(client).sendall(ingress.INCOMPLETE_CLIENT_HELLO)
+        wait_for("HAProxy has the highest OOM score", is_victim, HANG_S, 0.05)
+        return pid
+
+    def test_9c_overloaded_haproxy_is_killed_before_pods_and_then_limits_each_source(self):
+        def wait_replaced(pid):
+            wait_for("HAProxy is replaced", lambda: set(self.processes()) - {pid}, HANG_S, 0.05)
+            self.wait_served("a", SITE)
+
+        def phase():
+            return self.cluster.call("GET", "/api/v1/namespaces/default/pods/db")["status"]["phase"]
+
+        self.node.agent.stop()
+        (pid,) = self.processes()
+        os.kill(pid, signal.SIGKILL)
+        lan.sh(f"mount --bind {self.report_memory(120)} /proc/meminfo")
+        self.addCleanup(lan.sh, "umount --lazy /proc/meminfo")
+        self.node.agent.start()
+        script = "head -c 4000000 /dev/zero >/dev/shm/data; sleep 999"
+        self.apply("pods", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"},
+                            "spec": {"terminationGracePeriodSeconds": 0, "containers": [{
+                                "name": "main", "image": "tutti.local/sys:busybox",
+                                "command": ["/bin/sh", "-c", script]}]}})  # fmt: skip
+        wait_for("the pod runs", lambda: phase() == "Running", HANG_S, 0.1)
+        wait_replaced(pid)
+
+        pid = self.overload()
+        self.assertEqual(self.request(SITE)["name"], "a")
+        self.report_memory(10)
+        wait_for("the agent kills HAProxy", lambda: pid not in self.processes(), HANG_S, 0.05)
+        self.report_memory(120)
+        self.wait_event("default", "n1", "IngressOverloaded")
+        wait_replaced(pid)
+        self.assertEqual(phase(), "Running")
+
+        os.kill(pid := self.overload(), signal.SIGKILL)  # as the kernel would
+        wait_replaced(pid)
+        wait_for("the limits apply", lambda: "=requests 64" in self.admin("show map routes.map"))
+        self.assertEqual(self.stall_streams(lan.OUTSIDE, SITE), 64)
+        self.assertEqual(sum(self.connect_idle(lan.OUTSIDE) for _ in range(20)), 15)
+        with self.node.place.inside():
+            self.assertEqual(self.stall_streams(self.node.address, "evil.test"), 64)
+            self.assertEqual(sum(self.connect_idle(self.node.address) for _ in range(20)), 15)
+        self.assertEqual(self.stall_streams(lan.HUB, SITE), 100)  # a private load balancer
+        self.assertTrue(all([self.connect_idle(lan.HUB) for _ in range(20)]))
+
 
 if __name__ == "__main__":
     why = skip_reason() or lan.skip_reason() or ingress.skip_reason()

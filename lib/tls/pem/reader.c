@@ -8,6 +8,15 @@
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/pem/key_limits.h"
 
+enum {
+    FORM_INDEFINITE = 0x01, /* results of ASN1_get_object */
+    FORM_INVALID = 0x80,
+    DEPTH_MAX = 16,
+    CONTEXT_SIZE = 20 << 10, /* a TLS context with its key */
+    DER_COPIES = 3,
+    ELEMENT_SIZE = 120
+};
+
 struct block {
     char *label, *headers; /* owned */
     unsigned char *der;    /* owned; wiped when freed */
@@ -118,4 +127,42 @@ int tt_pem_filter_bundle(struct tt_str pem, struct tt_buf *ret_pem, struct tt_er
     return count > 0 ? TT_OK
                      : TT_FAIL(err, TT_ETLS, "the CA bundle has no usable certificate: %s",
                                problem != NULL ? problem : "out of memory");
+}
+
+/* Returns an upper bound on the ASN.1 elements for which OpenSSL allocates memory. Any content can
+ * hold elements, because extensions are strings and OpenSSL accepts a primitive SEQUENCE OF. */
+static size_t count_elements(const unsigned char *at, const unsigned char *end, int depth)
+{
+    size_t count = 0;
+    while (at < end) {
+        long size = 0;
+        int tag = 0, class = 0;
+        int form = ASN1_get_object(&at, &size, &tag, &class, end - at);
+        int type = class == V_ASN1_UNIVERSAL ? tag : V_ASN1_UNDEF;
+        if ((form & FORM_INVALID) != 0) {
+            break;
+        }
+        if ((form & FORM_INDEFINITE) != 0 || depth == DEPTH_MAX ||
+            (type == V_ASN1_OCTET_STRING && form != 0)) {
+            return count + 1 + (size_t)(end - at) / 2; /* BER can hide the boundaries */
+        }
+        if (type != V_ASN1_OBJECT) { /* an identifier is a part of its parent's allocation */
+            count += 1 + (type != V_ASN1_BIT_STRING ? count_elements(at, at + size, depth + 1) : 0);
+        }
+        at += size;
+    }
+    return count;
+}
+
+size_t tt_pem_chain_memory(struct tt_str pem)
+{
+    AUTO_BLOCK block = {0};
+    BIO *in = BIO_new_mem_buf(pem.ptr, (int)pem.len);
+    size_t memory = CONTEXT_SIZE;
+    while (next_block(in, PEM_STRING_X509, &block)) {
+        memory += DER_COPIES * (size_t)block.size +
+                  ELEMENT_SIZE * count_elements(block.der, block.der + block.size, 0);
+    }
+    BIO_free(in);
+    return memory;
 }

@@ -25,5 +25,8 @@ int tt_pem_read_key(BIO *in, EVP_PKEY **ret_key, struct tt_err *err) TT_MUST_USE
  * libcurl. Like Go's AppendCertsFromPEM, it omits other blocks and certificates with unsupported
  * keys. Returns TT_ETLS if none remains, or more than TT_PEM_BUNDLE_CERTS_MAX. */
 int tt_pem_filter_bundle(struct tt_str pem, struct tt_buf *ret_pem, struct tt_err *err) TT_MUST_USE;
+/* Estimates the bytes that a TLS server needs to load a certificate chain, without parsing it. The
+ * result was above the measured memory of HAProxy with OpenSSL 3.0 for all chains in ADR 0804. */
+size_t tt_pem_chain_memory(struct tt_str pem);
 
 #endif

@@ -15,6 +15,9 @@
 #define TT_INGRESS_SERVING          "Serving"
 
 enum { TT_VIRTUAL_HOST_NAME_SIZE = 254, TT_VIRTUAL_HOST_PATH_MAX = 512 };
+/* A node loads any certificate that needs at most the allowance, in bytes of memory. The excess of
+ * larger ones is limited for each namespace (ADR 0804). */
+enum { TT_CERTIFICATE_ALLOWANCE = 64 << 10, TT_CERTIFICATE_EXCESS_MAX = 32 << 20 };
 
 /* Writes the object name of the VirtualHost for `host`: a DNS name is unchanged, "*.DOMAIN" becomes
  * "DOMAIN.wildcard.invalid", and "*" becomes "wildcard.invalid". Returns false if `host` is none of

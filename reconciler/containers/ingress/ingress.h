@@ -13,7 +13,11 @@
 #define INGRESS_GROUP      "networking.k8s.io"
 #define VIRTUAL_HOST_GROUP "network.tutti.dev"
 
-enum { INGRESS_HOSTS_MAX = 100, INGRESS_LIMIT_RETRY_MS = 60000 };
+enum {
+    INGRESS_HOSTS_MAX = 100,
+    INGRESS_NAMESPACE_HOSTS_MAX = 1000,
+    INGRESS_LIMIT_RETRY_MS = 60000
+};
 
 /* An IngressClass that tutti implements. */
 struct ingress_class {
@@ -62,6 +66,7 @@ struct ingress_routes {
     struct tt_str first_refused;  /* the path of the first of them; borrowed from the Ingress */
     struct tt_str secret_name;    /* "": no TLS */
     int64_t secret_revision;      /* 0: the Secret is missing or invalid */
+    size_t secret_memory;         /* see tt_pem_chain_memory */
     bool is_full;                 /* a route was omitted at the limit of the host */
     struct tt_map *added;         /* owned; the match type and path of each route */
     struct tt_map *served;        /* owned; the same for the stored VirtualHost */

@@ -28,8 +28,7 @@
 
 enum {
     INDEX_MAX = 1 << 22,
-    TEXT_SIZE = 640, /* a namespace and two names */
-    NAMESPACE_HOSTS_MAX = 1000,
+    TEXT_SIZE = 640,               /* a namespace and two names */
     NAMESPACE_CLAIMS_MAX = 10000,  /* so that one namespace cannot fill the index */
     NAMESPACE_SIZE_MAX = 64 << 20, /* of a namespace's index entries; see tt_domain_budget */
     ENTRY_OVERHEAD = 128,          /* bytes of an index entry without its strings, on average */
@@ -180,7 +179,7 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
         return "another namespace owns a wildcard that covers it";
     }
     if (tt_index_count(rec->self->claims, term_of(term, "owns", claim->ns)) >=
-        NAMESPACE_HOSTS_MAX) {
+        INGRESS_NAMESPACE_HOSTS_MAX) {
         tt_pass_requeue_after(rec->pass, INGRESS_LIMIT_RETRY_MS);
         return "the namespace has reached its limit of 1000 hosts";
     }

@@ -13,6 +13,8 @@
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
 #include "lib/tls/pem/key_pair.h"
+#include "lib/tls/pem/reader.h"
+#include "lib/tls/pki.h"
 #include "model/schema/format.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -293,10 +295,29 @@ static int check_secret(struct ingress_routes *routes, const struct tt_object_re
                        SECRETS_MAX);
     }
     yyjson_val *data = tt_json_get(parse_item(routes, secret), "data");
+    struct tt_buf pem;
+    tt_buf_init(&pem, TT_KEY_PAIR_SIZE_MAX);
     int r = tt_key_pair_read(tt_json_str_of(yyjson_obj_get(data, "tls.crt")),
-                             tt_json_str_of(yyjson_obj_get(data, "tls.key")), NULL, err);
+                             tt_json_str_of(yyjson_obj_get(data, "tls.key")), &pem, err);
+    routes->secret_memory = r == TT_OK ? tt_pem_chain_memory(tt_buf_view(&pem)) : 0;
+    tt_pki_buf_wipe(&pem);
     routes->secret_revision = r == TT_OK ? (int64_t)secret->mod_revision : 0;
     return r;
+}
+
+/* Warns if the nodes could not load the certificate for every host that a namespace may own. */
+static void report_large_certificate(const struct ingress_routes *routes,
+                                     const struct tt_view *ingress)
+{
+    if (routes->secret_memory >
+        TT_CERTIFICATE_ALLOWANCE + TT_CERTIFICATE_EXCESS_MAX / INGRESS_NAMESPACE_HOSTS_MAX) {
+        tt_pass_event(routes->pass, ingress, TT_EVENT_WARNING, "LargeCertificate",
+                      "Secret %.*s needs about %zu KiB of memory for each host; nodes load such "
+                      "certificates for at most %zu hosts of a namespace",
+                      TT_STR_ARG(routes->secret_name), routes->secret_memory >> 10,
+                      TT_CERTIFICATE_EXCESS_MAX /
+                          (routes->secret_memory - TT_CERTIFICATE_ALLOWANCE));
+    }
 }
 
 static int add_certificate(struct ingress_routes *routes, const struct tt_view *ingress,
@@ -315,6 +336,7 @@ static int add_certificate(struct ingress_routes *routes, const struct tt_view *
         routes->secret_name = tt_str_c(name);
         tt_err_init(&routes->secret_problem);
         if (check_secret(routes, &ref, &routes->secret_problem) == TT_OK) {
+            report_large_certificate(routes, ingress);
             return TT_OK;
         }
     }

@@ -284,10 +284,40 @@ static void bundle_keeps_only_supported_certificates(void **state)
     tt_buf_fini(&cas);
 }
 
+static void no_encoding_hides_the_memory_of_many_names(void **state)
+{
+    enum { COUNT = 5000, MEASURED = 560 << 10 };
+    struct tt_arena *arena = *state;
+    char bytes[2 * COUNT] = {0};
+    for (size_t i = 0; i < sizeof bytes; i += 2) {
+        bytes[i] = '\x82';
+    }
+    struct tt_str names = tt_str(bytes, sizeof bytes), list = element(arena, 0x30, names);
+    struct tt_str deep = list;
+    for (int i = 0; i < 100; i++) {
+        deep = element(arena, 0x30, deep);
+    }
+    const struct tt_str values[] = {
+        element(arena, 0x04, list),
+        element(arena, 0x10, names), /* a primitive SEQUENCE */
+        join(arena, TT_STR("\x30\x80"), names),
+        join(arena, TT_STR("\xa3\x02\x04\x7f"), names), /* after an opaque name */
+        element(arena, 0x24,
+                join(arena, element(arena, 0x04, tt_str_head(list, 5)),
+                     element(arena, 0x04, tt_str_skip(list, 7)))),
+        deep};
+    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        assert_in_range(tt_pem_chain_memory(pem_of(arena, "CERTIFICATE", values[i])), MEASURED,
+                        2 * MEASURED);
+    }
+    assert_in_range(tt_pem_chain_memory(texts_of(arena, EVP_EC_gen("P-256")).cert), 1, 32 << 10);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(common_keys_are_accepted),
+        cmocka_unit_test(no_encoding_hides_the_memory_of_many_names),
         cmocka_unit_test(expensive_curves_are_rejected),
         cmocka_unit_test(named_curve_does_not_hide_explicit_parameters),
         cmocka_unit_test(dsa_and_encrypted_keys_are_rejected),

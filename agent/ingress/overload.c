@@ -1,0 +1,208 @@
+/* Each process is read through its open /proc directory, which a reused PID does not affect. The
+ * victim's exit counts as an overload, whether the agent or the kernel has killed it. */
+#include "agent/ingress/overload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "agent/memory/oom_score.h"
+#include "base/intmath.h"
+#include "base/log.h"
+
+enum {
+    LIMITED_MS = 10 * 60 * 1000,
+    RECURRENCE_MS = 2 * LIMITED_MS, /* an overload soon after the limits expire renews them */
+    /* Twice the memory of a stalled connection and of a stalled request, so that both fit. */
+    CONNECTION_SIZE = 1 << 20,
+    REQUEST_SIZE = 256 << 10,
+    TEXT_SIZE = 128,
+    SCORE_UNKNOWN = OOM_SCORE_MAX + 1
+};
+
+struct process {
+    pid_t pid; /* 0: the entry is free */
+    int dir;   /* owned; /proc/PID */
+    int score;
+    uint64_t initial, growth; /* bytes of anonymous memory */
+};
+struct overload {
+    uint64_t entitlement;
+    int normal_score;     /* the agent's, which HAProxy inherits */
+    pthread_mutex_t lock; /* protects the remaining fields */
+    struct process processes[HAPROXY_PROCESSES_MAX];
+    struct process *victim; /* NULL: the processes are within the entitlement */
+    pid_t current;
+    uint64_t recurs_until_ms, limited_until_ms;
+};
+
+/* Reads a short file. Returns 0, or an errno value and an empty text. */
+static int read_at(int dir, const char *name, char out[TEXT_SIZE])
+{
+    int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
+    ssize_t size = fd >= 0 ? read(fd, out, TEXT_SIZE - 1) : -1;
+    int error = size < 0 ? errno : 0;
+    if (fd >= 0) {
+        (void)close(fd); /* read-only */
+    }
+    out[size > 0 ? size : 0] = '\0';
+    return error;
+}
+
+/* Updates the process's growth. Returns false if it has exited. */
+static bool measure(struct process *process)
+{
+    char text[TEXT_SIZE], *at;
+    int error = read_at(process->dir, "statm", text);
+    uint64_t mapped = strtoull(text, &at, 10);
+    uint64_t resident = strtoull(at, &at, 10);
+    uint64_t shared = strtoull(at, NULL, 10);
+    uint64_t used = (resident - tt_u64_min(resident, shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
+    process->growth = used - tt_u64_min(used, process->initial);
+    return error == 0 ? mapped > 0 : error != ESRCH && error != ENOENT;
+}
+
+/* Sets the process's OOM score. The next sample repeats a failed attempt. */
+static void set_score(struct process *process, int score)
+{
+    int fd =
+        score != process->score ? openat(process->dir, "oom_score_adj", O_WRONLY | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        process->score = dprintf(fd, "%d", score) > 0 ? score : process->score;
+        (void)close(fd); /* the write has taken effect */
+    }
+}
+
+static void remove_process(struct overload *overload, struct process *process, uint64_t now_ms)
+{
+    if (process == overload->victim && process->pid == overload->current) {
+        bool is_recurrence = now_ms < overload->recurs_until_ms;
+        overload->limited_until_ms = is_recurrence ? now_ms + LIMITED_MS : 0;
+        overload->recurs_until_ms = now_ms + RECURRENCE_MS;
+        TT_LOG(TT_LOG_WARN, "ingress",
+               "HAProxy has ended while it exceeded its memory entitlement");
+    }
+    (void)close(process->dir); /* read-only */
+    *process = (struct process){0};
+}
+
+/* Measures the processes and selects the victim. The caller holds the lock. */
+static void sample(struct overload *overload, uint64_t now_ms)
+{
+    struct process *largest = &overload->processes[0];
+    uint64_t total = 0;
+    for (size_t i = 0; i < HAPROXY_PROCESSES_MAX; i++) {
+        struct process *process = &overload->processes[i];
+        if (process->pid != 0 && !measure(process)) {
+            remove_process(overload, process, now_ms);
+        }
+        total += process->growth;
+        largest = process->growth > largest->growth ? process : largest;
+    }
+    overload->victim = overload->entitlement > 0 && total > overload->entitlement ? largest : NULL;
+    for (size_t i = 0; i < HAPROXY_PROCESSES_MAX; i++) {
+        struct process *process = &overload->processes[i];
+        if (process->pid != 0) {
+            set_score(process,
+                      process == overload->victim ? OOM_SCORE_MAX : overload->normal_score);
+        }
+    }
+}
+
+static struct process *find_process(struct overload *overload, pid_t pid)
+{
+    for (size_t i = 0; i < HAPROXY_PROCESSES_MAX; i++) {
+        if (overload->processes[i].pid == pid) {
+            return &overload->processes[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_process(struct overload *overload, pid_t pid, bool has_just_started)
+{
+    char path[TEXT_SIZE];
+    struct process *entry = find_process(overload, pid) == NULL ? find_process(overload, 0) : NULL;
+    (void)snprintf(path, sizeof path, "/proc/%d", pid);
+    int dir = entry != NULL ? open(path, O_DIRECTORY | O_CLOEXEC) : -1;
+    if (dir >= 0) {
+        *entry = (struct process){.pid = pid, .dir = dir, .score = SCORE_UNKNOWN};
+        entry->initial = has_just_started && measure(entry) ? entry->growth : 0;
+    }
+}
+
+void overload_track(struct overload *overload, const struct haproxy_processes *processes,
+                    bool has_just_started, uint64_t now_ms)
+{
+    (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
+    sample(overload, now_ms);                  /* frees the entries of the exited ones */
+    overload->current = processes->current;
+    add_process(overload, processes->current, has_just_started);
+    for (size_t i = 0; i < processes->other_count; i++) {
+        add_process(overload, processes->others[i], false);
+    }
+    (void)pthread_mutex_unlock(&overload->lock);
+}
+
+void overload_sample(struct overload *overload, uint64_t now_ms)
+{
+    if (overload != NULL) {
+        (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
+        sample(overload, now_ms);
+        (void)pthread_mutex_unlock(&overload->lock);
+    }
+}
+
+bool overload_reclaim(struct overload *overload, uint64_t now_ms)
+{
+    if (overload == NULL) {
+        return false;
+    }
+    (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
+    sample(overload, now_ms);
+    bool is_killed = overload->victim != NULL && kill(overload->victim->pid, SIGKILL) == 0;
+    if (is_killed) {
+        remove_process(overload, overload->victim, now_ms);
+        overload->victim = NULL;
+    }
+    (void)pthread_mutex_unlock(&overload->lock);
+    return is_killed;
+}
+
+struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms)
+{
+    (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
+    uint64_t memory = now_ms < overload->limited_until_ms ? overload->entitlement : 0;
+    (void)pthread_mutex_unlock(&overload->lock);
+    return (struct ingress_source_limits){.connections = (unsigned)(memory / CONNECTION_SIZE),
+                                          .requests = (unsigned)(memory / REQUEST_SIZE)};
+}
+
+struct overload *overload_new(uint64_t entitlement)
+{
+    char text[TEXT_SIZE];
+    struct overload *overload = TT_NEW(struct overload);
+    (void)read_at(AT_FDCWD, "/proc/self/oom_score_adj", text); /* 0 is the kernel's default */
+    overload->normal_score = (int)strtol(text, NULL, 10);
+    overload->entitlement = entitlement;
+    (void)pthread_mutex_init(&overload->lock, NULL); /* cannot fail without attributes */
+    return overload;
+}
+
+void overload_free(struct overload *overload)
+{
+    if (overload == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < HAPROXY_PROCESSES_MAX; i++) {
+        if (overload->processes[i].pid != 0) {
+            (void)close(overload->processes[i].dir); /* read-only */
+        }
+    }
+    (void)pthread_mutex_destroy(&overload->lock);
+    tt_free(overload);
+}

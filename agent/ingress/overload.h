@@ -1,0 +1,32 @@
+/* The overload manager, which keeps HAProxy's traffic from displacing the node's pods (ADR 0803).
+ *
+ * HAProxy can use any free memory. Once its processes have together grown by more than their
+ * *entitlement*, the one that has grown most is the first victim of a memory shortage. If that
+ * happens repeatedly, each traffic source is temporarily limited.
+ *
+ * Ownership: arguments are borrowed.
+ * Thread: any; the functions read /proc. Times are monotonic.
+ * Errors: a process whose memory is unknown is never killed. */
+#ifndef AGENT_INGRESS_OVERLOAD_H
+#define AGENT_INGRESS_OVERLOAD_H
+
+#include "agent/ingress/config.h"
+#include "agent/ingress/haproxy.h"
+
+struct overload;
+/* Creates a manager. The entitlement is in bytes; 0 disables the manager. */
+struct overload *overload_new(uint64_t entitlement);
+/* Frees the manager. Accepts NULL. */
+void overload_free(struct overload *overload);
+/* Tracks these processes until they exit. If the current one `has_just_started`, its memory holds
+ * only the configuration, which a restart would not free, and does not count as growth. */
+void overload_track(struct overload *overload, const struct haproxy_processes *processes,
+                    bool has_just_started, uint64_t now_ms);
+/* Measures the processes and updates their OOM scores. Accepts NULL. */
+void overload_sample(struct overload *overload, uint64_t now_ms);
+/* Kills a process if the entitlement is exceeded, and returns whether it did. Accepts NULL. */
+bool overload_reclaim(struct overload *overload, uint64_t now_ms);
+/* Returns the limits that currently apply to each traffic source. */
+struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms);
+
+#endif
