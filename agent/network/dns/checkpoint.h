@@ -9,6 +9,9 @@
 
 #include "agent/network/services.h"
 
+/* The name of a placeholder Service in each namespace whose Services do not all fit. */
+#define DNS_CHECKPOINT_OMITTED "*"
+
 /* Writes the checkpoint unless its content still has the hash *hash, which it updates. Returns
  * false if the caller should retry. */
 bool dns_checkpoint_save(const struct services *services, const char *path, uint64_t *hash);

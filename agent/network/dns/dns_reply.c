@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 
+#include "agent/network/dns/checkpoint.h"
 #include "agent/network/proxy/table.h"
 #include "base/cidr.h"
 #include "base/intmath.h"
@@ -35,6 +36,7 @@ struct reply {
     size_t count_max;                /* more records cannot fit in the response */
     bool name_exists;                /* the name exists */
     bool needs_endpoints;            /* the response depends on ports or endpoints */
+    bool is_partial;                 /* the checkpoint omits Services of the namespace */
     size_t count;                    /* records in the answer section */
 };
 
@@ -206,6 +208,13 @@ static void resolve_ptr(struct reply *reply, uint32_t address)
     }
 }
 
+static bool is_partial(const struct services *services, struct tt_str ns)
+{
+    struct services_name found;
+    return services->lacks_endpoints &&
+           services_find(services, ns, TT_STR(DNS_CHECKPOINT_OMITTED), &found);
+}
+
 /* Resolves a cluster name. `name` excludes the cluster domain. */
 static void resolve_name(struct reply *reply, struct tt_str name)
 {
@@ -222,9 +231,11 @@ static void resolve_name(struct reply *reply, struct tt_str name)
     if (tt_str_eq_c(kind, "svc")) {
         reply->name_exists = count < 3; /* empty non-terminal */
         if (count == 3 || count == 4) {
+            reply->is_partial = is_partial(reply->services, labels[count - 2]);
             resolve_service(reply, labels[count - 2], labels[count - 3],
                             count == 4 ? labels[0] : TT_STR(""));
         } else if (count == 5) {
+            reply->is_partial = is_partial(reply->services, labels[count - 2]);
             resolve_srv(reply, labels);
         }
     } else if (tt_str_eq_c(kind, "pod") && count == 3) {
@@ -243,7 +254,7 @@ static void finish(struct reply *reply)
 {
     ldns_rr *authority = NULL;
     if ((reply->needs_endpoints && reply->services->lacks_endpoints) ||
-        (!reply->name_exists && reply->services->lacks_names)) {
+        (!reply->name_exists && (reply->services->lacks_names || reply->is_partial))) {
         ldns_pkt_set_aa(reply->packet, false);
         ldns_pkt_set_rcode(reply->packet, LDNS_RCODE_SERVFAIL);
         return;

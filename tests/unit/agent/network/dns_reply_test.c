@@ -364,9 +364,35 @@ static void checkpoint_resolves_names_and_fails_for_missing_data(void **state)
     assert_record(f, LDNS_RR_TYPE_A, "example.org", "foreign");
 }
 
+static void large_namespace_does_not_displace_others_from_the_checkpoint(void **state)
+{
+    struct fixture *f = *state;
+    char path[] = "/tmp/tutti-dns-XXXXXX";
+    uint64_t hash = 0;
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"spec\":{\"type\":\"ExternalName\",\"externalName\":\"%0250d\"}}", 0);
+    yyjson_val *service = parse(f, json);
+    for (int i = 0; i < 14000; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%062d", i);
+        services_set(f->services, TT_STR("default"), tt_str_c(name), service);
+    }
+    assert_int_equal(close(mkstemp(path)), 0);
+    assert_true(dns_checkpoint_save(f->services, path, &hash));
+    services_free(f->services);
+    f->services = dns_checkpoint_load(path);
+    assert_int_equal(unlink(path), 0);
+    assert_record(f, LDNS_RR_TYPE_A, "web.shop.svc.cluster.local", "0 10.96.1.2");
+    assert_record(f, LDNS_RR_TYPE_A, "example.org.shop.svc.cluster.local", "3");
+    assert_record(f, LDNS_RR_TYPE_A, "example.org.svc.cluster.local", "3");
+    assert_record(f, LDNS_RR_TYPE_A, "omitted.default.svc.cluster.local", "2");
+    assert_record(f, LDNS_RR_TYPE_A, "kubernetes.default.svc.cluster.local", "0 10.96.0.1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            large_namespace_does_not_displace_others_from_the_checkpoint, set_up, tear_down),
         cmocka_unit_test_setup_teardown(checkpoint_resolves_names_and_fails_for_missing_data,
                                         set_up, tear_down),
         cmocka_unit_test(records_that_waste_memory_are_rejected),
