@@ -513,6 +513,21 @@ static void exec_pinged(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, &cause);
 }
 
+/* Copies `err` without containerd's random exec ID, which prevents the aggregation of Events. */
+static void omit_exec_id(const struct tt_err *err, struct tt_err *ret_err)
+{
+    enum { ID_DIGITS = 64 };
+    char text[TT_ERR_FRAME_MAX * TT_ERR_MSG_SIZE];
+    (void)tt_err_format(err, text, sizeof text);
+    for (char *at = text; *at != '\0'; at++) {
+        if (strspn(at, "0123456789abcdef") == ID_DIGITS) {
+            memmove(at + 3, at + ID_DIGITS, strlen(at + ID_DIGITS) + 1);
+            memset(at, '.', 3);
+        }
+    }
+    (void)TT_FAIL(ret_err, err->code, "%s", text);
+}
+
 /* Completes an exec probe or hook. Only the tail of the output is kept, since it is just for
  * diagnostics and thousands may run at once. */
 static void executed(struct cri_op *op, const struct tt_err *err)
@@ -531,8 +546,10 @@ static void executed(struct cri_op *op, const struct tt_err *err)
         (void)TT_FAIL(&local_err, TT_ETOOLARGE, "the command's output exceeds %d KiB",
                       EXEC_OUTPUT_MAX >> 10);
         err = &local_err;
-    }
-    if (err == NULL) {
+    } else if (err != NULL) {
+        omit_exec_id(err, &local_err);
+        err = &local_err;
+    } else {
         const Tutti__Cri__ExecSyncResponse *reply = (const void *)op->cri.reply;
         const ProtobufCBinaryData *text =
             reply->stderr_.len > 0 ? &reply->stderr_ : &reply->stdout_;

@@ -28,6 +28,7 @@ struct test {
     struct rt_driver *driver;
     struct rt_call probes[PROBES], other_probe, removal;
     size_t accepted;
+    struct tt_str error; /* if set, the header block of every response */
     bool is_list_oversized;
     bool saw_probe, saw_removal, saw_header_limit,
         saw_version; /* written by the runtime's thread */
@@ -200,6 +201,10 @@ static bool answer_pull(struct test *test, int fd)
         test->saw_removal |= tt_str_find_str(tt_str(payload, size), TT_STR("large")) >= 0;
     }
     if (head[3] == 0 && (head[4] & 1) != 0 && test->accepted < 4) {
+        if (test->error.len > 0) {
+            send_frame(fd, "\x01\x05", head, test->error);
+            return true;
+        }
         send_frame(fd, "\x01\x04", head, TT_STR("\x88"));
         bool fails = test->is_list_oversized && test->accepted == 0;
         send_frame(fd, "\0\0", head, responses[test->accepted++]);
@@ -301,9 +306,36 @@ static void the_health_check_does_not_wait_behind_other_calls(void **state)
     assert_true(test->saw_version);
 }
 
+static void expect_no_exec_id(struct rt_call *call, const struct tt_err *err)
+{
+    assert_non_null(strstr(tt_err_cause(err), "start exec \"...\": not found"));
+    done(call, err);
+}
+
+static void start_failing_probe(void *ctx)
+{
+    struct test *test = ctx;
+    const struct cri_driver_config config = {.endpoint = test->address.sun_path,
+                                             .root = test->root};
+    assert_int_equal(cri_driver_new(test->loop, &config, &test->driver, NULL), TT_OK);
+    assert_int_equal(probe(test, &test->removal, "d", "c"), TT_OK);
+    test->removal.done = expect_no_exec_id;
+}
+
+static void exec_errors_omit_the_exec_id(void **state)
+{
+    TT_AUTO_FREE struct test *test = TT_NEW(struct test);
+    (void)state;
+    test->error = TT_STR("\x88\0\x0bgrpc-status\x01\x32\0\x0cgrpc-message\x58start exec \""
+                         "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+                         "\": not found");
+    run(test, start_failing_probe, serve_pull);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(exec_errors_omit_the_exec_id),
         cmocka_unit_test(the_health_check_does_not_wait_behind_other_calls),
         cmocka_unit_test(an_image_with_oversized_metadata_is_removed),
         cmocka_unit_test(an_oversized_image_list_does_not_prevent_a_pull),
