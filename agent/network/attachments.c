@@ -372,16 +372,21 @@ const struct attachment *attachments_next(const struct attachments *table, size_
 
 bool attachments_restore(const struct attachments *table)
 {
-    bool is_missing = false;
+    bool has_restored = false;
+    struct tt_err err;
+    tt_err_init(&err);
     for (size_t i = 0; i < table->count; i++) {
         char path[PATH_SIZE];
         path_of(table, table->entries[i]->sandbox, path);
         if (!tt_path_exists(path)) {
-            is_missing = true;
-            TT_IGNORE(write_record(table, table->entries[i], NULL)); /* the next call retries */
+            has_restored |= write_record(table, table->entries[i], &err) == TT_OK;
         }
     }
-    return is_missing;
+    if (err.code != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "network", "failed to restore an address allocation; will retry",
+               TT_F_ERR(&err));
+    }
+    return has_restored;
 }
 
 /* Reports whether a network namespace is known to have no process. */

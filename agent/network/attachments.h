@@ -64,7 +64,7 @@ void attachments_remove(struct attachments *table, struct tt_str sandbox);
  * *cursor set to 0. The order is unspecified; do not remove entries while iterating. */
 const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
 /* Rewrites the files of allocations that another program has removed. Returns true if any were
- * missing. The next call retries a failed write. */
+ * rewritten. Logs a failed write, which the next call retries. */
 bool attachments_restore(const struct attachments *table);
 /* Reports whether a sandbox that the runtime did not list at `listed_ms` (monotonic) has lost its
  * interface or all of its processes. Returns false if that is unknown, and for 10 seconds after the

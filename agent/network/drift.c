@@ -20,7 +20,8 @@
 #include "base/log.h"
 #include "model/kinds/core/service_range.h"
 
-enum { RESYNC_TICKS = 15 }; /* some sysctls have no notification */
+enum { RESYNC_TICKS = 15 };  /* some sysctls have no notification */
+enum { REPEAT_TICKS = 150 }; /* the Events of a Node share one rate limit */
 enum drift {
     DRIFT_RULES,
     DRIFT_NODE,
@@ -28,6 +29,7 @@ enum drift {
     DRIFT_PODS,
     DRIFT_ACTIVATOR,
     DRIFT_FILES,
+    DRIFT_CNI_FAILED,
     DRIFT_COUNT
 };
 
@@ -39,6 +41,8 @@ static const char *const messages[DRIFT_COUNT] = {
     [DRIFT_PODS] = MESSAGE("the interfaces or routes of pods"),
     [DRIFT_ACTIVATOR] = MESSAGE("the interface for held connections"),
     [DRIFT_FILES] = MESSAGE("the CNI files or the address allocations"),
+    [DRIFT_CNI_FAILED] =
+        "Failed to install the CNI files; new pods cannot start. See the agent log.",
 };
 
 static void report(struct network *network, enum drift drift)
@@ -162,8 +166,22 @@ static void check_files(struct network *network)
     }
 }
 
+/* Reports CNI files that a sync has failed to recreate. The Node stays Ready (ADR 0806). */
+static void check_installation(struct network *network)
+{
+    bool is_missing =
+        !network->is_listening || (!network->is_installed && network->plugin_dir[0] != '\0' &&
+                                   !plugin_files_exist(network->plugin_dir, network->config_dir));
+    network->cni_missing_ticks = is_missing ? network->cni_missing_ticks + 1 : 0;
+    /* A socket that is being reopened is missing for one tick. */
+    if (network->cni_missing_ticks % REPEAT_TICKS == 2) {
+        report(network, DRIFT_CNI_FAILED);
+    }
+}
+
 void network_check_drift(struct network *network)
 {
+    check_installation(network);
     check_files(network);
     if (ruleset_take_drift(network->rules)) {
         const struct attachment *pod;

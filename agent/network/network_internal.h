@@ -51,6 +51,7 @@ struct network {
 
     struct netlink notifications; /* of routing changes; fd -1 = not open */
     int resync_ticks;             /* until the next periodic resync */
+    unsigned cni_missing_ticks;   /* consecutive ticks without the CNI files or socket */
     _Atomic unsigned drifts;      /* bit mask for network_take_drift; any thread */
 
     struct services *checkpoint; /* owned; what `dns` serves until the setup, or NULL */

@@ -27,6 +27,9 @@ class NetworkFilesTest(unittest.TestCase):
         self.cluster.call("POST", PODS, pod(name, "n1"), codes=(201,))
         return wait_for(f"pod {name} has an address", address, HANG_S, 0.05)
 
+    def drift_events(self):
+        return str(self.cluster.call("GET", "/api/v1/events?fieldSelector=reason%3DNetworkDrift"))
+
     def test_1_only_vanished_sandboxes_release_their_addresses(self):
         node = self.node
         files, web = f"{node.data_dir}/network/pods", self.start("web")
@@ -48,6 +51,14 @@ class NetworkFilesTest(unittest.TestCase):
         lan.sh(f"mv {network} {network}.old; rm {cni}/* {cni}.d/*")
         wait_for("the files exist", lambda: all(map(os.path.exists, paths)))
         self.start("restored")
+        self.assertNotIn("Failed to install", self.drift_events())
+
+    def test_3_failed_restoration_is_reported(self):
+        for path in f"{self.node.data_dir}/network/pods", f"{self.node.runtime_dir}/cni":
+            lan.sh(f"mount -t tmpfs -o ro none {path}", self.node.enter)
+            self.addCleanup(lan.sh, f"umount {path}", self.node.enter)
+        wait_for("the Event exists", lambda: "Failed to install" in self.drift_events())
+        self.assertRegex(self.node.log(), "failed to restore an address.*Read-only")
 
 
 if __name__ == "__main__":
