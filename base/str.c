@@ -2,6 +2,7 @@
 
 #include "base/intmath.h"
 #include "base/mem.h"
+#include "base/word.h"
 
 /* Comparison, search, splitting and number parsing for string views. The text codecs are in
  * codec.c.
@@ -74,6 +75,17 @@ struct tt_str tt_str_trim(struct tt_str s)
         s.len--;
     }
     return s;
+}
+
+struct tt_str tt_str_next_word(struct tt_str *text)
+{
+    struct tt_str rest = tt_str_trim(*text);
+    size_t size = 0;
+    while (size < rest.len && !is_space(rest.ptr[size])) {
+        size++;
+    }
+    *text = tt_str_skip(rest, size);
+    return tt_str_head(rest, size);
 }
 
 ptrdiff_t tt_str_find(struct tt_str s, char c)

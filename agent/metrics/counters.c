@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/intmath.h"
 #include "base/mem.h"
+#include "base/word.h"
 
 #define MOUNT "/sys/fs/cgroup"
 
@@ -56,24 +57,13 @@ static void read_table(const char *root, const char *process, const char *name, 
     (void)close(fd); /* read-only */
 }
 
-static struct tt_str next_word(struct tt_str *line)
-{
-    struct tt_str rest = tt_str_trim(*line);
-    size_t size = 0;
-    while (size < rest.len && (unsigned char)rest.ptr[size] > ' ') {
-        size++;
-    }
-    *line = tt_str_skip(rest, size);
-    return tt_str_head(rest, size);
-}
-
 /* Reads the number in the line that starts with the word `key`. */
 static bool find_number(struct tt_str text, const char *key, uint64_t *ret)
 {
     struct tt_str line;
     while (tt_str_cut(&text, '\n', &line)) {
-        if (tt_str_eq_c(next_word(&line), key)) {
-            return tt_str_to_u64(next_word(&line), ret);
+        if (tt_str_eq_c(tt_str_next_word(&line), key)) {
+            return tt_str_to_u64(tt_str_next_word(&line), ret);
         }
     }
     return false;
@@ -81,7 +71,7 @@ static bool find_number(struct tt_str text, const char *key, uint64_t *ret)
 
 static bool first_number(struct tt_str text, uint64_t *ret)
 {
-    return tt_str_to_u64(next_word(&text), ret);
+    return tt_str_to_u64(tt_str_next_word(&text), ret);
 }
 
 struct counters_host counters_host(const char *root)
@@ -176,9 +166,9 @@ static struct traffic read_traffic(const char *root, const char *process, struct
         uint64_t rx = 0, tx = 0;
         (void)tt_str_cut(&line, ':', &name); /* the header lines leave no numbers */
         name = tt_str_trim(name);
-        bool has_rx = tt_str_to_u64(next_word(&line), &rx);
+        bool has_rx = tt_str_to_u64(tt_str_next_word(&line), &rx);
         for (int column = 1; column < 8; column++) {
-            (void)next_word(&line);
+            (void)tt_str_next_word(&line);
         }
         bool is_selected = only.len > 0 ? tt_str_eq(name, only) : !tt_str_eq_c(name, "lo");
         if (has_rx && first_number(line, &tx) && is_selected) {
@@ -213,8 +203,8 @@ struct traffic counters_read_node_traffic(const struct counters_host *host)
     read_table(host->root, "self", "route", &table);
     struct tt_str line;
     for (struct tt_str rest = tt_buf_view(&table); tt_str_cut(&rest, '\n', &line);) {
-        struct tt_str interface = next_word(&line);
-        if (tt_str_eq_c(next_word(&line), "00000000")) {
+        struct tt_str interface = tt_str_next_word(&line);
+        if (tt_str_eq_c(tt_str_next_word(&line), "00000000")) {
             return read_traffic(host->root, "self", interface);
         }
     }
@@ -308,9 +298,9 @@ bool counters_read_node(const struct counters_host *host, struct counters *ret_c
     struct text text;
     struct tt_str stat = read_text(&text, "%s/proc/stat", host->root);
     uint64_t ticks[COLUMNS] = {0};
-    bool is_known = tt_str_eq_c(next_word(&stat), "cpu");
+    bool is_known = tt_str_eq_c(tt_str_next_word(&stat), "cpu");
     for (size_t i = 0; i < COLUMNS; i++) {
-        is_known = is_known && tt_str_to_u64(next_word(&stat), &ticks[i]);
+        is_known = is_known && tt_str_to_u64(tt_str_next_word(&stat), &ticks[i]);
     }
     const struct counters_supply memory = counters_memory_supply(host->root);
     uint64_t busy = ticks[USER] + ticks[NICE] + ticks[SYSTEM] + ticks[IRQ] + ticks[SOFTIRQ];

@@ -1,6 +1,7 @@
 #include "agent/pod/dns_config.h"
 
 #include "base/file.h"
+#include "base/word.h"
 #include "lib/dns/resolv_conf.h"
 
 enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* per list, from the node's file */ };
@@ -32,8 +33,9 @@ static struct string_list string_list_new(struct tt_arena *arena, size_t more, c
 static void add_line(struct tt_arena *arena, struct tt_str line, struct string_list servers,
                      struct string_list searches, struct string_list options)
 {
-    struct tt_str key = tt_resolv_conf_next_word(&line);
-    for (struct tt_str word; (word = tt_resolv_conf_next_word(&line)).len > 0;) {
+    line = tt_resolv_conf_strip_comment(line);
+    struct tt_str key = tt_str_next_word(&line);
+    for (struct tt_str word; (word = tt_str_next_word(&line)).len > 0;) {
         if (tt_str_eq_c(key, "nameserver")) {
             add(arena, servers, word);
         } else if (tt_str_eq_c(key, "search")) {

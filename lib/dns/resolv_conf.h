@@ -1,6 +1,6 @@
-/* Splits the lines of resolv.conf(5), whose words are separated by spaces or tabs.
+/* Removes comments from the lines of resolv.conf(5).
  *
- * Ownership: words borrow from the line.
+ * Ownership: the result borrows from the line.
  * Thread: any.
  * Errors: none. */
 #ifndef LIB_DNS_RESOLV_CONF_H
@@ -8,7 +8,7 @@
 
 #include "base/str.h"
 
-/* Removes the next word from *line and returns it. Returns "" at a comment or the line's end. */
-struct tt_str tt_resolv_conf_next_word(struct tt_str *line);
+/* Returns the part of `line` before the first '#' or ';'. */
+struct tt_str tt_resolv_conf_strip_comment(struct tt_str line);
 
 #endif

@@ -22,6 +22,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "base/word.h"
 #include "lib/dns/resolv_conf.h"
 #include "model/kinds/core/service_range.h"
 
@@ -62,8 +63,9 @@ struct dns_server {
 static void read_line(struct dns_server *server, struct tt_str line)
 {
     uint32_t address;
-    if (tt_str_eq_c(tt_resolv_conf_next_word(&line), "nameserver") &&
-        tt_ipv4_parse(tt_resolv_conf_next_word(&line), &address) && address != TT_SERVICE_DNS &&
+    line = tt_resolv_conf_strip_comment(line);
+    if (tt_str_eq_c(tt_str_next_word(&line), "nameserver") &&
+        tt_ipv4_parse(tt_str_next_word(&line), &address) && address != TT_SERVICE_DNS &&
         server->server_count < SERVERS_MAX) {
         server->servers[server->server_count++] = (struct sockaddr_in){
             .sin_family = AF_INET, .sin_port = htons(PORT), .sin_addr = {htonl(address)}};
