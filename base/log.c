@@ -1,8 +1,11 @@
 #include "base/log.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdatomic.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -100,11 +103,31 @@ static void write_field(struct tt_json_writer *w, const struct tt_log_field *fie
     }
 }
 
+/* Reports whether `fd` is a pipe that may lack room for `size` bytes, although it is writable.
+ * POLLOUT guarantees only PIPE_BUF bytes. A pipe's pages are at least half full on average, except
+ * for the first, the last and the one in which the new line ends. */
+static bool pipe_lacks_room(int fd, size_t size)
+{
+    int capacity = size > PIPE_BUF ? fcntl(fd, F_GETPIPE_SZ) : -1;
+    int queued = 0;
+    if (capacity < 0 || ioctl(fd, FIONREAD, &queued) != 0) {
+        return false;
+    }
+    size_t used = queued > 0 ? 2 * (size_t)queued + 3 * (size_t)getpagesize() : 0;
+    return used + size > (size_t)capacity;
+}
+
 /* Writes the line if the descriptor is writable within `timeout_ms`. O_NONBLOCK would also affect
  * the other processes that share the descriptor, and could split lines. */
 static bool write_line(const struct tt_buf *line, int timeout_ms)
 {
     struct pollfd target = {.fd = log_target.fd, .events = POLLOUT};
+    for (; pipe_lacks_room(target.fd, line->len); timeout_ms--) {
+        if (timeout_ms == 0) {
+            return false;
+        }
+        (void)poll(NULL, 0, 1); /* no event reports more room in a writable pipe */
+    }
     ssize_t count;
     do {
         count = poll(&target, 1, timeout_ms);

@@ -1,6 +1,7 @@
 /* Tests base/log: one JSON line per event, levels and dropped lines. */
 #include "base/log.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <unistd.h>
@@ -133,9 +134,31 @@ static void level_names_parse(void **state)
     assert_int_equal(level, TT_LOG_WARN);
 }
 
+static void long_line_does_not_block_on_a_nearly_full_pipe(void **state)
+{
+    (void)state; /* no fixture */
+    static char text[1 << 17];
+    /* Writes of just over half a page leave the rest of each page unused. */
+    for (size_t size = 2049; size <= 4096; size += 2047) {
+        int write_end;
+        int read_end = capture_log(&write_end);
+        assert_int_equal(fcntl(write_end, F_SETPIPE_SZ, 65536), 65536);
+        memset(text, 'v', sizeof text);
+        for (int i = 0; i < 15; i++) {
+            assert_int_equal(write(write_end, text, size), size);
+        }
+        alarm(30);
+        TT_LOG(TT_LOG_INFO, "m", "big", TT_F_STR("a", tt_str(text, 4096)),
+               TT_F_STR("b", tt_str(text, 3000)));
+        alarm(0);
+        assert_int_equal(end_capture(read_end, write_end, text, sizeof text), 15 * size);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_line_does_not_block_on_a_nearly_full_pipe),
         cmocka_unit_test(a_line_has_the_fixed_keys_first_and_then_its_fields),
         cmocka_unit_test(a_stalled_reader_does_not_block_the_writer),
         cmocka_unit_test(lines_below_the_level_are_not_written),
