@@ -531,9 +531,42 @@ static void one_namespace_cannot_take_every_pod_slot(void **state)
     sync_world_run(fill_slots);
 }
 
+static void set_failed_pod(struct test *test)
+{
+    sync_pod_changed(test->sync, TT_STR("{\"metadata\":{\"name\":\"p-u\",\"namespace\":\"d\",\"uid\":\"u\"},"
+        "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]},"
+        "\"status\":{\"phase\":\"Failed\"}}"));
+}
+
+static void assert_log_error(struct test *test, const char *expected)
+{
+    const struct sync_log_query query = {TT_STR("d"), TT_STR("p-u"), TT_STR("c"), false};
+    struct sync_log log;
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(sync_find_log(test->sync, &query, &log, &err), TT_EBADREQUEST);
+    assert_non_null(strstr(tt_err_cause(&err), expected));
+}
+
+static void missing_log(struct test *test)
+{
+    set_pod(test, "u", "");
+    assert_log_error(test, "is waiting to start");
+    set_failed_pod(test);
+    assert_log_error(test, "is terminated");
+    sync_world_end(test);
+}
+
+static void missing_log_of_a_finished_pod_is_reported_as_terminated(void **state)
+{
+    (void)state;
+    sync_world_run(missing_log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(missing_log_of_a_finished_pod_is_reported_as_terminated),
         cmocka_unit_test(one_namespace_cannot_fill_the_pod_table),
         cmocka_unit_test(one_namespace_cannot_take_every_pod_slot),
         cmocka_unit_test(pod_starts_restarts_and_is_deleted),
