@@ -387,6 +387,8 @@ static void unmounted(struct files_job *job, const struct tt_err *err)
         TT_LOG(TT_LOG_WARN, "sync", "failed to unmount a finished pod's volumes",
                TT_F_C("name", job->pod), TT_F_ERR(err));
     }
+    /* A pod that finishes during the replacement of its sandbox still has its cgroup. */
+    pod_cgroup_remove(POD_CGROUP_MOUNT, job->pod);
     work_free(job->ctx);
 }
 

@@ -7,6 +7,8 @@
 #include "base/clock.h"
 #include "base/file.h"
 
+#include "agent/runtime/pod_cgroup.h"
+
 static void lifecycle(struct test *test)
 {
     struct sim_object *container = running(test, "u1");
@@ -533,9 +535,10 @@ static void one_namespace_cannot_take_every_pod_slot(void **state)
 
 static void set_failed_pod(struct test *test)
 {
-    sync_pod_changed(test->sync, TT_STR("{\"metadata\":{\"name\":\"p-u\",\"namespace\":\"d\",\"uid\":\"u\"},"
-        "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]},"
-        "\"status\":{\"phase\":\"Failed\"}}"));
+    sync_pod_changed(test->sync,
+                     TT_STR("{\"metadata\":{\"name\":\"p-u\",\"namespace\":\"d\",\"uid\":\"u\"},"
+                            "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]},"
+                            "\"status\":{\"phase\":\"Failed\"}}"));
 }
 
 static void assert_log_error(struct test *test, const char *expected)
@@ -563,9 +566,42 @@ static void missing_log_of_a_finished_pod_is_reported_as_terminated(void **state
     sync_world_run(missing_log);
 }
 
+static unsigned cgroup_removals;
+
+__typeof__(pod_cgroup_remove) __wrap_pod_cgroup_remove;
+void __wrap_pod_cgroup_remove(const char *mount, const char *uid)
+{
+    (void)mount, (void)uid;
+    cgroup_removals++;
+}
+
+static void finished_without_sandbox(struct test *test)
+{
+    struct sim_object *container = running(test, "u");
+    if (test->phase == 0) {
+        cgroup_removals = 0;
+        set_pod(test, "u", "");
+        test->phase++;
+    } else if (container != NULL) {
+        assert_int_equal(cgroup_removals, 0);
+        sim_exit(sim_find(&test->sim, container->sandbox), 0);
+        sim_exit(container, 137);
+        set_failed_pod(test);
+    } else if (cgroup_removals > 0) {
+        sync_world_end(test);
+    }
+}
+
+static void pod_that_finishes_without_a_sandbox_releases_its_cgroup(void **state)
+{
+    (void)state;
+    sync_world_run(finished_without_sandbox);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pod_that_finishes_without_a_sandbox_releases_its_cgroup),
         cmocka_unit_test(missing_log_of_a_finished_pod_is_reported_as_terminated),
         cmocka_unit_test(one_namespace_cannot_fill_the_pod_table),
         cmocka_unit_test(one_namespace_cannot_take_every_pod_slot),
