@@ -23,6 +23,7 @@ struct volume {
     char *directory;          /* owned; absolute; "" = not mountable here */
     char *type;               /* owned; hostPath type */
     int64_t size;             /* bytes */
+    bool is_local;            /* its source is `local`, not `hostPath` */
     bool is_provisioned;      /* the agent creates the directory */
     bool is_new;              /* its creation has not been recorded yet */
     bool is_reclaimable;      /* the directory must be removed */
@@ -124,10 +125,10 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
     volume->is_new = volume->is_provisioned &&
                      !tt_str_eq_c(tt_json_get_str(root, "status.reason"), TT_VOLUME_CREATED);
     volume->directory = directory_of(claims, volume, spec, name);
+    volume->is_local = yyjson_obj_get(spec, "local") != NULL;
     /* Detects an unmounted disk. */
-    volume->type =
-        tt_str_xdup(yyjson_obj_get(spec, "local") != NULL ? TT_STR("Directory")
-                                                          : tt_json_get_str(spec, "hostPath.type"));
+    volume->type = tt_str_xdup(volume->is_local ? TT_STR("Directory")
+                                                : tt_json_get_str(spec, "hostPath.type"));
     volume->is_reclaimable = volume->is_provisioned &&
                              strcmp(volume->node, claims->config.node_name) == 0 &&
                              tt_volume_is_reclaimable(root);
@@ -199,6 +200,7 @@ static struct claimed claimed_of(const struct volume *volume)
 {
     return (struct claimed){.directory = volume->directory,
                             .type = volume->type,
+                            .is_local = volume->is_local,
                             .is_provisioned = volume->is_provisioned,
                             .is_new = volume->is_new,
                             .size = volume->size};

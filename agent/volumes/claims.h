@@ -24,6 +24,7 @@
 struct claimed {
     const char *directory;                  /* absolute */
     const char *type;                       /* hostPath type; "" = any */
+    bool is_local;                          /* its source is `local`, not `hostPath` */
     bool is_provisioned;                    /* the agent creates the directory */
     bool is_new;                            /* its creation has not been recorded yet */
     int64_t size;                           /* capacity in bytes, which must be free at creation */

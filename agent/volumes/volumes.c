@@ -17,6 +17,7 @@
 
 #include "agent/volumes/collect.h"
 #include "agent/volumes/disk_image.h"
+#include "agent/volumes/fs_group.h"
 #include "agent/volumes/memory_fs.h"
 #include "agent/volumes/mounts.h"
 #include "agent/volumes/unmount.h"
@@ -48,6 +49,7 @@ struct item { /* all in the plan's arena */
     struct claimed claimed;   /* ITEM_CLAIM: the symlink's target */
     struct collected content; /* ITEM_PROJECTED: files and contents */
     struct tt_err *unknown;   /* why the content is unavailable; NULL if known */
+    bool is_read_only;        /* ITEM_CLAIM: for all containers */
     bool in_memory;           /* mounted as tmpfs */
     bool has_token;           /* ITEM_PROJECTED: has a ServiceAccount token */
     uint64_t size_max;        /* tmpfs size; 0 = the kernel's default */
@@ -176,6 +178,7 @@ static int plan_claim(struct volumes *plan, const struct env_context *context, y
     struct tt_err cause;
     tt_err_init(&cause);
     item->kind = ITEM_CLAIM;
+    item->is_read_only = yyjson_is_true(tt_json_get(volume, "persistentVolumeClaim.readOnly"));
     item->group = pod_fs_group(context->pod);
     int r = context->claims.find(context->claims.ctx, tt_str_c(context->pod->namespace),
                                  tt_claim_name(tt_str_c(context->pod->name), volume, name),
@@ -443,19 +446,6 @@ static int apply_host_path(const char *path, const char *expected, struct tt_err
                : TT_FAIL(err, TT_EBADREQUEST, "hostPath %s is not a %s", path, expected);
 }
 
-/* Applies fsGroup to the directory and, through setgid, to files that are created in it. */
-static int apply_fs_group(const char *directory, unsigned group, struct tt_err *err)
-{
-    struct stat st;
-    if (group == 0) {
-        return TT_OK;
-    }
-    bool ok = stat(directory, &st) == 0 &&
-              (st.st_gid == group || chown(directory, (uid_t)-1, group) == 0) &&
-              chmod(directory, (st.st_mode & 07777) | S_ISGID | S_IRWXG) == 0;
-    return ok ? TT_OK : TT_FAIL_ERRNO(err, errno, "%s", directory);
-}
-
 static int parent_of(const char *path, char out[VOLUMES_PATH_SIZE], struct tt_err *err)
 {
     const char *end = strrchr(path, '/');
@@ -576,8 +566,11 @@ static int apply_claim(struct volumes *plan, const struct item *item, struct tt_
     int r = claimed->is_provisioned ? provision(plan, claimed, err)
                                     : apply_host_path(claimed->directory, item->type, err);
     /* The link exists after the first time, from which the pod may change the mode. */
-    if (r == TT_OK && claimed->is_provisioned && !tt_path_exists(item->directory)) {
-        r = apply_fs_group(claimed->directory, item->group, err);
+    bool is_first = r == TT_OK && !tt_path_exists(item->directory);
+    if (is_first && claimed->is_provisioned) {
+        r = fs_group_apply(claimed->directory, item->group, err);
+    } else if (is_first && claimed->is_local && !item->is_read_only) {
+        fs_group_apply_static(claimed->directory, item->group, plan->directory);
     }
     return r == TT_OK ? link_to(claimed->directory, item->directory, err) : r;
 }

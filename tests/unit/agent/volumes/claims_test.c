@@ -128,6 +128,7 @@ static void pods_find_the_volume_of_their_claim(void **state)
     update_volume(f, "v1", "n1", "Bound", "");
     assert_int_equal(f->changes, 1);
     assert_int_equal(find(f, &claimed), TT_OK);
+    assert_true(claimed.is_local);
     (void)snprintf(path, sizeof path, "%s/volumes/v1", f->root);
     assert_string_equal(claimed.directory, path);
     assert_true(claimed.is_provisioned);

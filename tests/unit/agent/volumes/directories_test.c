@@ -82,9 +82,59 @@ static void the_longest_pod_name_fits_in_the_log_directory(void **state)
     assert_int_equal(rmdir(logs), 0);
 }
 
+static int find_static(void *ctx, struct tt_str ns, struct tt_str claim,
+                       struct claimed *ret_claimed, struct tt_err *err)
+{
+    (void)ns, (void)claim, (void)err;
+    *ret_claimed = *(struct claimed *)ctx;
+    return TT_OK;
+}
+
+static void apply_static(const char *root, const char *uid, struct claimed claimed,
+                         bool is_read_only)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p\",\"namespace\":\"shop\",\"uid\":\"%s\"},\"spec\":{"
+        "\"securityContext\":{\"fsGroup\":%u},\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],"
+        "\"volumes\":[{\"name\":\"data\","
+        "\"persistentVolumeClaim\":{\"claimName\":\"c\",\"readOnly\":%s}}]}}",
+        uid, getgid() > 0 ? getgid() : 5, is_read_only ? "true" : "false");
+    struct pod *pod;
+    struct volumes *plan;
+    assert_int_equal(pod_new(tt_str_c(json), &pod, NULL), TT_OK);
+    const struct env_context context = {.pod = pod, .claims = {find_static, &claimed}};
+    assert_int_equal(volumes_plan(root, &context, &plan, NULL), TT_OK);
+    assert_int_equal(volumes_apply(plan, NULL), TT_OK);
+    volumes_free(plan);
+    pod_unref(pod);
+}
+
+static void fs_group_applies_to_a_writable_unused_local_volume(void **state)
+{
+    const char *root = *state;
+    TT_AUTO_FREE char *disk = tt_xasprintf("%s/disk", root);
+    struct claimed claimed = {.directory = disk, .type = "Directory"};
+    assert_int_equal(mkdir(disk, 0700), 0);
+    apply_static(root, "host-path", claimed, false);
+    assert_int_equal(volumes_remove(root, "host-path", NULL), TT_OK);
+    claimed.is_local = true;
+    apply_static(root, "reader", claimed, true);
+    assert_int_equal(volumes_remove(root, "reader", NULL), TT_OK);
+    assert_mode(disk, 0700);
+    apply_static(root, "first", claimed, false);
+    assert_mode(disk, 02770);
+    assert_int_equal(chmod(disk, 0700), 0);
+    apply_static(root, "second", claimed, false);
+    assert_mode(disk, 0700);
+    claimed.directory = "/proc/self/fdinfo"; /* rejects chmod */
+    apply_static(root, "immutable", claimed, false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(fs_group_applies_to_a_writable_unused_local_volume, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(volumes_keep_the_modes_that_the_pod_sets, setup, teardown),
         cmocka_unit_test_setup_teardown(the_longest_pod_name_fits_in_the_log_directory, setup,
                                         teardown),
