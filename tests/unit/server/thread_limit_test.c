@@ -81,7 +81,8 @@ static void unexpected_outcome(void *ctx, const struct tt_git_outcome *outcome)
 
 static void git_fetch_is_rejected(void **state)
 {
-    const struct tt_git_config config = {.cache_dir = "/nonexistent", .fetches_max = 1};
+    const struct tt_git_config config = {
+        .cache_dir = "/nonexistent", .egress_hosts = "192.0.2.1", .fetches_max = 1};
     const struct tt_git_request request = {.cache_key = TT_STR("a"),
                                            .url = TT_STR("https://192.0.2.1/a.git"),
                                            .timeout_ms = 1000,
