@@ -15,6 +15,7 @@ import os
 import re
 import shutil
 import ssl
+import struct
 import subprocess
 import tempfile
 import threading
@@ -119,6 +120,23 @@ class Together(unittest.TestCase):
         self.assertEqual(settled(cluster, "random")[1]["version"], VERSIONS["random"])
         ready, _ = create(cluster, "absent", "hashicorp/absent")
         self.assertIn("no matching version", ready["message"])
+
+    def test_oversized_file_lists_are_not_loaded(self):
+        entry, count = struct.pack("<4s24xH16xc", b"PK\1\2", 1, b"a"), 1 << 16
+        size = len(entry) * count
+        end = struct.pack("<4s8xI6x", b"PK\5\6", size)
+        end64 = struct.pack("<4sQ12x3Q8x4s4xQI4s4x12s2x", b"PK\6\6", 44, count, count, size,
+                            b"PK\6\7", size, 1, b"PK\5\6", b"\xff" * 12)  # fmt: skip
+        archives = {"wrapped": entry * count + end,  # the 16-bit count is 0
+                    "declared": entry.ljust(size, b"\0") + end64}  # fmt: skip
+        mirror = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(Cluster(1, options=["--provider-mirror", mirror]))
+        for name, content in archives.items():
+            path = write(f"{mirror}/registry.terraform.io/acme/{name}/"
+                         f"terraform-provider-{name}_1.0.0_{PLATFORM}.zip", "")  # fmt: skip
+            with open(path, "wb") as file:
+                file.write(content)
+            self.assertIn("file list exceeds", create(cluster, name, f"acme/{name}")[0]["message"])
 
     def test_nothing_is_downloaded_by_default(self):
         cluster = self.enterContext(Cluster(count=1))

@@ -18,11 +18,16 @@
 #include <zip.h>
 
 #include "base/buf.h"
+#include "base/intmath.h"
 
 enum { FILES_MAX = 1024, READ_SIZE = 256 << 10, LIST_SIZE_MAX = 1 << 20, UNPACKED_GIB_MAX = 4 };
+/* The Zip64 end of central directory record (APPNOTE.TXT, section 4.3.14). */
+enum { END64_MAGIC = 0x06064b50, END64_COUNT_AT = 32, END64_LIST_SIZE_AT = 40, END64_SIZE = 56 };
 
 #define ZIP_FUNCTIONS(X)                                                                           \
-    X(open) X(discard) X(get_num_entries) X(get_name) X(fopen_index) X(fread) X(fclose)
+    X(source_function_create)                                                                      \
+    X(source_free)                                                                                 \
+    X(open_from_source) X(discard) X(get_num_entries) X(get_name) X(fopen_index) X(fread) X(fclose)
 struct libzip {
 #define MEMBER(name) __typeof__(zip_##name) *(name);
     ZIP_FUNCTIONS(MEMBER)
@@ -46,6 +51,15 @@ struct stream {
     int fd;
     FILE *copy;
     uint64_t size; /* read so far, including earlier members */
+};
+
+/* An archive as a libzip source. libzip loads the whole central directory when it opens an archive
+ * and has no limit of its own, so the source limits what it reads until then. */
+struct archive_file {
+    int fd;
+    uint64_t size;
+    uint64_t listed_size; /* read before is_listed was set */
+    bool is_listed, is_too_large;
 };
 
 static int load_libzip(struct libzip *ret, struct tt_err *err)
@@ -232,18 +246,78 @@ static int read_members(struct job *job, const struct libzip *zip, zip_t *archiv
     return r;
 }
 
-static int read_archive(struct job *job, const char *path, struct listing *list,
-                        const struct entry **ret_executable, struct tt_err *err)
+/* Reports whether `bytes` has a Zip64 record with too many entries, which libzip would allocate
+ * before it reads them. Ignores file data that only resembles a record, as libzip does. */
+static bool declares_too_many(const struct archive_file *file, const uint8_t *bytes, size_t size)
+{
+    for (size_t i = 0; i + END64_SIZE <= size; i++) {
+        if (tt_le32_get(bytes + i) == END64_MAGIC &&
+            tt_le64_get(bytes + i + END64_COUNT_AT) > FILES_MAX &&
+            tt_le64_get(bytes + i + END64_LIST_SIZE_AT) <= file->size) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static zip_int64_t read_source(struct archive_file *file, void *data, size_t size_max)
+{
+    ssize_t size = read(file->fd, data, size_max);
+    if (size > 0 && !file->is_listed) {
+        file->listed_size += (uint64_t)size;
+        file->is_too_large |=
+            file->listed_size > LIST_SIZE_MAX || declares_too_many(file, data, (size_t)size);
+    }
+    return file->is_too_large ? -1 : size;
+}
+
+/* Implements the callback of zip_source_function(3). */
+static zip_int64_t run_source(void *ctx, void *data, zip_uint64_t size, zip_source_cmd_t command)
+{
+    static const int error[] = {ZIP_ER_READ, EIO};
+    struct archive_file *file = ctx;
+    const zip_source_args_seek_t *seek = data;
+    zip_stat_t *info = data;
+    switch ((int)command) {
+    case ZIP_SOURCE_SUPPORTS:
+        return ZIP_SOURCE_SUPPORTS_SEEKABLE;
+    case ZIP_SOURCE_STAT:
+        info->size = file->size;
+        info->valid |= ZIP_STAT_SIZE;
+        return sizeof *info;
+    case ZIP_SOURCE_READ:
+        return read_source(file, data, size);
+    case ZIP_SOURCE_SEEK:
+        return lseek(file->fd, seek->offset, seek->whence) < 0 ? -1 : 0;
+    case ZIP_SOURCE_TELL:
+        return lseek(file->fd, 0, SEEK_CUR);
+    case ZIP_SOURCE_ERROR:
+        memcpy(data, error, sizeof error);
+        return sizeof error;
+    default:
+        return 0; /* read_archive opens and closes the file */
+    }
+}
+
+static int unpack(struct job *job, struct archive_file *file, struct listing *list,
+                  const struct entry **ret_executable, struct tt_err *err)
 {
     struct libzip zip;
     int r = load_libzip(&zip, err);
     if (r != TT_OK) {
         return r;
     }
-    zip_t *archive = zip.open(path, ZIP_RDONLY, NULL);
+    zip_error_t error = {0};
+    zip_source_t *source = zip.source_function_create(run_source, file, &error);
+    zip_t *archive = zip.open_from_source(source, ZIP_RDONLY, &error);
     if (archive == NULL) {
-        return TT_FAIL(err, TT_EINVALID, "the package is not a zip archive");
+        zip.source_free(source);
+        return file->is_too_large
+                   ? TT_FAIL(err, TT_EINVALID, "the package's file list exceeds %d files or %d MiB",
+                             FILES_MAX, LIST_SIZE_MAX >> 20)
+                   : TT_FAIL(err, TT_EINVALID, "the package is not a zip archive");
     }
+    file->is_listed = true;
     for (zip_int64_t i = 0; r == TT_OK && i < zip.get_num_entries(archive, 0); i++) {
         r = add_entry(job, list, zip.get_name(archive, (zip_uint64_t)i, ZIP_FL_ENC_RAW), err);
     }
@@ -254,6 +328,23 @@ static int read_archive(struct job *job, const char *path, struct listing *list,
         r = read_members(job, &zip, archive, list, *ret_executable, err);
     }
     zip.discard(archive);
+    return r;
+}
+
+static int read_archive(struct job *job, const char *path, struct listing *list,
+                        const struct entry **ret_executable, struct tt_err *err)
+{
+    struct archive_file file = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)};
+    struct stat info;
+    if (file.fd < 0) {
+        return TT_FAIL_ERRNO(err, errno, "open %s", path);
+    }
+    int r = fstat(file.fd, &info) == 0 ? TT_OK : TT_FAIL_ERRNO(err, errno, "stat %s", path);
+    if (r == TT_OK) {
+        file.size = (uint64_t)info.st_size;
+        r = unpack(job, &file, list, ret_executable, err);
+    }
+    (void)close(file.fd);
     return r;
 }
 
