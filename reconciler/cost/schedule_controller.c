@@ -2,9 +2,11 @@
  * should be stopped, and no limit otherwise.
  *
  * Each pass derives the bounds from the current time, so a missed window boundary does not matter.
- * A Schedule that cannot be evaluated, or whose identity has lost a permission, removes its bounds:
- * missing information never stops anything. One whose selectors exceed their limit keeps its
- * existing stops until they are due to end, and adds none. */
+ * A Schedule whose identity has lost a permission removes its bounds. One whose time zone is
+ * missing, or whose selectors exceed their limit, keeps its existing stops until they are due to
+ * end, and adds none. */
+#include <stdio.h>
+
 #include "api/admission/cost/schedule_targets.h"
 #include "api/admission/plugins/cost/scaling.h"
 #include "lib/json/build.h"
@@ -34,7 +36,7 @@ struct schedule_pass {
     char change[TT_LOCAL_TIME_SIZE]; /* state.change as local time; "": none */
     struct tt_condition ready;
     struct tt_schedule_targets targets;
-    bool is_over_limit; /* `targets` are those of the stored bounds */
+    bool adds_no_stops; /* `targets` or `state` may be outdated */
     struct tt_identity identity;
     struct instances_input instances;
 };
@@ -129,8 +131,8 @@ static int write_bounds(struct schedule_pass *rec, struct tt_err *err)
             return r;
         }
         const struct tt_scaling_bound bound = decide(rec, target, &slot.stored);
-        if (rec->is_over_limit && bound.max == 0 && slot.stored.max != 0) {
-            continue; /* the target may no longer be selected */
+        if (rec->adds_no_stops && bound.max == 0 && slot.stored.max != 0) {
+            continue;
         }
         r = bounds_put(rec->pass, &slot, &bound, err);
         if (r != TT_OK) {
@@ -175,11 +177,16 @@ static int write_status(struct schedule_pass *rec, struct tt_err *err)
     }
     yyjson_mut_doc *doc = object.doc;
     yyjson_mut_val *status = yyjson_mut_obj_get(object.root, "status");
+    struct tt_str change = bounds_time(rec->pass, (uint64_t)rec->state.change * 1000);
+    if (change.len == 0) {
+        (void)tt_json_remove(status, TT_STR("nextChangeTime")); /* may be absent */
+    }
     bool ok = tt_json_put_i64(doc, status, TT_STR("observedGeneration"),
                               tt_view_i64(rec->view, "metadata.generation", 0)) &&
               tt_json_put_str(doc, status, TT_STR("state"),
                               tt_str_c(rec->state.is_open ? "Open" : "Closed")) &&
               tt_json_put_str(doc, status, TT_STR("nextChange"), tt_str_c(rec->change)) &&
+              (change.len == 0 || tt_json_put_str(doc, status, TT_STR("nextChangeTime"), change)) &&
               tt_json_put_i64(doc, status, TT_STR("targets"), (int64_t)rec->targets.count) &&
               tt_json_put(doc, status, TT_STR("expectedSaving"),
                           tt_schedule_saving(doc, &rec->calendar, &rec->targets)) &&
@@ -268,6 +275,38 @@ static int read_bound_targets(struct schedule_pass *rec, struct tt_err *err)
     return r;
 }
 
+/* Takes the state from the status: a closed Schedule opens at the recorded time, and an open one
+ * stays open. Returns false if the status has no such record. */
+static bool restore_state(struct schedule_pass *rec)
+{
+    uint64_t change_ms = 0;
+    bool was_open = tt_str_eq_c(tt_view_str(rec->view, "status.state"), "Open");
+    if (!was_open && !tt_time_parse(tt_view_str(rec->view, "status.nextChangeTime"), &change_ms)) {
+        return false;
+    }
+    rec->adds_no_stops = true;
+    rec->state.is_open = change_ms <= rec->pass->now_ms;
+    if (!rec->state.is_open) {
+        struct tt_str text = tt_view_str(rec->view, "status.nextChange");
+        rec->state.change = (int64_t)(change_ms / 1000);
+        (void)snprintf(rec->change, sizeof rec->change, "%.*s", TT_STR_ARG(text)); /* may be cut */
+    }
+    return true;
+}
+
+static int compute_state(struct schedule_pass *rec, bool is_authorized, struct tt_err *err)
+{
+    int r = is_authorized ? read_holidays(rec, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    rec->state = tt_calendar_state(&rec->calendar, (int64_t)(rec->pass->now_ms / 1000));
+    if (rec->state.change > 0) {
+        (void)tt_schedule_format(rec->calendar.zone, rec->state.change, rec->change); /* in place */
+    }
+    return TT_OK;
+}
+
 /* Reads the calendar, and the targets if the Schedule may act on them. */
 static int evaluate(struct schedule_controller *self, struct schedule_pass *rec, struct tt_err *err)
 {
@@ -279,13 +318,11 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
         tt_pass_identity(pass, &self->rbac, rec->view->ref.ns, rec->view->root, identity, &cause) ==
             TT_OK &&
         tt_authorize_schedule(&identity->admission, rec->view->ref.ns, rec->spec, &cause) == TT_OK;
-    int r = is_authorized ? read_holidays(rec, err) : TT_OK;
+    int r = rec->calendar.zone != NULL ? compute_state(rec, is_authorized, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
-    rec->state = tt_calendar_state(&rec->calendar, (int64_t)(pass->now_ms / 1000));
     if (rec->state.change > 0) {
-        (void)tt_schedule_format(rec->calendar.zone, rec->state.change, rec->change); /* in place */
         bounds_requeue_at(pass, (uint64_t)rec->state.change * 1000);
     }
     if (!is_authorized) {
@@ -314,7 +351,7 @@ static int evaluate(struct schedule_controller *self, struct schedule_pass *rec,
         rec->ready = (struct tt_condition){"Ready", "False", "LimitExceeded",
                                            bounds_text(pass, "%s", tt_err_cause(err))};
         tt_err_init(err);
-        rec->is_over_limit = true;
+        rec->adds_no_stops = true;
         return read_bound_targets(rec, err);
     }
     return r;
@@ -333,13 +370,14 @@ static int reconcile_schedule(struct tt_controller *base, struct tt_pass *pass,
     bool has_zone = tt_zone_read(name, &zone, NULL) == TT_OK;
     int r = tt_calendar_read(pass->arena, rec.spec, zone, &rec.calendar, err);
     tt_pass_requeue_after(pass, BOUNDS_POLL_MS); /* also notices holidays and permissions */
-    if (r == TT_OK && has_zone) {
-        r = evaluate((struct schedule_controller *)base, &rec, err);
-    } else {
+    if (!has_zone) {
         rec.ready = (struct tt_condition){
             "Ready", "False", "UnknownTimeZone",
             bounds_text(pass, "the leader's host lacks the time zone %.*s; install tzdata",
                         TT_STR_ARG(name))};
+    }
+    if (r == TT_OK && (has_zone || restore_state(&rec))) {
+        r = evaluate((struct schedule_controller *)base, &rec, err);
     }
     tt_zone_free(zone);
     rec.calendar.zone = NULL;

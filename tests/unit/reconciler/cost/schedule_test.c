@@ -1,10 +1,19 @@
-/* Tests the limit on the work that the selectors of a Schedule or a Budget can cause. */
+/* Tests Schedules and Budgets whose selectors exceed their limit, or whose time zone is missing. */
+#include "base/zone.h"
 #include "lib/json/build.h"
 #include "model/patch/three_way.h"
 #include "reconciler/cost/cost.h"
 #include "tests/unit/reconciler/settle.h"
 
 enum { TARGETS = 32, TERMS = 256, LABELS = 256, WORKLOADS = 360 };
+
+static bool is_zone_missing;
+
+__typeof__(tt_zone_read) __real_tt_zone_read, __wrap_tt_zone_read;
+int __wrap_tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err)
+{
+    return __real_tt_zone_read(is_zone_missing ? TT_STR("Missing") : name, ret_zone, err);
+}
 
 static void create_workload(struct world *world, int number)
 {
@@ -60,14 +69,14 @@ static void spend_money(struct world *world)
     world->now_ms += 3600000;
 }
 
-static void assert_limit_exceeded(struct world *world, const char *resource)
+static void assert_ready_reason(struct world *world, const char *resource, const char *reason)
 {
     const struct tt_object_ref ref = world_ref("cost.tutti.dev", resource, "dev", "s");
     struct tt_view view;
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
     yyjson_val *ready = yyjson_arr_get_first(tt_json_get(view.root, "status.conditions"));
-    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), "LimitExceeded"));
+    assert_true(tt_str_eq_c(tt_json_get_str(ready, "reason"), reason));
     tt_pass_free(pass);
 }
 
@@ -85,8 +94,8 @@ static void costly_selectors_are_reported(void **state)
     world_add(world, tt_schedule_controller_new());
     world_add(world, tt_budget_controller_new());
     world_settle(world);
-    assert_limit_exceeded(world, "schedules");
-    assert_limit_exceeded(world, "budgets");
+    assert_ready_reason(world, "schedules", "LimitExceeded");
+    assert_ready_reason(world, "budgets", "LimitExceeded");
     world_free(world);
 }
 
@@ -115,8 +124,8 @@ static void a_list_of_targets_that_exceeds_the_memory_is_reported(void **state)
         assert_int_equal(tt_controller_reconcile(world->controllers[i], pass, pass->key, &err), 0);
         world_commit(world, pass);
     }
-    assert_limit_exceeded(world, "schedules");
-    assert_limit_exceeded(world, "budgets");
+    assert_ready_reason(world, "schedules", "LimitExceeded");
+    assert_ready_reason(world, "budgets", "LimitExceeded");
     world_free(world);
 }
 
@@ -161,9 +170,33 @@ static void a_schedule_over_the_limit_keeps_its_stops_until_they_end(void **stat
         create_workload(world, i);
     }
     assert_int_equal(count_stops_after(world, 1), 1);
-    assert_limit_exceeded(world, "schedules");
+    assert_ready_reason(world, "schedules", "LimitExceeded");
     assert_int_equal(count_stops_after(world, 7), 0);
     assert_int_equal(count_stops_after(world, 10), 0); /* closed again */
+    world_free(world);
+}
+
+static void a_schedule_without_its_zone_keeps_its_stops_until_they_end(void **state)
+{
+    struct world *world = world_new();
+    (void)state;
+    spend_money(world); /* it is now 01:00 */
+    create_owner(world, "Schedule",
+                 "\"timeZone\":\"UTC\",\"windows\":[{\"start\":\"08:00\",\"end\":\"18:00\"}]");
+    world_edit(world, world_ref("cost.tutti.dev", "schedules", "dev", "s"), select_servers);
+    world_add(world, tt_schedule_controller_new());
+    world_show_all(world);
+    assert_int_equal(count_stops_after(world, 0), 1);
+    is_zone_missing = true;
+    world_create(world, "infra.tutti.dev/v1", "Server", "dev",
+                 "{\"metadata\":{\"name\":\"new\"},\"spec\":{\"provider\":\"lab\"}}");
+    assert_int_equal(count_stops_after(world, 1), 1);
+    assert_ready_reason(world, "schedules", "UnknownTimeZone");
+    assert_int_equal(count_stops_after(world, 5), 1);
+    assert_int_equal(count_stops_after(world, 1), 0);
+    assert_int_equal(count_stops_after(world, 11), 0); /* the window has closed */
+    is_zone_missing = false;
+    assert_int_equal(count_stops_after(world, 1), 2);
     world_free(world);
 }
 
@@ -208,6 +241,7 @@ int main(void)
         cmocka_unit_test(a_list_of_targets_that_exceeds_the_memory_is_reported),
         cmocka_unit_test(a_schedule_over_the_limit_keeps_its_stops_until_they_end),
         cmocka_unit_test(instance_targets_share_a_limit_on_scans),
+        cmocka_unit_test(a_schedule_without_its_zone_keeps_its_stops_until_they_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
