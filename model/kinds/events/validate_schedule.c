@@ -38,7 +38,8 @@ static void check_cron(struct rule_check *ctx, yyjson_mut_val *spec,
     }
     if (name.len > 0 && text.len == 0) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "timeZone", "Invalid value: requires spec.cron");
-    } else if (name.len > 0 && tt_zone_read(name, &zone, NULL) != TT_OK) {
+    } else if (name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(ctx->old, "spec.timeZone")) &&
+               tt_zone_read(name, &zone, NULL) != TT_OK) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, "timeZone",
                    "Invalid value: must be an IANA time zone that is installed on the servers, "
                    "such as Europe/Berlin");

@@ -2,9 +2,18 @@
 #include "tests/unit/reconciler/large.h"
 #include "tests/unit/reconciler/settle.h"
 
+#include "base/zone.h"
 #include "reconciler/events/events.h"
 
 #define FLOWS "workflow.tutti.dev"
+
+static bool is_zone_missing;
+
+__typeof__(tt_zone_read) __real_tt_zone_read, __wrap_tt_zone_read;
+int __wrap_tt_zone_read(struct tt_str name, struct tt_zone **ret_zone, struct tt_err *err)
+{
+    return __real_tt_zone_read(is_zone_missing ? TT_STR("Missing") : name, ret_zone, err);
+}
 
 static void at(struct world *world, const char *time)
 {
@@ -73,6 +82,28 @@ static void each_day_has_one_tick_when_clocks_change(void **state)
         }
         finish(world, cases[i][1]);
     }
+}
+
+static void skip_missed_ticks(struct tt_object *schedule)
+{
+    struct tt_object old = *schedule;
+    struct tt_issues causes = {.arena = schedule->arena};
+    old.root = tt_json_copy(schedule->doc, schedule->root);
+    assert_true(tt_json_set_str(schedule->doc, schedule->root, "spec.missed", TT_STR("Skip")));
+    assert_int_equal(tt_object_validate_update(schedule, &old, TT_PART_MAIN, &causes, NULL), 0);
+}
+
+static void a_schedule_without_its_zone_waits_and_can_be_updated(void **state)
+{
+    struct world *world = begin("2026-01-01T00:30:00Z", "'cron':'@hourly','timeZone':'UTC'");
+    (void)state;
+    is_zone_missing = true;
+    at(world, "2026-01-01T01:00:00Z");
+    world_edit(world, world_ref("events.tutti.dev", "workflowschedules", "shop", "s"),
+               skip_missed_ticks);
+    is_zone_missing = false;
+    at(world, "2026-01-01T02:00:00Z");
+    finish(world, "01T02:00 ");
 }
 
 static void policies_select_the_ticks_after_an_outage(void **state)
@@ -166,6 +197,7 @@ int main(void)
         cmocka_unit_test(policies_select_the_ticks_after_an_outage),
         cmocka_unit_test(forbid_skips_a_tick_for_good),
         cmocka_unit_test(a_wrong_clock_neither_repeats_nor_blocks_ticks),
+        cmocka_unit_test(a_schedule_without_its_zone_waits_and_can_be_updated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
