@@ -203,6 +203,20 @@ class Kubelets(PoolTest):
         self.register(name, 3, self.ns)
         self.until("the new size is learned", lambda: "'cpu': '3'" in str(self.status()))
 
+    def test_declaration_extends_a_provisional_template(self):
+        self.create_pool({"maxReplicas": 4}, software={"provider": "cloud", "playbook": "old"})
+        self.deploy("web", 1, "100m")
+        self.until("the member serves", lambda: self.status().get("serving") == 1)
+        declared = {"allocatable": {"cpu": 3, "memory": "1Gi"}, "labels": {"disk": "ssd"}}
+        self.patch(self.pool_path, spec={"software": {"playbook": "new"},
+                                         "nodeAutoscaling": {"templates": [declared]}})  # fmt: skip
+        wait_for("the template is provisional", lambda: "provisional" in str(self.status()))
+        # The pods need the declared CPU and label, and the observed memory.
+        container = {"name": "main", "image": "image",
+                     "resources": {"requests": {"cpu": "3", "memory": "4Gi"}}}  # fmt: skip
+        self.deploy("large", 2, "3", nodeSelector={"disk": "ssd"}, containers=[container])
+        wait_for("the pool grows", lambda: len(self.servers()) > 2)
+
     def test_another_namespace_does_not_stop_growth(self):
         other = "/namespaces/a-neighbour"
         self.create("/api/v1/namespaces", "a-neighbour")

@@ -4,11 +4,13 @@
  * administrator later gives to one node are not expected of the next.
  *
  * A template from a member with outdated software is provisional, until a current member joins.
- * Without it, the pool could not add nodes for the pods that its update evicts. */
+ * Without it, the pool could not add nodes for the pods that its update evicts. It only supplements
+ * a declared template (ADR 0812). */
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/schema/format.h"
+#include "model/schema/quantity.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 
 #define HOSTNAME_LABEL "kubernetes.io/hostname"
@@ -165,11 +167,44 @@ static bool dedicate(const struct node_pool *pool, yyjson_mut_doc *doc, yyjson_m
     return tt_json_put_str(doc, labels, TT_STR(TT_DEDICATED_LABEL), pool->view.ref.ns);
 }
 
+static bool is_less(struct tt_str a, struct tt_str b)
+{
+    struct tt_quantity left, right;
+    return tt_quantity_parse(a, &left) && tt_quantity_parse(b, &right) &&
+           tt_quantity_cmp(&left, &right) < 0;
+}
+
+/* Copies the "labels" or "allocatable" of the location's template. Declared values replace
+ * provisional ones, except for smaller resources, which could leave evicted pods without a node. */
+static yyjson_mut_val *copy_field(const struct node_pool *pool, int64_t location,
+                                  yyjson_mut_doc *doc, const char *field)
+{
+    yyjson_val *item = template_of(pool, location), *given = yyjson_obj_get(item, field);
+    yyjson_val *declared =
+        yyjson_obj_get(find(yyjson_obj_get(pool->settings, "templates"), location), field);
+    yyjson_mut_val *copy = given != NULL ? yyjson_val_mut_copy(doc, given) : yyjson_mut_obj(doc);
+    if (!yyjson_is_true(yyjson_obj_get(item, "provisional")) ||
+        yyjson_obj_size(declared) > TEMPLATE_ENTRIES_MAX) {
+        return copy;
+    }
+    bool is_resource = strcmp(field, "allocatable") == 0;
+    yyjson_val *key, *value;
+    size_t i, count;
+    yyjson_obj_foreach(declared, i, count, key, value)
+    {
+        struct tt_str name = tt_json_str_of(key), text = tt_json_str_of(value);
+        struct tt_str known = tt_json_str_of(yyjson_obj_getn(given, name.ptr, name.len));
+        if (!(is_resource && is_less(text, known)) && !tt_json_put_str(doc, copy, name, text)) {
+            return NULL;
+        }
+    }
+    return copy;
+}
+
 static yyjson_mut_val *labels_of(const struct node_pool *pool, int64_t location,
                                  yyjson_mut_doc *doc, const char *name)
 {
-    yyjson_val *given = yyjson_obj_get(template_of(pool, location), "labels");
-    yyjson_mut_val *labels = given != NULL ? yyjson_val_mut_copy(doc, given) : yyjson_mut_obj(doc);
+    yyjson_mut_val *labels = copy_field(pool, location, doc, "labels");
     yyjson_val *server = location >= 0 ? tt_pool_location(pool->view.root, (size_t)location) : NULL;
     bool ok = template_add_labels(pool, server, doc, labels) && dedicate(pool, doc, labels) &&
               tt_json_put_str(doc, labels, TT_STR("kubernetes.io/os"), TT_STR("linux")) &&
@@ -191,7 +226,7 @@ struct node_info *template_add_node(const struct node_pool *pool, int64_t locati
         return NULL;
     }
     yyjson_mut_val *allocatable =
-        given != NULL ? yyjson_val_mut_copy(doc, given)
+        given != NULL ? copy_field(pool, location, doc, "allocatable")
                       : TT_JSON_BUILD(doc, "{cpu: %, memory: %}", TT_IN("1000"), TT_IN("100Ti"));
     yyjson_mut_val *root =
         TT_JSON_BUILD(doc, "{metadata: {name: %, labels: %}, status: {allocatable: %}}",
