@@ -198,6 +198,19 @@ def broken(testbed):
     testbed.assert_unchanged()
 
 
+def degraded(testbed):
+    """While a server is down, the files of the others do not change. A run can still repair it."""
+    testbed.nodes.all["s3"].ssh("systemctl stop tuttid-server && echo x >/etc/tutti/server.conf")
+    for change in ({"tutti_package": testbed.next_package()},
+                   {"tutti_server_options": {"log-level": "error"}}):  # fmt: skip
+        changed = testbed.play("site", "--limit", "all:!s3", fails=True, tutti_precheck_timeout=1,
+                               **change)  # fmt: skip
+        assert "not reachable" in testbed.control.output, testbed.control.output
+        assert not any(changed.values()), changed
+    testbed.play("site")
+    testbed.assert_unchanged()
+
+
 def killed(testbed):
     """An upgrade succeeds under load, although the playbook is killed repeatedly."""
     testbed.control.package = testbed.next_package()
@@ -504,9 +517,9 @@ def lost_volume(testbed):
 STEPS = {
     step.__name__: step
     for step in (
-        install, again, metrics, upgrade, rollback, broken, killed, node, preflight, wrong_cluster,
-        lost_disk, quorum_loss, restore, remove, begin, backup_keys, agent_rollout, colocated,
-        lost_volume,
+        install, again, metrics, upgrade, rollback, broken, degraded, killed, node, preflight,
+        wrong_cluster, lost_disk, quorum_loss, restore, remove, begin, backup_keys, agent_rollout,
+        colocated, lost_volume,
     )  # fmt: skip
 }
 

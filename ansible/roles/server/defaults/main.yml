@@ -11,3 +11,6 @@ tutti_console_port: 8443
 # Its certificate chain and key, on the control machine. The key may be encrypted with Ansible Vault.
 tutti_console_cert_file: ""
 tutti_console_key_file: ""
+# Whether the other servers must be healthy before a running server's files change, and how many seconds to wait for that.
+tutti_precheck: true
+tutti_precheck_timeout: 120

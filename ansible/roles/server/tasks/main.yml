@@ -1,5 +1,23 @@
 ---
 # Converges one server from any state. `tutti_todo` lists the pending work (inspect.yml).
+
+# Any later restart would activate the files that a failed run has written (ADR 0811). Two servers never pass this check,
+# and their operator restarts them with the new files. prepare_stop.yml repeats the check before the restart.
+- name: Check the other servers before changing a running server
+  ansible.builtin.command:
+    cmd: "{{ tutti_as_self }} cluster check --without {{ inventory_hostname | quote }} --wait {{ tutti_precheck_timeout }}"
+  register: tutti_precheck_result
+  changed_when: false
+  # Exit code 7 reports an unhealthy cluster. The following tasks may repair other failures, such as a missing kubeconfig.
+  failed_when: tutti_precheck_result.rc == 7
+  when:
+    - tutti_precheck | bool
+    - tutti_server_urls | length > 2
+    - inventory_hostname in tutti_with_data
+    - "'start' not in tutti_todo"
+    - tutti_todo | intersect(['package', 'restart']) | length > 0
+    - not ansible_check_mode
+
 - name: Install the package
   ansible.builtin.include_tasks: package.yml
   when: "'package' in tutti_todo"
