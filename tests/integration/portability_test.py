@@ -3,6 +3,7 @@
 
 Usage: portability_test.py [unittest arguments]
 """
+import pathlib
 import re
 import subprocess
 import unittest
@@ -27,6 +28,10 @@ def linux_only(program):
 
 class Portability(unittest.TestCase):
     def test_tuttictl_has_no_linux_only_calls(self):
+        cache = pathlib.Path(programs(), "CMakeCache.txt")
+        if cache.exists() and "CMAKE_BUILD_TYPE:STRING=Debug" in cache.read_text():
+            self.skipTest("only link-time optimisation removes the functions that tuttictl never "
+                          "calls; use the release build")  # fmt: skip
         self.assertEqual(linux_only("tuttictl"), set(),
                          "use POSIX or libuv, or add a portable variant to base/os.c")  # fmt: skip
 
