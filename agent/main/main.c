@@ -5,6 +5,7 @@
 
 #include "agent/agent.h"
 #include "agent/dev/dev.h"
+#include "agent/locks.h"
 #include "agent/site/site_agent.h"
 #include "agent/volumes/files.h"
 #include "base/log.h"
@@ -12,6 +13,7 @@
 #include "lib/tls/seal.h"
 
 enum { EXIT_USAGE = 2, HELP_MAX = 64 << 10, MAPPED_SIZE_MIN = 64 << 10 };
+enum { LOCK_WAIT_MS = 2000 }; /* for a killed agent to exit */
 
 /* Prints the output of `write` to stdout and returns the exit code. */
 static int print(void (*write)(struct tt_buf *buf))
@@ -47,6 +49,9 @@ static int run_agent(int argc, char **argv)
     if (r == TT_OK) {
         tt_log_setup(STDERR_FILENO, options->level, options->name);
         r = tt_process_harden(&err);
+    }
+    if (r == TT_OK) {
+        r = locks_acquire(options, LOCK_WAIT_MS, &err);
     }
     if (r == TT_OK) {
         r = agent_new(options, &agent, &err);

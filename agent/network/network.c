@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/locks.h"
 #include "agent/network/activators.h"
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"
@@ -246,7 +247,10 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
 static int set_up(struct network *network, struct tt_err *err)
 {
     struct netlink netlink;
-    int r = netlink_open(&netlink, err);
+    int r = locks_acquire_network(&network->lock_fd, err);
+    if (r == TT_OK) {
+        r = netlink_open(&netlink, err);
+    }
     if (r == TT_OK) {
         r = node_link_set_up(&netlink, attachments_gateway(network->attachments), TT_SERVICE_DNS,
                              err);
@@ -681,6 +685,7 @@ int network_new(const struct network_config *config, struct network **ret_networ
     char path[PATH_SIZE];
     network->config = *config;
     network->notifications.fd = -1;
+    network->lock_fd = -1;
     tt_err_init(&network->failure);
     pod_rules_table(config->node_name, network->table);
     if (!tt_ipv4_parse(tt_str_c(config->node_address), &network->own.address)) {
@@ -734,5 +739,8 @@ void network_free(struct network *network)
     isolation_free(network->isolation);
     throttle_free(network->throttle);
     pacer_free(network->pacer);
+    if (network->lock_fd >= 0) {
+        (void)close(network->lock_fd); /* the file is empty */
+    }
     tt_free(network);
 }

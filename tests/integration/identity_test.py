@@ -236,7 +236,7 @@ class Agent:
              "--key", f"{files}.key", "--ca", f"{self.cluster.pki}/ca.crt",
              "--data-dir", f"{self.cluster.dir}/{self.name}",
              "--listen", f"127.0.0.1:{self.port}",
-             "--runtime-endpoint", f"unix://{self.cluster.dir}/no-runtime", *options],
+             "--runtime-endpoint", f"unix://{self.cluster.dir}/{self.name}/no-runtime", *options],
             f"{self.cluster.dir}/{self.name}.log")  # fmt: skip
 
     def stop(self):

@@ -1,6 +1,7 @@
-"""Tests how the pod network recovers from removed files and sandboxes. The tests run in order."""
+"""Tests how the pod network recovers from accidents on its host. The tests run in order."""
 import json
 import os
+import subprocess
 import sys
 import unittest
 
@@ -59,6 +60,20 @@ class NetworkFilesTest(unittest.TestCase):
             self.addCleanup(lan.sh, f"umount {path}", self.node.enter)
         wait_for("the Event exists", lambda: "Failed to install" in self.drift_events())
         self.assertRegex(self.node.log(), "failed to restore an address.*Read-only")
+
+    def test_3_a_second_agent_is_refused(self):
+        other = f"{self.node.dir}/other"
+        cases = {
+            "--data-dir": [],
+            "--runtime-endpoint": ["--data-dir", f"{other}1"],
+            "--listen": ["--data-dir", f"{other}2", "--runtime-endpoint", other],
+        }
+        for option, changes in cases.items():
+            command = self.node.agent.command() + changes
+            done = subprocess.run(command, capture_output=True, text=True, timeout=HANG_S)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, f"{option} .* in use")
+        self.start("undisturbed")
 
 
 if __name__ == "__main__":
