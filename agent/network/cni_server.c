@@ -223,9 +223,23 @@ static void connected(uv_stream_t *listener, int status)
     }
 }
 
+static void listener_closed(uv_handle_t *handle)
+{
+    struct cni_server *server = handle->data;
+    server->closing_count--;
+}
+
+static void pause_closed(struct tt_timer *timer)
+{
+    TT_CONTAINER_OF(timer, struct cni_server, pause)->closing_count--;
+}
+
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,
                      struct tt_err *err)
 {
+    if (server->closing_count > 0) {
+        return TT_FAIL(err, TT_EBUSY, "%s: the previous socket is still closing", path);
+    }
     if (strlen(path) >= sizeof server->path) {
         return TT_FAIL(err, TT_EBADREQUEST, "%s: the path is too long for a Unix socket", path);
     }
@@ -236,13 +250,13 @@ int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char
     tt_list_init(&server->connections);
     server->connection_count = 0;
     server->listener.data = server;
+    tt_timer_init(&server->pause, loop, pause_ended);
     r = uv_pipe_bind(&server->listener, path);
     r = r != 0 ? r : uv_listen((uv_stream_t *)&server->listener, BACKLOG, connected);
     if (r != 0) {
-        uv_close((uv_handle_t *)&server->listener, NULL);
+        cni_server_close(server);
         return TT_FAIL_UV(err, r, path);
     }
-    tt_timer_init(&server->pause, loop, pause_ended);
     return TT_OK;
 }
 
@@ -251,8 +265,9 @@ void cni_server_close(struct cni_server *server)
     while (!tt_list_empty(&server->connections)) {
         close_connection(TT_CONTAINER_OF(server->connections.next, struct connection, link));
     }
-    tt_timer_close(&server->pause, NULL);
-    uv_close((uv_handle_t *)&server->listener, NULL);
+    server->closing_count = 2;
+    tt_timer_close(&server->pause, pause_closed);
+    uv_close((uv_handle_t *)&server->listener, listener_closed);
 }
 
 void cni_write_result(const struct cni_request *request, const struct pod_link *link,

@@ -35,6 +35,7 @@ struct cni_server {
     void *ctx;
     /* Internal state: */
     uv_pipe_t listener;
+    unsigned closing_count;  /* handles that await their close callback */
     size_t connection_count; /* at most CNI_CONNECTIONS_MAX */
     struct tt_list connections;
     struct tt_timer pause; /* active after a slow call */
@@ -42,7 +43,8 @@ struct cni_server {
     char path[108];        /* socket path */
 };
 /* Starts listening for CNI plugin calls on the Unix socket `path`, replacing any stale socket. Set
- * server->handle and server->ctx first. */
+ * server->handle and server->ctx first. Returns TT_EBUSY until the loop has completed a previous
+ * close, which a failed start also begins. */
 int cni_server_start(struct cni_server *server, struct tt_loop *loop, const char *path,
                      struct tt_err *err) TT_MUST_USE;
 /* Closes the CNI server's listener and connections. Call only if cni_server_start succeeded.

@@ -155,13 +155,13 @@ static void check_files(struct network *network)
         is_missing = true;
     }
     (void)snprintf(directory, sizeof directory, "%s/network", network->config.root);
-    network->is_socket_closing = network->is_listening && !tt_path_exists(network->server.path) &&
-                                 tt_dir_create(directory, S_IRWXU, NULL) == TT_OK;
-    if (network->is_socket_closing) {
+    bool lacks_socket = network->is_listening && !tt_path_exists(network->server.path) &&
+                        tt_dir_create(directory, S_IRWXU, NULL) == TT_OK;
+    if (lacks_socket) {
         cni_server_close(&network->server);
         network->is_listening = false;
     }
-    if (is_missing || network->is_socket_closing) {
+    if (is_missing || lacks_socket) {
         report(network, DRIFT_FILES);
     }
 }

@@ -335,10 +335,11 @@ static int serve(struct network *network, struct tt_err *err)
     if (network->dns == NULL) {
         r = dns_server_new(network->services, network->throttle, &network->dns, err);
     }
-    if (r == TT_OK && !network->is_listening && !network->is_socket_closing) {
+    if (r == TT_OK && !network->is_listening && network->server.closing_count == 0) {
         r = start_cni_server(network, err);
     }
-    if (r == TT_OK && !network->is_installed && network->plugin_dir[0] != '\0') {
+    if (r == TT_OK && network->is_listening && !network->is_installed &&
+        network->plugin_dir[0] != '\0') {
         r = install(network, err);
     }
     return r;

@@ -44,7 +44,6 @@ struct network {
     bool is_set_up;             /* the kernel is configured for the CIDR */
     bool is_listening;          /* the CNI socket is open */
     int lock_fd;                /* see locks_acquire_network */
-    bool is_socket_closing;     /* it is reopened on the next tick */
     bool is_installed;          /* the CNI configuration is installed */
     char plugin_dir[PATH_SIZE]; /* "" until the runtime is ready */
     char config_dir[PATH_SIZE]; /* "" until the runtime is ready */

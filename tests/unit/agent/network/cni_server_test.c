@@ -1,4 +1,4 @@
-/* Tests the order in which the CNI server handles concurrent calls. */
+/* Tests how the CNI server starts, and the order in which it handles concurrent calls. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -72,9 +72,26 @@ static void slow_calls_yield_to_the_loop_and_to_other_namespaces(void **state)
     assert_int_equal(tt_dir_remove_tree(directory, NULL), TT_OK);
 }
 
+static void failed_start_is_retried_only_after_its_handles_have_closed(void **state)
+{
+    const struct tt_loop_config config = {.name = "cni", .mailbox_max = 1};
+    struct tt_loop *loop = tt_loop_new(&config, NULL);
+    struct cni_server server = {.handle = handle};
+    char path[] = "/tmp/tutti-cni-XXXXXX";
+    (void)state;
+    assert_int_equal(close(mkstemp(path)), 0);
+    assert_int_not_equal(cni_server_start(&server, loop, "/dev/null/cni.sock", NULL), TT_OK);
+    assert_int_equal(cni_server_start(&server, loop, path, NULL), TT_EBUSY);
+    (void)uv_run(tt_loop_uv(loop), UV_RUN_NOWAIT);
+    assert_int_equal(cni_server_start(&server, loop, path, NULL), TT_OK);
+    cni_server_close(&server);
+    tt_loop_free(loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(failed_start_is_retried_only_after_its_handles_have_closed),
         cmocka_unit_test(slow_calls_yield_to_the_loop_and_to_other_namespaces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
