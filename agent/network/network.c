@@ -241,6 +241,7 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
     }
     ruleset_free(network->rules);
     network->rules = rules;
+    pod_rules_delete_stale_tables(rules);
     return TT_OK;
 }
 

@@ -93,12 +93,24 @@ int overlay_set_up(uint32_t address, uint32_t mtu, struct tt_err *err)
     return r;
 }
 
+/* Restores the MAC in place, because udev may assign its own to every new interface. */
+static int set_mac(struct netlink *netlink, int index, uint32_t address, struct tt_err *err)
+{
+    const struct ifinfomsg link = {.ifi_index = index};
+    uint8_t mac[MAC_SIZE];
+    mac_of(address, mac);
+    netlink_begin(netlink, RTM_SETLINK, 0, &link, sizeof link);
+    netlink_attr(netlink, IFLA_ADDRESS, mac, sizeof mac);
+    return netlink_send(netlink, "restore the MAC address of the VXLAN interface", err);
+}
+
 int overlay_repair(struct netlink *netlink, uint32_t address, uint32_t mtu, struct tt_err *err)
 {
     int index = 0;
     int r = netlink_ensure_up(netlink, OVERLAY_LINK, &index, err);
-    if (r == TT_OK && index == 0) {
-        r = add_link(netlink, address, mtu, err);
+    if (r == TT_OK && (index == 0 || !has_local_address(address))) {
+        r = index == 0 ? add_link(netlink, address, mtu, err)
+                       : set_mac(netlink, index, address, err);
         netlink->changes += r == TT_OK;
     }
     const char *path = "/proc/sys/net/ipv4/conf/" OVERLAY_LINK "/forwarding";

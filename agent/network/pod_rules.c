@@ -26,7 +26,10 @@
 
 #include "agent/network/overlay.h"
 #include "agent/network/pod_link.h"
+#include "base/log.h"
 #include "model/kinds/core/service_range.h"
+
+#define TABLE_PREFIX "tutti-"
 
 #define SPOOFED                                                                                    \
     ("rule spoofed iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK                            \
@@ -56,7 +59,17 @@ enum { TEXT_MAX = (1 + ATTACHMENT_PORTS_MAX) * (POD_RULES_TABLE_SIZE + 128) };
 
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE])
 {
-    (void)snprintf(out, POD_RULES_TABLE_SIZE, "tutti-%s", node_name); /* truncation is acceptable */
+    (void)snprintf(out, POD_RULES_TABLE_SIZE, TABLE_PREFIX "%s", node_name); /* may truncate */
+}
+
+void pod_rules_delete_stale_tables(struct ruleset *ruleset)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    /* The chain distinguishes them from an administrator's table, such as "tutti-firewall". */
+    if (ruleset_delete_other_tables(ruleset, TABLE_PREFIX, "handing_on", &err) != TT_OK) {
+        TT_LOG(TT_LOG_WARN, "network", "failed to delete stale nftables tables", TT_F_ERR(&err));
+    }
 }
 
 static void add_lines(const char *table, const char *const *lines, size_t count, struct tt_buf *out)

@@ -11,9 +11,11 @@
 
 enum { POD_RULES_TABLE_SIZE = 200 };
 
-/* Formats the name of the node's nftables table, "tutti-NODE", truncated to fit. It includes the
- * node name because agents may share a machine. */
+/* Formats the name of the node's nftables table, "tutti-NODE", truncated to fit. */
 void pod_rules_table(const char *node_name, char out[POD_RULES_TABLE_SIZE]);
+/* Deletes the tables that agents with other node names have left, and logs a failure. Call only
+ * after locks_acquire_network. */
+void pod_rules_delete_stale_tables(struct ruleset *ruleset);
 /* Appends the nftables commands that create the base sets, maps and chains of `table`, for a node
  * with the pod CIDR `range` and the IPv4 address `gateway`, in host byte order. */
 void pod_rules_base(const char *table, struct tt_cidr range, uint32_t gateway, struct tt_buf *out);

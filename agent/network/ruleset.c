@@ -7,6 +7,9 @@
 #include "agent/network/ruleset.h"
 
 #include <fcntl.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <nftables/libnftables.h>
 #include <pthread.h>
 #include <sched.h>
@@ -552,6 +555,50 @@ int ruleset_commit(struct ruleset *ruleset, struct tt_err *err)
 uint64_t ruleset_helper_cpu_ns(const struct ruleset *ruleset)
 {
     return ruleset->helper_ns;
+}
+
+/* ---- other tables ---- */
+
+struct table_search {
+    const char *own, *prefix, *chain;
+    struct tt_buf *commands;
+};
+
+static struct tt_str text_attribute(struct tt_str body, uint16_t type)
+{
+    struct tt_str text = netlink_find(tt_str_skip(body, sizeof(struct nfgenmsg)), type);
+    return text.len > 0 ? tt_str_head(text, text.len - 1) : TT_STR("");
+}
+
+static int visit_chain(void *ctx, struct tt_str body)
+{
+    const struct table_search *search = ctx;
+    struct tt_str table = text_attribute(body, NFTA_CHAIN_TABLE);
+    if (tt_str_starts(table, tt_str_c(search->prefix)) && !tt_str_eq_c(table, search->own) &&
+        tt_str_eq_c(text_attribute(body, NFTA_CHAIN_NAME), search->chain)) {
+        TT_LOG(TT_LOG_INFO, "network", "deleting a stale nftables table", TT_F_STR("name", table));
+        tt_buf_printf(search->commands, "delete table ip %.*s\n", TT_STR_ARG(table));
+    }
+    return TT_OK;
+}
+
+int ruleset_delete_other_tables(struct ruleset *ruleset, const char *prefix, const char *chain,
+                                struct tt_err *err)
+{
+    const struct nfgenmsg header = {.nfgen_family = NFPROTO_IPV4};
+    TT_AUTO_BUF struct tt_buf commands;
+    tt_buf_init(&commands, TEXT_MAX);
+    struct table_search search = {ruleset->table, prefix, chain, &commands};
+    struct netlink netlink;
+    int r = netlink_open_netfilter(&netlink, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    netlink_begin(&netlink, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN, NLM_F_DUMP, &header,
+                  sizeof header);
+    r = netlink_dump(&netlink, visit_chain, &search, err);
+    netlink_close(&netlink);
+    return r != TT_OK ? r : run(ruleset, &commands, false, err);
 }
 
 /* ---- lifecycle ---- */

@@ -58,6 +58,10 @@ void ruleset_drop_child(struct ruleset *ruleset, const struct ruleset_child *chi
  * table on the first call and if the incremental update fails. On error, the changes stay recorded
  * for the next call. */
 int ruleset_commit(struct ruleset *ruleset, struct tt_err *err) TT_MUST_USE;
+/* Deletes every other table of the ip family whose name starts with `prefix` and that has the chain
+ * `chain`. */
+int ruleset_delete_other_tables(struct ruleset *ruleset, const char *prefix, const char *chain,
+                                struct tt_err *err) TT_MUST_USE;
 /* Returns the CPU time that all commits have used outside the calling thread. */
 uint64_t ruleset_helper_cpu_ns(const struct ruleset *ruleset);
 /* Reports whether another program has changed the table since the previous call. The first

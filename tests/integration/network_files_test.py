@@ -31,6 +31,9 @@ class NetworkFilesTest(unittest.TestCase):
     def drift_events(self):
         return str(self.cluster.call("GET", "/api/v1/events?fieldSelector=reason%3DNetworkDrift"))
 
+    def sh(self, script):
+        return lan.sh(script, self.node.enter)
+
     def test_1_only_vanished_sandboxes_release_their_addresses(self):
         node = self.node
         files, web = f"{node.data_dir}/network/pods", self.start("web")
@@ -74,6 +77,19 @@ class NetworkFilesTest(unittest.TestCase):
             self.assertNotEqual(done.returncode, 0)
             self.assertRegex(done.stderr, f"{option} .* in use")
         self.start("undisturbed")
+
+    def test_4_the_table_of_a_former_name_is_deleted(self):
+        self.node.agent.kill()
+        self.sh("""nft list table ip tutti-n1 | sed s/tutti-n1/tutti-former/ | nft -f -
+            nft 'add table ip tutti-firewall; add chain ip tutti-firewall input'""")
+        self.node.agent.start()
+        wait_for("the table is deleted", lambda: "former" not in self.sh("nft list tables"))
+        self.sh("nft list table ip tutti-firewall && nft list table ip tutti-n1")
+
+    def test_5_the_vxlan_mac_is_restored(self):
+        before = self.sh("ip link show vxlan-tutti")
+        self.sh("ip link set vxlan-tutti address 02:00:00:00:00:07")
+        wait_for("the MAC is restored", lambda: self.sh("ip link show vxlan-tutti") == before)
 
 
 if __name__ == "__main__":
