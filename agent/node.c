@@ -4,6 +4,7 @@
  * has a single writer, and a stale write is harmless. */
 #include "agent/node.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
@@ -21,6 +22,7 @@
 #include "base/rng.h"
 #include "base/version.h"
 #include "lib/json/json.h"
+#include "lib/tls/address.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/condition.h"
 
@@ -36,6 +38,7 @@ enum {
     STATUS_MAX = 1 << 20,
 };
 #define LEASE_NAMESPACE "kube-node-lease"
+#define ADDRESS_MISSING "AddressMissing"
 
 static const struct pressure_text {
     const char *false_reason, *true_reason;
@@ -80,6 +83,10 @@ struct node {
     uint64_t orphans_since_ms; /* wall time at which `orphans` was set */
     char *backoff;             /* owned; see node_set_backoff; NULL = none */
     uint64_t backoff_since_ms; /* wall time at which `backoff` was set */
+    bool had_address;          /* the advertised address has been local; never behind NAT */
+    char *address_loss;        /* owned; message of ADDRESS_MISSING; NULL = none */
+    uint64_t address_lost_ms;  /* wall time at which `address_loss` was set */
+    bool has_own_boot_id;      /* the stored status has this machine's boot ID */
     uint64_t ready_since_ms;   /* wall time of the last Ready transition */
     uint64_t written_ms;       /* monotonic time of the last status write */
     uint64_t renewed_ms;       /* monotonic time of the last renewal attempt */
@@ -236,6 +243,11 @@ static void write_conditions(const struct node *node, struct tt_json_writer *jso
                                              "NamespacesCausedPressure", tt_str_c(node->backoff)};
         write_condition(node, json, &backoff, node->backoff_since_ms);
     }
+    if (node->address_loss != NULL) {
+        const struct tt_condition missing = {ADDRESS_MISSING, "True", "AddressRemoved",
+                                             tt_str_c(node->address_loss)};
+        write_condition(node, json, &missing, node->address_lost_ms);
+    }
     const struct tt_condition ready = {"Ready", "True", "AgentReady",
                                        TT_STR("The agent and its container runtime are ready.")};
     const struct tt_condition not_ready = {"Ready", "False", "ContainerRuntimeNotReady",
@@ -329,6 +341,7 @@ static void free_when_done(struct node *node)
         void (*closed)(void *) = node->closed;
         void *closed_ctx = node->closed_ctx;
         tt_free(node->orphans);
+        tt_free(node->address_loss);
         tt_free(node->backoff);
         tt_free(node);
         closed(closed_ctx);
@@ -463,8 +476,28 @@ static bool is_status_current(const struct node *node, yyjson_val *object)
            tt_condition_is_true(object, TT_NODE_VOLUMES_PRESENT) == node->has_volumes &&
            tt_condition_is_true(object, TT_NODE_ORPHANS_PRESENT) == (node->orphans != NULL) &&
            tt_condition_is_true(object, TT_NODE_NAMESPACE_BACKOFF) == (node->backoff != NULL) &&
+           tt_condition_is_true(object, ADDRESS_MISSING) == (node->address_loss != NULL) &&
            tt_json_get_i64(object, "status.daemonEndpoints.kubeletEndpoint.Port", 0) ==
                node->config.port;
+}
+
+/* Warns if another machine has overwritten the status that this one reported. */
+static void check_boot_id(struct node *node, yyjson_val *object)
+{
+    static const char message[] =
+        "Another boot ID was reported for this node. Unless the cluster was restored, a second "
+        "machine uses the node's name and certificate.";
+    struct tt_str stored = tt_json_get_str(object, "status.nodeInfo.bootID");
+    if (stored.len == 0) {
+        return;
+    }
+    bool is_own = tt_str_eq_c(stored, node->boot_id);
+    if (node->has_own_boot_id && !is_own) {
+        TT_LOG(TT_LOG_WARN, "node", "another boot ID was reported for this node",
+               TT_F_STR("name", stored));
+        node_warn(node, "DuplicateNode", message);
+    }
+    node->has_own_boot_id = is_own;
 }
 
 static void node_changed(void *ctx, enum tt_informer_change change,
@@ -485,6 +518,7 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     yyjson_doc *doc = NULL;
     if (tt_json_read(arena, object->json, &doc, NULL) == TT_OK) {
         node->is_stale |= !is_status_current(node, yyjson_doc_get_root(doc));
+        check_boot_id(node, yyjson_doc_get_root(doc));
         devices_set_node(node->config.devices, yyjson_doc_get_root(doc));
     }
 }
@@ -507,6 +541,42 @@ static void check_volumes(struct node *node)
     }
 }
 
+/* Returns 0 if the IP address `text` is local, EADDRNOTAVAIL if it is not, or another errno value
+ * if that is unknown. Unlike getifaddrs, bind does not wait for changes to interfaces. */
+static int probe_address(const char *text)
+{
+    struct sockaddr_storage address;
+    if (!tt_address_parse(text, 0, &address)) {
+        return EINVAL;
+    }
+    int fd = socket(address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return errno;
+    }
+    int error = bind(fd, (struct sockaddr *)&address, tt_address_size(&address)) == 0 ? 0 : errno;
+    (void)close(fd); /* carries no data */
+    return error;
+}
+
+/* Reports the loss of the advertised address. The node stays ready (ADR 0815). */
+static void check_address(struct node *node)
+{
+    int error = probe_address(node->config.address);
+    node->had_address |= error == 0;
+    if (error == 0 && node->address_loss != NULL) {
+        tt_free(TT_TAKE(node->address_loss));
+        node->is_stale = true;
+    } else if (error == EADDRNOTAVAIL && node->had_address && node->address_loss == NULL) {
+        node->address_loss =
+            tt_xasprintf("No interface has the advertised address %s.", node->config.address);
+        node->address_lost_ms = wall_ms(node);
+        node->is_stale = true;
+        TT_LOG(TT_LOG_WARN, "node", "the node has lost its advertised address",
+               TT_F_C("name", node->config.address));
+        node_warn(node, ADDRESS_MISSING, node->address_loss);
+    }
+}
+
 static void tick_fired(struct tt_timer *timer)
 {
     struct node *node = TT_CONTAINER_OF(timer, struct node, tick);
@@ -514,6 +584,7 @@ static void tick_fired(struct tt_timer *timer)
     if (now >= node->volumes_due_ms) {
         check_volumes(node);
     }
+    check_address(node);
     node->is_stale |= !devices_are_reported(node->config.devices);
     if (!node->is_present) {
         if (!node->is_creating) {

@@ -91,6 +91,42 @@ class NetworkFilesTest(unittest.TestCase):
         self.sh("ip link set vxlan-tutti address 02:00:00:00:00:07")
         wait_for("the MAC is restored", lambda: self.sh("ip link show vxlan-tutti") == before)
 
+    def await_event(self, reason):
+        path = f"/api/v1/events?fieldSelector=reason%3D{reason}"
+        wait_for(f"the Event {reason}", lambda: self.cluster.call("GET", path)["items"])
+
+    def test_6_only_an_address_that_was_local_is_reported_missing(self):
+        def status():
+            return self.cluster.call("GET", "/api/v1/nodes/n1")["status"]
+
+        def conditions():
+            return {c["type"] for c in status()["conditions"] if c["status"] == "True"}
+
+        def advertise(address):
+            self.node.agent.kill()
+            self.node.agent.options = ["--advertise", address]
+            self.node.agent.start()
+            wait_for("the new address", lambda: status()["addresses"][0]["address"] == address)
+
+        advertise("192.0.2.1")
+        self.start("behind-nat")
+        self.assertNotIn("AddressMissing", conditions())
+        self.sh("ip address add 192.0.2.2 dev eth0")
+        advertise("192.0.2.2")
+        self.sh("ip address delete 192.0.2.2/32 dev eth0")
+        wait_for("the condition is set", lambda: {"AddressMissing", "Ready"} <= conditions())
+        self.await_event("AddressMissing")
+        self.sh("ip address add 192.0.2.2 dev eth0")
+        wait_for("the condition is removed", lambda: "AddressMissing" not in conditions())
+
+    def test_7_another_boot_id_is_reported(self):
+        self.assertNotIn("another boot ID", self.node.log())
+        node = self.cluster.call("GET", "/api/v1/nodes/n1")
+        del node["metadata"]["resourceVersion"]
+        node["status"]["nodeInfo"]["bootID"] = "clone"
+        self.cluster.call("PUT", "/api/v1/nodes/n1/status", node)
+        self.await_event("DuplicateNode")
+
 
 if __name__ == "__main__":
     reason = skip_reason() or lan.skip_reason()

@@ -10,7 +10,9 @@
 
 #include "base/clock.h"
 #include "base/elide.h"
+#include "base/map.h"
 #include "lib/json/json.h"
+#include "model/object/condition.h"
 #include "model/view/doctor/doctor_metrics.h"
 #include "model/view/doctor/doctor_quotas.h"
 
@@ -437,6 +439,14 @@ static void check_node(struct findings *findings, yyjson_val *node)
             add_hint(findings, "tuttictl describe node %.*s; on the node: df -h; df -i; free -h",
                      TT_STR_ARG(name));
         }
+        if (tt_str_eq_c(type, "AddressMissing") &&
+            tt_str_eq_c(tt_json_get_str(condition, "status"), "True")) {
+            add_finding(findings,
+                        "node %.*s has lost its address, so its pods are unreachable: %.*s",
+                        TT_STR_ARG(name), TT_STR_ARG(tt_json_get_str(condition, "message")));
+            add_hint(findings, "restore the address, or restart the agent with the new one in "
+                               "--listen and --advertise");
+        }
         if (!tt_str_eq_c(type, "Ready")) {
             continue;
         }
@@ -450,6 +460,54 @@ static void check_node(struct findings *findings, yyjson_val *node)
                      TT_STR_ARG(name));
         }
     }
+}
+
+static struct tt_str internal_ip(yyjson_val *node)
+{
+    yyjson_val *address;
+    size_t i, n;
+    yyjson_arr_foreach(tt_json_get(node, "status.addresses"), i, n, address)
+    {
+        if (tt_str_eq_c(tt_json_get_str(address, "type"), "InternalIP")) {
+            return tt_json_get_str(address, "address");
+        }
+    }
+    return TT_STR("");
+}
+
+/* Reports whether two nodes can share an address on purpose, on one machine or behind NAT. */
+static bool can_share_address(yyjson_val *a, yyjson_val *b)
+{
+    const char *port = "status.daemonEndpoints.kubeletEndpoint.Port";
+    return tt_condition_is_true(a, "Ready") && tt_condition_is_true(b, "Ready") &&
+           tt_json_get_i64(a, port, 0) != tt_json_get_i64(b, port, 0);
+}
+
+static void check_addresses(struct findings *findings, yyjson_val *nodes)
+{
+    struct tt_map *owners = tt_map_new(yyjson_arr_size(nodes) + 1, NULL);
+    yyjson_val *node;
+    size_t i, n;
+    yyjson_arr_foreach(nodes, i, n, node)
+    {
+        struct tt_str address = internal_ip(node);
+        if (address.len == 0 || tt_str_starts(address, TT_STR("127."))) {
+            continue;
+        }
+        yyjson_val *owner = tt_map_get(owners, address);
+        if (owner == NULL) {
+            TT_IGNORE(tt_map_set(owners, address, node, NULL)); /* every node fits */
+        } else if (!can_share_address(owner, node)) {
+            add_finding(findings,
+                        "nodes %.*s and %.*s have the same address %.*s, so the pod network "
+                        "excludes one of them",
+                        TT_STR_ARG(tt_json_get_str(owner, "metadata.name")),
+                        TT_STR_ARG(tt_json_get_str(node, "metadata.name")), TT_STR_ARG(address));
+            add_hint(findings, "delete the Node whose machine no longer exists, or correct the "
+                               "agent's --advertise");
+        }
+    }
+    tt_map_free(owners);
 }
 
 /* Counts a pool of namespace `ns`, and reports whether it gets its own finding. */
@@ -576,6 +634,7 @@ static void write_findings(const struct tt_doctor_input *input, struct tt_json_w
     {
         check_node(&findings, value);
     }
+    check_addresses(&findings, input->nodes);
     if (input->reader != NULL && input->nodes != NULL) {
         check_pools(&findings, input->reader);
     }

@@ -50,6 +50,12 @@ static void findings_suggest_next_command(void **state)
     assert_findings("doctor_ill", 10);
 }
 
+static void lost_and_duplicate_addresses_are_findings(void **state)
+{
+    (void)state;
+    assert_findings("doctor_addresses", 3);
+}
+
 static void leaderless_cluster_reports_what_is_missing(void **state)
 {
     (void)state;
@@ -161,6 +167,7 @@ int main(void)
         cmocka_unit_test(metrics_above_their_thresholds_are_findings),
         cmocka_unit_test(healthy_cluster_has_no_findings),
         cmocka_unit_test(findings_suggest_next_command),
+        cmocka_unit_test(lost_and_duplicate_addresses_are_findings),
         cmocka_unit_test(leaderless_cluster_reports_what_is_missing),
         cmocka_unit_test(metric_names_of_previous_release_are_read),
         cmocka_unit_test(one_namespace_cannot_hide_the_pools_of_another),
