@@ -35,6 +35,7 @@ struct cri_driver {
     bool has_cgroup_warning;                     /* a failure to limit a namespace was logged */
     char limits_socket[108];                     /* the runtime's socket; "" = keep its rlimits */
     bool has_limits_warning;                     /* a failure to raise them was logged */
+    bool has_kubelet_warning;                    /* a running pod of a kubelet was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
     uint64_t round;                              /* recover counter, for evicting details */
     struct tt_map *image_uses;                   /* by image ID (cri_storage.c) */

@@ -10,6 +10,7 @@
 #include "agent/pod/termination_message.h"
 #include "agent/runtime/cri_driver_internal.h"
 #include "base/clock.h"
+#include "base/log.h"
 
 enum {
     CALL_MS = 10000,
@@ -157,11 +158,25 @@ static bool is_managed_container(const Tutti__Cri__Container *item)
            lookup(item->labels, item->n_labels, CRI_LABEL_UID) != NULL && item->metadata != NULL;
 }
 
+/* Logs the first running sandbox that has the labels of a kubelet. */
+static void warn_of_kubelet(struct cri_driver *driver, const Tutti__Cri__PodSandbox *unmanaged)
+{
+    const char *pod = lookup(unmanaged->labels, unmanaged->n_labels, CRI_LABEL_POD);
+    if (pod != NULL && unmanaged->state == STATE_READY && !driver->has_kubelet_warning) {
+        driver->has_kubelet_warning = true;
+        TT_LOG(TT_LOG_WARN, "agent",
+               "the container runtime runs pods of a kubelet; the agent ignores them, but needs "
+               "its own runtime",
+               TT_F_C("name", pod));
+    }
+}
+
 static void add_sandbox(struct recover *recover, struct rt_snapshot *snapshot,
                         const Tutti__Cri__PodSandbox *item)
 {
     const struct detail *detail = tt_map_get(recover->driver->details, tt_str_c(item->id));
     if (!is_managed_sandbox(item)) {
+        warn_of_kubelet(recover->driver, item);
         return;
     }
     snapshot->sandboxes[snapshot->sandbox_count++] = (struct rt_sandbox){
