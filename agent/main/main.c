@@ -5,7 +5,7 @@
 
 #include "agent/agent.h"
 #include "agent/dev/dev.h"
-#include "agent/locks.h"
+#include "agent/host/locks.h"
 #include "agent/site/site_agent.h"
 #include "agent/volumes/files.h"
 #include "base/log.h"
@@ -51,7 +51,9 @@ static int run_agent(int argc, char **argv)
         r = tt_process_harden(&err);
     }
     if (r == TT_OK) {
-        r = locks_acquire(options, LOCK_WAIT_MS, &err);
+        const struct locks_config locks = {options->root, options->runtime_endpoint,
+                                           options->listen_host, options->listen_port};
+        r = locks_acquire(&locks, LOCK_WAIT_MS, &err);
     }
     if (r == TT_OK) {
         r = agent_new(options, &agent, &err);

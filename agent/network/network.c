@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/locks.h"
+#include "agent/host/locks.h"
 #include "agent/network/activators.h"
 #include "agent/network/api_service.h"
 #include "agent/network/cni_server.h"

@@ -1,7 +1,7 @@
 /* Each resource is a POSIX record lock on one byte of an empty file, at the hash of its key. Child
  * processes do not inherit such locks. The process loses them if it closes any descriptor of the
  * file, so each file is opened only once. */
-#include "agent/locks.h"
+#include "agent/host/locks.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,8 +10,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "agent/agent_options.h"
 #include "base/file.h"
+#include "base/log.h"
+#include "base/mem.h"
 #include "lib/tls/stream.h"
 
 /* Not in /run/tutti-agent, which systemd removes when the unit stops. */
@@ -105,7 +106,7 @@ static char *resolve_socket(const char *endpoint)
     return tt_xstrdup(path);
 }
 
-static int try_all(const struct agent_options *o, const struct lock *locks, pid_t *holder,
+static int try_all(const struct locks_config *config, const struct lock *locks, pid_t *holder,
                    struct tt_err *err)
 {
     *holder = 0;
@@ -115,28 +116,29 @@ static int try_all(const struct agent_options *o, const struct lock *locks, pid_
             return r;
         }
     }
-    int r = tt_tls_port_check(o->listen_host, o->listen_port, err);
-    return r == TT_OK ? r : TT_WRAP(err, r, "--listen %s:%u", o->listen_host, o->listen_port);
+    int r = tt_tls_port_check(config->listen_host, config->listen_port, err);
+    return r == TT_OK ? r
+                      : TT_WRAP(err, r, "--listen %s:%u", config->listen_host, config->listen_port);
 }
 
-int locks_acquire(const struct agent_options *options, unsigned wait_ms, struct tt_err *err)
+int locks_acquire(const struct locks_config *config, unsigned wait_ms, struct tt_err *err)
 {
-    TT_AUTO_FREE char *runtime = resolve_socket(options->runtime_endpoint);
-    TT_AUTO_FREE char *root_file = tt_xasprintf("%s/agent.lock", options->root);
+    TT_AUTO_FREE char *runtime = resolve_socket(config->runtime_endpoint);
+    TT_AUTO_FREE char *root_file = tt_xasprintf("%s/agent.lock", config->root);
     int host_fd = open_file(HOST_FILE);
     /* The first lock covers a read-only data directory, the second one its bind mounts. */
-    const struct lock locks[] = {{host_fd, options->root, "--data-dir", options->root},
-                                 {open_file(root_file), "", "--data-dir", options->root},
+    const struct lock locks[] = {{host_fd, config->root, "--data-dir", config->root},
+                                 {open_file(root_file), "", "--data-dir", config->root},
                                  {host_fd, runtime, "--runtime-endpoint", runtime},
                                  {.key = NULL}};
     pid_t holder = 0;
     for (unsigned waited_ms = 0; waited_ms < wait_ms; waited_ms += POLL_MS) {
-        if (try_all(options, locks, &holder, NULL) == TT_OK) {
+        if (try_all(config, locks, &holder, NULL) == TT_OK) {
             return TT_OK;
         }
         (void)poll(NULL, 0, POLL_MS);
     }
-    int r = try_all(options, locks, &holder, err);
+    int r = try_all(config, locks, &holder, err);
     return ignore_if_exiting(r, holder, err);
 }
 

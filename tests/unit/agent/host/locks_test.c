@@ -17,8 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "agent/agent_options.h"
-#include "agent/locks.h"
+#include "agent/host/locks.h"
 
 enum behavior { RUNS, LOCKS_NETWORK, HANGS_IN_EXIT };
 
@@ -53,13 +52,13 @@ static int start(const char *root, const char *runtime, enum behavior behavior)
     assert_int_equal(pipe(result), 0);
     pid_t pid = fork();
     if (pid == 0) {
-        static struct agent_options options = {.listen_host = "0.0.0.0"};
+        struct locks_config config = {.listen_host = "0.0.0.0"};
         pthread_t thread;
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        (void)snprintf(options.root, sizeof options.root, "%s", root);
-        options.runtime_endpoint = runtime;
+        config.root = root;
+        config.runtime_endpoint = runtime;
         r = behavior == LOCKS_NETWORK ? locks_acquire_network(&fd, NULL)
-                                      : locks_acquire(&options, 0, NULL);
+                                      : locks_acquire(&config, 0, NULL);
         TT_IGNORE(write(result[1], &r, sizeof r));
         if (behavior == HANGS_IN_EXIT && pthread_create(&thread, NULL, hang, NULL) == 0) {
             (void)syscall(SYS_exit, 0);
