@@ -2,7 +2,6 @@
 
 #include "base/intmath.h"
 #include "base/mem.h"
-#include "base/word.h"
 
 /* Comparison, search, splitting and number parsing for string views. The text codecs are in
  * codec.c.

@@ -52,6 +52,8 @@ struct tt_str tt_str_skip(struct tt_str s, size_t count);
 struct tt_str tt_str_head(struct tt_str s, size_t count);
 /* Returns `s` without leading and trailing ASCII whitespace. */
 struct tt_str tt_str_trim(struct tt_str s);
+/* Removes the next whitespace-separated word from *text and returns it. Returns "" at the end. */
+struct tt_str tt_str_next_word(struct tt_str *text);
 /* Returns the index of the first `c` in `s`, or -1 if there is none. */
 ptrdiff_t tt_str_find(struct tt_str s, char c);
 ptrdiff_t tt_str_find_str(struct tt_str s, struct tt_str needle);

@@ -12,7 +12,6 @@
 #include "base/buf.h"
 #include "base/intmath.h"
 #include "base/mem.h"
-#include "base/word.h"
 
 #define MOUNT "/sys/fs/cgroup"
 

@@ -1,7 +1,6 @@
 #include "agent/pod/dns_config.h"
 
 #include "base/file.h"
-#include "base/word.h"
 #include "lib/dns/resolv_conf.h"
 
 enum { FILE_SIZE_MAX = 16 << 10, WORDS_MAX = 64 /* per list, from the node's file */ };

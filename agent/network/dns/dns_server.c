@@ -22,7 +22,6 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "base/word.h"
 #include "lib/dns/resolv_conf.h"
 #include "model/kinds/core/service_range.h"
 
