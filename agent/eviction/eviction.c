@@ -1,7 +1,7 @@
 /* About every second, the manager reads the signals and updates the conditions. While a threshold
  * is met, it reclaims the resource in this order, and reads the signals again after each step:
  *
- *   1. stop the containers of force-deleted pods; memory: kill an overloaded HAProxy
+ *   1. kill an overloaded HAProxy (memory only), and the containers of force-deleted pods
  *   2. disk: remove unused images, one at a time
  *   3. disk: remove the containers, volumes and logs of finished pods
  *   4. disk: cancel the image pulls of one namespace
@@ -287,19 +287,25 @@ static struct backoff *evict(struct eviction *eviction, const struct pod_usage *
     return back_off(eviction, signal, usage->pod->namespace, suffices);
 }
 
+/* Kills an overloaded HAProxy under memory pressure. The memory monitor may already have. */
+static void reclaim_from_ingress(struct eviction *eviction)
+{
+    struct pressure *pressure = &eviction->pressures[TT_PRESSURE_MEMORY];
+    overload_sample(eviction->config.overload, pressure->signal == EVICTION_MEMORY,
+                    now_ms(eviction));
+    if (overload_take_kill(eviction->config.overload)) {
+        node_warn(eviction->config.node, "IngressOverloaded",
+                  "The node was low on memory, and HAProxy exceeded its entitlement. The agent "
+                  "killed the process, which closed its connections.");
+        pressure->resume_ms = tt_u64_max(pressure->resume_ms, now_ms(eviction) + SETTLE_MS);
+    }
+}
+
 static void reclaim_from_running(struct eviction *eviction, enum tt_pressure kind)
 {
     const struct usage_query query = {eviction->pressures[kind].signal, false};
     struct usages usages = {.eviction = eviction};
     if (!must_reclaim(eviction, &eviction->pressures[kind])) {
-        return;
-    }
-    if (kind == TT_PRESSURE_MEMORY &&
-        overload_reclaim(eviction->config.overload, now_ms(eviction))) {
-        node_warn(eviction->config.node, "IngressOverloaded",
-                  "The node was low on memory, and HAProxy exceeded its entitlement. The agent "
-                  "killed the process, which closed its connections.");
-        eviction->pressures[kind].resume_ms = now_ms(eviction) + SETTLE_MS;
         return;
     }
     sync_each_present(eviction->config.sync, list_running, &usages);
@@ -721,6 +727,7 @@ static void tick_fired(struct tt_timer *timer)
     /* The jitter keeps a pod from releasing a resource just before each observation. */
     tt_timer_start(timer, TICK_MS / 2 + tt_random_u64() % TICK_MS, TICK_MS);
     eviction_observe(eviction);
+    reclaim_from_ingress(eviction);
     reclaim_from_running(eviction, TT_PRESSURE_MEMORY);
     reclaim_from_running(eviction, TT_PRESSURE_PID);
     if (eviction->pressures[TT_PRESSURE_DISK].signal == EVICTION_SIGNALS) {

@@ -17,9 +17,8 @@
 enum {
     LIMITED_MS = 10 * 60 * 1000,
     RECURRENCE_MS = 2 * LIMITED_MS, /* an overload soon after the limits expire renews them */
-    /* Twice the memory of a stalled connection and of a stalled request, so that both fit. */
-    CONNECTION_SIZE = 1 << 20,
-    REQUEST_SIZE = 256 << 10,
+    CONNECTION_SIZE = 4 << 20,      /* an unread HTTP/2 connection holds 2.4 MiB in HAProxy 2.6 */
+    REQUEST_SIZE = 256 << 10,       /* a stalled request holds up to 100 KiB */
     TEXT_SIZE = 128,
     SCORE_UNKNOWN = OOM_SCORE_MAX + 1
 };
@@ -37,6 +36,7 @@ struct overload {
     struct process processes[HAPROXY_PROCESSES_MAX];
     struct process *victim; /* NULL: the processes are within the entitlement */
     pid_t current;
+    bool has_killed; /* since the last overload_take_kill */
     uint64_t recurs_until_ms, limited_until_ms;
 };
 
@@ -148,29 +148,31 @@ void overload_track(struct overload *overload, const struct haproxy_processes *p
     (void)pthread_mutex_unlock(&overload->lock);
 }
 
-void overload_sample(struct overload *overload, uint64_t now_ms)
+void overload_sample(struct overload *overload, bool lacks_memory, uint64_t now_ms)
 {
-    if (overload != NULL) {
-        (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
-        sample(overload, now_ms);
-        (void)pthread_mutex_unlock(&overload->lock);
+    if (overload == NULL) {
+        return;
     }
+    (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
+    sample(overload, now_ms);
+    if (lacks_memory && overload->victim != NULL && kill(overload->victim->pid, SIGKILL) == 0) {
+        remove_process(overload, overload->victim, now_ms);
+        overload->victim = NULL;
+        overload->has_killed = true;
+    }
+    (void)pthread_mutex_unlock(&overload->lock);
 }
 
-bool overload_reclaim(struct overload *overload, uint64_t now_ms)
+bool overload_take_kill(struct overload *overload)
 {
     if (overload == NULL) {
         return false;
     }
     (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
-    sample(overload, now_ms);
-    bool is_killed = overload->victim != NULL && kill(overload->victim->pid, SIGKILL) == 0;
-    if (is_killed) {
-        remove_process(overload, overload->victim, now_ms);
-        overload->victim = NULL;
-    }
+    bool has_killed = overload->has_killed;
+    overload->has_killed = false;
     (void)pthread_mutex_unlock(&overload->lock);
-    return is_killed;
+    return has_killed;
 }
 
 struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms)

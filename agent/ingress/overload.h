@@ -22,10 +22,11 @@ void overload_free(struct overload *overload);
  * only the configuration, which a restart would not free, and does not count as growth. */
 void overload_track(struct overload *overload, const struct haproxy_processes *processes,
                     bool has_just_started, uint64_t now_ms);
-/* Measures the processes and updates their OOM scores. Accepts NULL. */
-void overload_sample(struct overload *overload, uint64_t now_ms);
-/* Kills a process if the entitlement is exceeded, and returns whether it did. Accepts NULL. */
-bool overload_reclaim(struct overload *overload, uint64_t now_ms);
+/* Measures the processes and updates their OOM scores. If the node `lacks_memory` and the
+ * entitlement is exceeded, kills one. Accepts NULL. */
+void overload_sample(struct overload *overload, bool lacks_memory, uint64_t now_ms);
+/* Reports whether a sample has killed a process since the previous call. Accepts NULL. */
+bool overload_take_kill(struct overload *overload);
 /* Returns the limits that currently apply to each traffic source. */
 struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms);
 

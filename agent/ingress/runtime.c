@@ -115,21 +115,34 @@ static bool replace_certificate(const char *dir, const char *name, struct tt_str
            run(dir, "commit ssl cert", name, TT_STR(""), "Success!");
 }
 
-static bool add_certificate(const char *dir, const char *name)
+/* Replaces the loaded certificate `name` with the content of `file`. */
+static bool load_certificate(const char *dir, const char *name, const char *file)
 {
     char path[HAPROXY_PATH_SIZE];
     struct tt_buf pem = {0};
     bool ok =
-        tt_file_read(haproxy_path(dir, name, path), RUNTIME_PAYLOAD_MAX, &pem, NULL) == TT_OK &&
-        run(dir, "new ssl cert", name, TT_STR(""), "New empty") &&
+        tt_file_read(haproxy_path(dir, file, path), RUNTIME_PAYLOAD_MAX, &pem, NULL) == TT_OK &&
         replace_certificate(dir, name, tt_buf_view(&pem));
     tt_pki_buf_wipe(&pem);
     return ok;
 }
 
+static bool add_certificate(const char *dir, const char *name)
+{
+    return run(dir, "new ssl cert", name, TT_STR(""), "New empty") &&
+           load_certificate(dir, name, name);
+}
+
 static bool remove_entry(const char *dir, const char *name)
 {
     return run(dir, "del ssl crt-list " INGRESS_CERTIFICATE_LIST, name, TT_STR(""), "deleted in");
+}
+
+/* Unloads a certificate. HAProxy 2.6.12 leaks that of a removed entry, so a small one replaces it. */
+static bool remove_certificate(const char *dir, const char *name)
+{
+    return load_certificate(dir, name, INGRESS_SELF_SIGNED_CERTIFICATE) &&
+           remove_entry(dir, name) && run(dir, "del ssl cert", name, TT_STR(""), "deleted!");
 }
 
 /* Removes the first line from a text, and returns it with its newline. */
@@ -171,7 +184,7 @@ static bool update_list(const char *dir, struct tt_str before, struct tt_str aft
     bool ok = true;
     while (ok && before.len > 0) {
         ok = tt_map_get(desired, file_of(take_line(&before), name)) != NULL ||
-             (remove_entry(dir, name) && run(dir, "del ssl cert", name, TT_STR(""), "deleted!"));
+             remove_certificate(dir, name);
     }
     while (ok && after.len > 0) {
         struct tt_str line = take_line(&after);

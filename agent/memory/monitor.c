@@ -18,6 +18,7 @@ enum {
     RESCORE_MS = 1000,        /* new containers and exec sessions start with the initial score */
     WARNING_MS = 60000,       /* between warnings about failed writes */
     SOFT_LIMIT_MIN = 64 << 20,
+    NODE_AVAILABLE_MIN = 100 << 20, /* more than HAProxy allocates between two samples */
     ENTRIES_MAX = 1 << 20,
 };
 
@@ -60,11 +61,11 @@ static void *next_value(const struct tt_map *map, size_t *cursor)
 
 /* ---- on the pool ---- */
 
-static void find_borrowers(struct memory_monitor *monitor)
+static void find_borrowers(struct memory_monitor *monitor, uint64_t node_available)
 {
     struct namespace_state *ns;
-    monitor->available = tt_u64_min(counters_memory_supply(monitor->host.root).available,
-                                    counters_memory_headroom(&monitor->host, "/k8s.io"));
+    monitor->available =
+        tt_u64_min(node_available, counters_memory_headroom(&monitor->host, "/k8s.io"));
     uint64_t total = monitor->available, requests = 0;
     for (size_t cursor = 0; (ns = next_value(monitor->namespaces, &cursor)) != NULL;) {
         ns->used = counters_unreclaimable(&monitor->host, ns->cgroup);
@@ -112,8 +113,11 @@ static void sample(uv_work_t *work)
 {
     struct memory_monitor *monitor = TT_CONTAINER_OF(work, struct memory_monitor, work);
     struct pod_state *pod;
-    overload_sample(monitor->overload, monitor->now_ms);
-    find_borrowers(monitor);
+    const struct counters_supply node = counters_memory_supply(monitor->host.root);
+    /* Even at the highest OOM score, HAProxy can rank below a larger pod. */
+    overload_sample(monitor->overload, node.capacity > 0 && node.available < NODE_AVAILABLE_MIN,
+                    monitor->now_ms);
+    find_borrowers(monitor, node.available);
     for (size_t cursor = 0; (pod = next_value(monitor->pods, &cursor)) != NULL;) {
         update_score(monitor, pod);
     }

@@ -10,8 +10,8 @@ import tempfile
 
 from cluster import HANG_S
 
-# A TLS record with the first 100 bytes of a 128 KiB message, for which the server allocates memory.
-INCOMPLETE_CLIENT_HELLO = b"\x16\3\1\0\x64" + b"\1\2\0\0".ljust(100, b"\3")
+# Seven TLS records with the first 112 KiB of a 128 KiB message, which the server must buffer.
+INCOMPLETE_CLIENT_HELLO = (b"\x16\3\1\x40\0" + b"\1\2\0\0".ljust(16384, b"\3")) * 7
 
 
 def skip_reason():

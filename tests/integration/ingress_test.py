@@ -618,6 +618,27 @@ class IngressTest(unittest.TestCase):
             file.write(f"MemTotal: {128 << 10} kB\nMemAvailable: {available_mib << 10:6} kB\n")
         return path
 
+    def wait_replaced(self, pid):
+        """Waits until the agent has started a new process and measured its initial memory."""
+
+        def is_tracked():
+            opened = lan.sh(f"ls -l /proc/{self.node.agent.process.pid}/fd 2>&1; true").split()
+            return any(f"/proc/{new}" in opened for new in self.processes() if new != pid)
+
+        wait_for("HAProxy is replaced", is_tracked, HANG_S, 0.05)
+        self.wait_served("a", SITE)
+
+    def restart_on_small_node(self, threshold):
+        self.node.agent.stop()
+        (pid,) = self.processes()
+        os.kill(pid, signal.SIGKILL)
+        lan.sh(f"mount --bind {self.report_memory(120)} /proc/meminfo")
+        self.addCleanup(lan.sh, "umount --lazy /proc/meminfo")
+        self.node.agent.options[2:] = ["--eviction-hard", threshold]
+        self.node.agent.start()
+        self.wait_replaced(pid)
+        wait_for("no limits apply", lambda: "=requests" not in self.admin("show map routes.map"))
+
     def overload(self):
         """Stalls handshakes until the agent has made HAProxy the OOM victim. Returns its PID."""
         (pid,) = self.processes()
@@ -634,46 +655,42 @@ class IngressTest(unittest.TestCase):
         return pid
 
     def test_9c_overloaded_haproxy_is_killed_before_pods_and_then_limits_each_source(self):
-        def wait_replaced(pid):
-            wait_for("HAProxy is replaced", lambda: set(self.processes()) - {pid}, HANG_S, 0.05)
-            self.wait_served("a", SITE)
-
         def phase():
             return self.cluster.call("GET", "/api/v1/namespaces/default/pods/db")["status"]["phase"]
 
-        self.node.agent.stop()
-        (pid,) = self.processes()
-        os.kill(pid, signal.SIGKILL)
-        lan.sh(f"mount --bind {self.report_memory(120)} /proc/meminfo")
-        self.addCleanup(lan.sh, "umount --lazy /proc/meminfo")
-        self.node.agent.start()
+        self.restart_on_small_node("memory.available<110Mi")
         script = "head -c 4000000 /dev/zero >/dev/shm/data; sleep 999"
         self.apply("pods", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"},
                             "spec": {"terminationGracePeriodSeconds": 0, "containers": [{
                                 "name": "main", "image": "tutti.local/sys:busybox",
                                 "command": ["/bin/sh", "-c", script]}]}})  # fmt: skip
         wait_for("the pod runs", lambda: phase() == "Running", HANG_S, 0.1)
-        wait_replaced(pid)
 
         pid = self.overload()
         self.assertEqual(self.request(SITE)["name"], "a")
-        self.report_memory(10)
+        self.report_memory(105)
         wait_for("the agent kills HAProxy", lambda: pid not in self.processes(), HANG_S, 0.05)
         self.report_memory(120)
         self.wait_event("default", "n1", "IngressOverloaded")
-        wait_replaced(pid)
+        self.wait_replaced(pid)
         self.assertEqual(phase(), "Running")
 
         os.kill(pid := self.overload(), signal.SIGKILL)  # as the kernel would
-        wait_replaced(pid)
+        self.wait_replaced(pid)
         wait_for("the limits apply", lambda: "=requests 64" in self.admin("show map routes.map"))
         self.assertEqual(self.stall_streams(lan.OUTSIDE, SITE), 64)
-        self.assertEqual(sum(self.connect_idle(lan.OUTSIDE) for _ in range(20)), 15)
+        self.assertEqual(sum(self.connect_idle(lan.OUTSIDE) for _ in range(20)), 3)
         with self.node.place.inside():
             self.assertEqual(self.stall_streams(self.node.address, "evil.test"), 64)
-            self.assertEqual(sum(self.connect_idle(self.node.address) for _ in range(20)), 15)
+            self.assertEqual(sum(self.connect_idle(self.node.address) for _ in range(20)), 3)
         self.assertEqual(self.stall_streams(lan.HUB, SITE), 100)  # a private load balancer
         self.assertTrue(all([self.connect_idle(lan.HUB) for _ in range(20)]))
+
+    def test_9d_overloaded_haproxy_is_killed_without_the_eviction_manager(self):
+        self.restart_on_small_node("memory.available<1Mi")
+        pid = self.overload()
+        self.report_memory(50)
+        self.wait_replaced(pid)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ enum {
     FORM_INVALID = 0x80,
     DEPTH_MAX = 16,
     CONTEXT_SIZE = 20 << 10, /* a TLS context with its key */
+    PUBLIC_KEY_SIZE = 2 << 10,
     DER_COPIES = 3,
     ELEMENT_SIZE = 120
 };
@@ -160,7 +161,7 @@ size_t tt_pem_chain_memory(struct tt_str pem)
     BIO *in = BIO_new_mem_buf(pem.ptr, (int)pem.len);
     size_t memory = CONTEXT_SIZE;
     while (next_block(in, PEM_STRING_X509, &block)) {
-        memory += DER_COPIES * (size_t)block.size +
+        memory += PUBLIC_KEY_SIZE + DER_COPIES * (size_t)block.size +
                   ELEMENT_SIZE * count_elements(block.der, block.der + block.size, 0);
     }
     BIO_free(in);

@@ -38,13 +38,21 @@ static bool was_killed(pid_t pid)
     return WIFSIGNALED(status);
 }
 
+static bool reclaim(struct overload *overload, uint64_t now_ms)
+{
+    overload_sample(overload, false, now_ms);
+    assert_false(overload_take_kill(overload));
+    overload_sample(overload, true, now_ms);
+    return overload_take_kill(overload);
+}
+
 /* Runs one process through a memory shortage, and reports whether it was killed. */
 static bool is_reclaimed(struct overload *overload, size_t mib, bool has_just_started,
                          uint64_t minute)
 {
     const struct haproxy_processes processes = {.current = start_child(mib)};
     overload_track(overload, &processes, has_just_started, minute * MINUTE_MS);
-    bool is_killed = overload_reclaim(overload, minute * MINUTE_MS);
+    bool is_killed = reclaim(overload, minute * MINUTE_MS);
     assert_int_equal(was_killed(processes.current), is_killed);
     return is_killed;
 }
@@ -70,7 +78,7 @@ static void the_entitlement_and_the_configuration_are_not_reclaimed(void **state
 {
     assert_false(is_reclaimed(*state, 1, false, 1));
     assert_false(is_reclaimed(*state, ENTITLEMENT_MIB + 4, true, 1));
-    overload_sample(*state, MINUTE_MS);
+    overload_sample(*state, false, MINUTE_MS);
     assert_int_equal(limit_at(*state, 1), 0);
 }
 
@@ -79,8 +87,8 @@ static void draining_processes_share_the_entitlement(void **state)
     const struct haproxy_processes processes = {
         .current = start_child(28), .others = {start_child(40)}, .other_count = 1};
     overload_track(*state, &processes, false, 1);
-    assert_true(overload_reclaim(*state, 1));
-    assert_false(overload_reclaim(*state, 1));
+    assert_true(reclaim(*state, 1));
+    assert_false(reclaim(*state, 1));
     assert_true(was_killed(processes.others[0]));
     assert_false(was_killed(processes.current));
 }
@@ -90,7 +98,7 @@ static void only_a_recurring_overload_limits_sources_and_the_limits_expire(void 
     static const struct {
         uint64_t minute;
         unsigned limit;
-    } steps[] = {{1, 0}, {2, ENTITLEMENT_MIB}, {13, ENTITLEMENT_MIB}, {34, 0}};
+    } steps[] = {{1, 0}, {2, ENTITLEMENT_MIB / 4}, {13, ENTITLEMENT_MIB / 4}, {34, 0}};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         assert_true(is_reclaimed(*state, ENTITLEMENT_MIB + 4, false, steps[i].minute));
         assert_int_equal(limit_at(*state, steps[i].minute + 9), steps[i].limit);
