@@ -222,6 +222,15 @@ static void write_size(struct writer *w, size_t index)
     tt_json_object_end(&w->json);
 }
 
+/* Counts a restart only after its start, because the kubelet reports no status in between. */
+static uint32_t restart_count(const struct rt_container *newest)
+{
+    if (newest == NULL || newest->attempt == 0) {
+        return 0;
+    }
+    return newest->state == RT_CREATED ? newest->attempt - 1 : newest->attempt;
+}
+
 static void write_container(struct writer *w, size_t index)
 {
     const struct pod_container *container = &w->in->pod->containers[index];
@@ -236,7 +245,7 @@ static void write_container(struct writer *w, size_t index)
     }
     tt_json_object_end(&w->json);
     tt_json_bool(&w->json, "ready", is_ready(w, index));
-    tt_json_u64(&w->json, "restartCount", newest != NULL ? newest->attempt : 0);
+    tt_json_u64(&w->json, "restartCount", restart_count(newest));
     write_head(w, "image", container->image, IMAGE_SIZE_MAX);
     tt_json_c(&w->json, "imageID", newest != NULL ? newest->image_ref : "");
     write_id(w, newest);
