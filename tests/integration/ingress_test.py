@@ -595,6 +595,10 @@ class IngressTest(unittest.TestCase):
         def loaded():
             return self.admin("show ssl crt-list certificates.list").count(".large.test")
 
+        def resident_mib():
+            with open(f"/proc/{self.processes()[0]}/statm") as pages:
+                return int(pages.read().split()[1]) * os.sysconf("SC_PAGESIZE") >> 20
+
         hosts = [f"{i}.large.test" for i in range(100)]
         large = ingress.Certificate(self.cluster.dir, *["x"] * 3400)
         self.apply("secrets", large.secret("large"), "evil")
@@ -609,6 +613,14 @@ class IngressTest(unittest.TestCase):
             self.put("more", {"host": host}, namespace=namespace, tls=[{"secretName": "more"}])
             self.wait_served(404, host, "/", [certificate])
         self.assertIn(loaded(), range(70, 95))
+
+        before = resident_mib()
+        self.cluster.call("DELETE", f"{NETWORKING}/namespaces/evil/ingresses/large")
+        wait_for("the certificates are unloaded", lambda: loaded() == 0, HANG_S, 0.1)
+        self.put("large", *({"host": host} for host in hosts[:70]), namespace="evil",
+                 tls=[{"secretName": "large"}])  # fmt: skip
+        wait_for("the certificates are loaded again", lambda: loaded() == 70, HANG_S, 0.1)
+        self.assertLess(resident_mib() - before, 24)  # a leak would add about 28 MiB
         self.cluster.call("DELETE", f"{NETWORKING}/namespaces/evil/ingresses/large")
 
     def report_memory(self, available_mib):
