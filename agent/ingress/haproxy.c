@@ -18,6 +18,7 @@
 #include "agent/ingress/runtime.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "lib/tls/pem/reader.h"
 #include "lib/tls/pki.h"
 
 #define PROGRAM "/usr/sbin/haproxy"
@@ -321,6 +322,16 @@ int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem
         return TT_WRAP(err, TT_EUNAVAILABLE, "HAProxy cannot check any certificate");
     }
     return r == TT_OK ? haproxy_put_file(dir, name, pem, err) : r;
+}
+
+size_t haproxy_certificate_memory(const char *dir, const char *name)
+{
+    char path[HAPROXY_PATH_SIZE];
+    struct tt_buf pem = {0};
+    int r = tt_file_read(haproxy_path(dir, name, path), INGRESS_FILE_SIZE_MAX, &pem, NULL);
+    size_t memory = tt_pem_chain_memory(r == TT_OK ? tt_buf_view(&pem) : TT_STR(""));
+    tt_pki_buf_wipe(&pem);
+    return memory;
 }
 
 int haproxy_prepare(const char *dir, struct tt_err *err)

@@ -34,6 +34,8 @@ int haproxy_put_file(const char *dir, const char *name, struct tt_str text,
  * TT_ETOOLARGE if its size requires a reload while four processes are draining. */
 int haproxy_put_certificate(const char *dir, const char *name, struct tt_str pem,
                             const char *checked, struct tt_err *err) TT_MUST_USE;
+/* Estimates the bytes that HAProxy needs for a certificate file. A missing one counts as empty. */
+size_t haproxy_certificate_memory(const char *dir, const char *name);
 /* Reports whether haproxy.cfg exists and either HAProxy is not running, or `is_complete` is set and
  * HAProxy has not loaded the current files. Pass false if some files could not be written. */
 bool haproxy_needs_reload(const char *dir, bool is_complete);

@@ -112,14 +112,9 @@ static size_t excess_of(size_t memory)
 /* Returns the memory of the host's stored certificate, which can outlive its Secret. */
 static size_t stored_memory(const struct ingress *ingress, struct host *host)
 {
-    char path[HAPROXY_PATH_SIZE];
-    struct tt_buf pem = {0};
     if (host->memory == 0) {
-        int r = tt_file_read(haproxy_path(ingress->dir, host->file, path), TT_KEY_PAIR_SIZE_MAX,
-                             &pem, NULL);
-        host->memory = tt_pem_chain_memory(r == TT_OK ? tt_buf_view(&pem) : TT_STR(""));
+        host->memory = haproxy_certificate_memory(ingress->dir, host->file);
     }
-    tt_pki_buf_wipe(&pem);
     return host->memory;
 }
 

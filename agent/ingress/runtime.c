@@ -16,6 +16,7 @@
 #include "lib/tls/pki.h"
 
 enum { TEXT_SIZE = 1024, TIMEOUT_S = 30 };
+enum { LEAK_MAX = 96 << 10 }; /* covers ordinary chains, whose clients must not see a substitute */
 
 static int connect_to(const char *dir)
 {
@@ -138,10 +139,11 @@ static bool remove_entry(const char *dir, const char *name)
     return run(dir, "del ssl crt-list " INGRESS_CERTIFICATE_LIST, name, TT_STR(""), "deleted in");
 }
 
-/* Unloads a certificate. HAProxy 2.6.12 leaks that of a removed entry, so a small one replaces it. */
+/* Unloads a certificate. HAProxy 2.6.12 leaks it, so a small one first replaces a large one. */
 static bool remove_certificate(const char *dir, const char *name)
 {
-    return load_certificate(dir, name, INGRESS_SELF_SIGNED_CERTIFICATE) &&
+    return (haproxy_certificate_memory(dir, name) <= LEAK_MAX ||
+            load_certificate(dir, name, INGRESS_SELF_SIGNED_CERTIFICATE)) &&
            remove_entry(dir, name) && run(dir, "del ssl cert", name, TT_STR(""), "deleted!");
 }
 

@@ -634,7 +634,7 @@ class IngressTest(unittest.TestCase):
         """Waits until the agent has started a new process and measured its initial memory."""
 
         def is_tracked():
-            opened = lan.sh(f"ls -l /proc/{self.node.agent.process.pid}/fd 2>&1; true").split()
+            opened = lan.sh(f"ls -l /proc/{self.node.agent.process.pid}/fd || true").split()
             return any(f"/proc/{new}" in opened for new in self.processes() if new != pid)
 
         wait_for("HAProxy is replaced", is_tracked, HANG_S, 0.05)
