@@ -19,7 +19,7 @@
 #define HOST_FILE    "/run/tutti-agent.lock"
 #define NETWORK_FILE "/run/tutti-network.lock"
 
-enum { POLL_MS = 20, STATUS_MAX = 64 << 10 };
+enum { POLL_MS = 20, STATUS_MAX = 64 << 10, FD_REFUSED = -2 };
 
 struct lock {
     int fd; /* -1 = skipped */
@@ -145,6 +145,11 @@ int locks_acquire(const struct locks_config *config, unsigned wait_ms, struct tt
 int locks_acquire_network(int *fd, struct tt_err *err)
 {
     struct stat netns;
+    if (*fd == FD_REFUSED) {
+        return TT_FAIL(
+            err, TT_EBUSY,
+            "--pod-network tutti is in use by another agent; stop it, and restart this one");
+    }
     if (stat("/proc/self/ns/net", &netns) != 0) {
         log_skipped(NETWORK_FILE, strerror(errno));
         return TT_OK;
@@ -154,5 +159,10 @@ int locks_acquire_network(int *fd, struct tt_err *err)
     const struct lock lock = {*fd, key, "--pod-network", "tutti"};
     pid_t holder = 0;
     int r = try_lock(&lock, &holder, err);
-    return ignore_if_exiting(r, holder, err);
+    r = ignore_if_exiting(r, holder, err);
+    if (r != TT_OK) {
+        (void)close(*fd); /* the file is empty */
+        *fd = FD_REFUSED;
+    }
+    return r;
 }

@@ -20,7 +20,8 @@ struct locks_config {
 int locks_acquire(const struct locks_config *config, unsigned wait_ms,
                   struct tt_err *err) TT_MUST_USE;
 /* Locks the pod network of this network namespace. *fd must be -1 before the first call, and the
- * caller closes it. */
+ * caller closes it unless it is negative. A refusal is permanent, so that the caller cannot take
+ * the network while its owner restarts. */
 int locks_acquire_network(int *fd, struct tt_err *err) TT_MUST_USE;
 
 #endif

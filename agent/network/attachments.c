@@ -370,6 +370,11 @@ const struct attachment *attachments_next(const struct attachments *table, size_
 
 /* ---- maintenance ---- */
 
+bool attachments_has_unknown(const struct attachments *table)
+{
+    return table->reserved_count > 0;
+}
+
 bool attachments_restore(const struct attachments *table)
 {
     bool has_restored = false;

@@ -63,6 +63,8 @@ void attachments_remove(struct attachments *table, struct tt_str sandbox);
 /* Returns the next sandbox's IP and host port allocation, or NULL after the last. Start with
  * *cursor set to 0. The order is unspecified; do not remove entries while iterating. */
 const struct attachment *attachments_next(const struct attachments *table, size_t *cursor);
+/* Reports whether pod interfaces without an allocation existed when the table was created. */
+bool attachments_has_unknown(const struct attachments *table);
 /* Rewrites the files of allocations that another program has removed. Returns true if any were
  * rewritten. Logs a failed write, which the next call retries. */
 bool attachments_restore(const struct attachments *table);

@@ -241,7 +241,10 @@ static int rebuild_rules(struct network *network, struct tt_err *err)
     }
     ruleset_free(network->rules);
     network->rules = rules;
-    pod_rules_delete_stale_tables(rules);
+    /* Another table may enforce the policies of unknown pods. */
+    if (!attachments_has_unknown(network->attachments)) {
+        pod_rules_delete_stale_tables(rules);
+    }
     return TT_OK;
 }
 

@@ -44,6 +44,7 @@ class NetworkFilesTest(unittest.TestCase):
             with open(f"{files}/{name}x", "w") as file:
                 json.dump(dict(name="a/b", uid="x", address=f"{subnet}.{host}", netns=netns), file)
         lan.sh(f"ip link add tuttix up type veth; ip route add {subnet}.203 dev tuttix", node.enter)
+        self.addCleanup(self.sh, "ip link delete tuttix")
         node.agent.start()
         self.assertEqual(self.start("next"), f"{subnet}.204")
         wait_for("the sandbox is collected", lambda: "deadx" not in os.listdir(files))
@@ -64,7 +65,7 @@ class NetworkFilesTest(unittest.TestCase):
         wait_for("the Event exists", lambda: "Failed to install" in self.drift_events())
         self.assertRegex(self.node.log(), "failed to restore an address.*Read-only")
 
-    def test_3_a_second_agent_is_refused(self):
+    def test_2b_a_second_agent_is_refused(self):
         other = f"{self.node.dir}/other"
         cases = {
             "--data-dir": [],
@@ -86,6 +87,15 @@ class NetworkFilesTest(unittest.TestCase):
         wait_for("the table is deleted", lambda: "former" not in self.sh("nft list tables"))
         self.sh("nft list table ip tutti-firewall && nft list table ip tutti-n1")
 
+    def test_4a_the_table_of_unknown_pods_is_kept(self):
+        self.node.agent.kill()
+        self.sh("""nft list table ip tutti-n1 | sed s/tutti-n1/tutti-other/ | nft -f -
+            ip link add tutti0 up type veth; ip route add 10.244.9.9 dev tutti0""")
+        self.addCleanup(self.sh, "ip link delete tutti0")
+        self.node.agent.start()
+        self.start("beside-unknown")
+        self.sh("nft delete table ip tutti-other")
+
     def test_5_the_vxlan_mac_is_restored(self):
         before = self.sh("ip link show vxlan-tutti")
         self.sh("ip link set vxlan-tutti address 02:00:00:00:00:07")
@@ -104,7 +114,7 @@ class NetworkFilesTest(unittest.TestCase):
 
         def advertise(address):
             self.node.agent.kill()
-            self.node.agent.options = ["--advertise", address]
+            self.node.agent.options[2:] = ["--advertise", address]
             self.node.agent.start()
             wait_for("the new address", lambda: status()["addresses"][0]["address"] == address)
 
