@@ -125,7 +125,8 @@ class Abuse(unittest.TestCase):
                        f"{len(latencies)}, baseline {1000 * baseline:.1f} ms, "
                        f"RSS {self.rss_mib()} MiB")
             print(f"  {summary}", flush=True)
-            self.assertLess(self.rss_mib(), RSS_MAX_MIB)
+            if not os.environ.get("TT_SANITIZED"):  # the sanitizer retains freed memory
+                self.assertLess(self.rss_mib(), RSS_MAX_MIB)
             if hits >= hits_min and p99(latencies) <= limit:
                 return
         if was_busy:

@@ -390,9 +390,10 @@ class SessionsTest(unittest.TestCase):
             session = self.upgrade(exec_path("exec tail -f /dev/null", "stdout=true"), "SPDY")
             (tunnel,) = {pair[::-1] for pair in sockets(runtime).keys() - before}
             with suspended(runtime):
+                end = time.monotonic() + 3  # the agent waits this long for the runtime's replies
                 session.sendall(spdy_streams(b"error", b"stdout") + last)
                 self.disconnect(session, agent)
-                self.assertIn(tunnel, sockets(agent))  # the runtime has yet to accept the streams
+                self.assertTrue(tunnel in sockets(agent) or time.monotonic() > end)
             wait_for("the half-close", lambda: tunnel in sockets(agent, "fin-wait-2"))
             script = "until killall tail; do :; done"
             self.ctl.ok("exec", "shell", "-c", "main", "--", "sh", "-c", script)
