@@ -132,6 +132,17 @@ static void pod_network_is_locked_per_network_namespace(void **state)
     stop(first);
 }
 
+static void refused_agent_does_not_take_the_network_during_a_restart(void **state)
+{
+    (void)state;
+    isolate();
+    int first = start("", "", LOCKS_NETWORK), fd = -1;
+    assert_int_equal(locks_acquire_network(&fd, NULL), TT_EBUSY);
+    stop(first);
+    assert_int_equal(locks_acquire_network(&fd, NULL), TT_EBUSY);
+    stop(start("", "", LOCKS_NETWORK));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +151,7 @@ int main(void)
         cmocka_unit_test(read_only_file_systems_do_not_prevent_a_start),
         cmocka_unit_test(agent_that_hangs_in_exit_does_not_prevent_a_start),
         cmocka_unit_test(pod_network_is_locked_per_network_namespace),
+        cmocka_unit_test(refused_agent_does_not_take_the_network_during_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
