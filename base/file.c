@@ -157,6 +157,18 @@ int tt_dir_sync(const char *path, struct tt_err *err)
     return r;
 }
 
+ptrdiff_t tt_file_read_head(int dir, const char *path, char *out, size_t size)
+{
+    int fd = openat(dir, path, O_RDONLY | O_CLOEXEC);
+    ssize_t count = fd >= 0 ? read(fd, out, size - 1) : -1;
+    ptrdiff_t result = count < 0 ? -errno : count;
+    if (fd >= 0) {
+        (void)close(fd); /* read-only */
+    }
+    out[count > 0 ? count : 0] = '\0';
+    return result;
+}
+
 bool tt_path_exists(const char *path)
 {
     struct stat info;

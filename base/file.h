@@ -13,6 +13,9 @@
  * with `size_max`; the caller must call tt_buf_fini, even on failure. */
 int tt_file_read(const char *path, size_t size_max, struct tt_buf *ret_buf,
                  struct tt_err *err) TT_MUST_USE;
+/* Reads the start of a file with one system call, and terminates it within `size` > 0 bytes. `path`
+ * is relative to `dir`, as in openat(2). Returns the length, or -errno and an empty text. */
+ptrdiff_t tt_file_read_head(int dir, const char *path, char *out, size_t size);
 /* Atomically and durably creates or replaces `path`, with exactly `mode` regardless of the umask.
  * On failure the old file remains, unless only the final directory fsync failed. */
 int tt_file_write_atomic(const char *path, struct tt_str bytes, unsigned mode,

@@ -293,11 +293,16 @@ static void reclaim_from_ingress(struct eviction *eviction)
     struct pressure *pressure = &eviction->pressures[TT_PRESSURE_MEMORY];
     overload_sample(eviction->config.overload, pressure->signal == EVICTION_MEMORY,
                     now_ms(eviction));
-    if (overload_take_kill(eviction->config.overload)) {
-        node_warn(eviction->config.node, "IngressOverloaded",
-                  "The node was low on memory, and HAProxy exceeded its entitlement. The agent "
-                  "killed the process, which closed its connections.");
+    const struct overload_report report = overload_take_report(eviction->config.overload);
+    if (report.has_killed || report.has_exited) {
+        node_warn(
+            eviction->config.node, "IngressOverloaded",
+            "HAProxy exceeded its memory entitlement and ended. Its connections have closed.");
         pressure->resume_ms = tt_u64_max(pressure->resume_ms, now_ms(eviction) + SETTLE_MS);
+    }
+    if (report.has_limited) {
+        node_warn(eviction->config.node, "IngressSourcesLimited",
+                  "HAProxy was overloaded repeatedly. Each traffic source is temporarily limited.");
     }
 }
 

@@ -43,14 +43,8 @@ const char *haproxy_path(const char *dir, const char *name, char out[HAPROXY_PAT
 /* Reads the start of a file and terminates it. The text is empty if the file is unreadable. */
 static struct tt_str read_head(const char *path, char out[TEXT_SIZE])
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, out, TEXT_SIZE - 1) : 0;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    size = size > 0 ? size : 0;
-    out[size] = '\0';
-    return tt_str(out, (size_t)size);
+    ptrdiff_t size = tt_file_read_head(AT_FDCWD, path, out, TEXT_SIZE);
+    return tt_str(out, size > 0 ? (size_t)size : 0);
 }
 
 /* Writes a file. The error omits the random temporary name, so a repeated failure is identical. */

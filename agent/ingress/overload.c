@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/memory/oom_score.h"
+#include "base/file.h"
 #include "base/intmath.h"
 #include "base/log.h"
 
@@ -27,6 +28,7 @@ struct process {
     pid_t pid; /* 0: the entry is free */
     int dir;   /* owned; /proc/PID */
     int score;
+    bool has_logged_failure;
     uint64_t initial, growth; /* bytes of anonymous memory */
 };
 struct overload {
@@ -36,43 +38,55 @@ struct overload {
     struct process processes[HAPROXY_PROCESSES_MAX];
     struct process *victim; /* NULL: the processes are within the entitlement */
     pid_t current;
-    bool has_killed; /* since the last overload_take_kill */
+    struct overload_report report; /* since the last overload_take_report */
     uint64_t recurs_until_ms, limited_until_ms;
 };
 
-/* Reads a short file. Returns 0, or an errno value and an empty text. */
-static int read_at(int dir, const char *name, char out[TEXT_SIZE])
+static bool is_gone(int error)
 {
-    int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, out, TEXT_SIZE - 1) : -1;
-    int error = size < 0 ? errno : 0;
-    if (fd >= 0) {
-        (void)close(fd); /* read-only */
+    return error == ESRCH || error == ENOENT;
+}
+
+/* Logs the errno of an operation on a process, unless the process has exited. */
+static void log_failure(const char *operation, pid_t pid)
+{
+    int error = errno;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (!is_gone(error)) {
+        TT_IGNORE(TT_FAIL_ERRNO(&err, error, "%s of process %d", operation, pid));
+        TT_LOG(TT_LOG_WARN, "ingress", "cannot protect pods from HAProxy's memory usage",
+               TT_F_ERR(&err));
     }
-    out[size > 0 ? size : 0] = '\0';
-    return error;
 }
 
 /* Updates the process's growth. Returns false if it has exited. */
 static bool measure(struct process *process)
 {
     char text[TEXT_SIZE], *at;
-    int error = read_at(process->dir, "statm", text);
+    ptrdiff_t size = tt_file_read_head(process->dir, "statm", text, sizeof text);
     uint64_t mapped = strtoull(text, &at, 10);
     uint64_t resident = strtoull(at, &at, 10);
     uint64_t shared = strtoull(at, NULL, 10);
     uint64_t used = (resident - tt_u64_min(resident, shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
     process->growth = used - tt_u64_min(used, process->initial);
-    return error == 0 ? mapped > 0 : error != ESRCH && error != ENOENT;
+    return size >= 0 ? mapped > 0 : !is_gone((int)-size);
 }
 
 /* Sets the process's OOM score. The next sample repeats a failed attempt. */
 static void set_score(struct process *process, int score)
 {
-    int fd =
-        score != process->score ? openat(process->dir, "oom_score_adj", O_WRONLY | O_CLOEXEC) : -1;
+    if (score == process->score) {
+        return;
+    }
+    int fd = openat(process->dir, "oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd >= 0 && dprintf(fd, "%d", score) > 0) {
+        process->score = score;
+    } else if (!process->has_logged_failure) {
+        process->has_logged_failure = true;
+        log_failure("set the OOM score", process->pid);
+    }
     if (fd >= 0) {
-        process->score = dprintf(fd, "%d", score) > 0 ? score : process->score;
         (void)close(fd); /* the write has taken effect */
     }
 }
@@ -83,6 +97,8 @@ static void remove_process(struct overload *overload, struct process *process, u
         bool is_recurrence = now_ms < overload->recurs_until_ms;
         overload->limited_until_ms = is_recurrence ? now_ms + LIMITED_MS : 0;
         overload->recurs_until_ms = now_ms + RECURRENCE_MS;
+        overload->report.has_exited = true;
+        overload->report.has_limited |= is_recurrence;
         TT_LOG(TT_LOG_WARN, "ingress",
                "HAProxy has ended while it exceeded its memory entitlement");
     }
@@ -132,6 +148,8 @@ static void add_process(struct overload *overload, pid_t pid, bool has_just_star
     if (dir >= 0) {
         *entry = (struct process){.pid = pid, .dir = dir, .score = SCORE_UNKNOWN};
         entry->initial = has_just_started && measure(entry) ? entry->growth : 0;
+    } else if (entry != NULL) {
+        log_failure("open the /proc directory", pid);
     }
 }
 
@@ -158,21 +176,21 @@ void overload_sample(struct overload *overload, bool lacks_memory, uint64_t now_
     if (lacks_memory && overload->victim != NULL && kill(overload->victim->pid, SIGKILL) == 0) {
         remove_process(overload, overload->victim, now_ms);
         overload->victim = NULL;
-        overload->has_killed = true;
+        overload->report.has_killed = true;
     }
     (void)pthread_mutex_unlock(&overload->lock);
 }
 
-bool overload_take_kill(struct overload *overload)
+struct overload_report overload_take_report(struct overload *overload)
 {
     if (overload == NULL) {
-        return false;
+        return (struct overload_report){0};
     }
     (void)pthread_mutex_lock(&overload->lock); /* a default mutex cannot fail */
-    bool has_killed = overload->has_killed;
-    overload->has_killed = false;
+    const struct overload_report report = overload->report;
+    overload->report = (struct overload_report){0};
     (void)pthread_mutex_unlock(&overload->lock);
-    return has_killed;
+    return report;
 }
 
 struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms)
@@ -188,7 +206,8 @@ struct overload *overload_new(uint64_t entitlement)
 {
     char text[TEXT_SIZE];
     struct overload *overload = TT_NEW(struct overload);
-    (void)read_at(AT_FDCWD, "/proc/self/oom_score_adj", text); /* 0 is the kernel's default */
+    /* An empty text results in 0, the kernel's default. */
+    (void)tt_file_read_head(AT_FDCWD, "/proc/self/oom_score_adj", text, sizeof text);
     overload->normal_score = (int)strtol(text, NULL, 10);
     overload->entitlement = entitlement;
     (void)pthread_mutex_init(&overload->lock, NULL); /* cannot fail without attributes */

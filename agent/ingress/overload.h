@@ -25,8 +25,13 @@ void overload_track(struct overload *overload, const struct haproxy_processes *p
 /* Measures the processes and updates their OOM scores. If the node `lacks_memory` and the
  * entitlement is exceeded, kills one. Accepts NULL. */
 void overload_sample(struct overload *overload, bool lacks_memory, uint64_t now_ms);
-/* Reports whether a sample has killed a process since the previous call. Accepts NULL. */
-bool overload_take_kill(struct overload *overload);
+struct overload_report {
+    bool has_killed;  /* a sample has killed a process */
+    bool has_exited;  /* the current process has exited during an overload, for any reason */
+    bool has_limited; /* the limits on traffic sources have started or were renewed */
+};
+/* Returns what has happened since the previous call. Accepts NULL. */
+struct overload_report overload_take_report(struct overload *overload);
 /* Returns the limits that currently apply to each traffic source. */
 struct ingress_source_limits overload_limits(struct overload *overload, uint64_t now_ms);
 

@@ -690,6 +690,7 @@ class IngressTest(unittest.TestCase):
         os.kill(pid := self.overload(), signal.SIGKILL)  # as the kernel would
         self.wait_replaced(pid)
         wait_for("the limits apply", lambda: "=requests 64" in self.admin("show map routes.map"))
+        self.wait_event("default", "n1", "IngressSourcesLimited")
         self.assertEqual(self.stall_streams(lan.OUTSIDE, SITE), 64)
         self.assertEqual(sum(self.connect_idle(lan.OUTSIDE) for _ in range(20)), 3)
         with self.node.place.inside():

@@ -41,9 +41,9 @@ static bool was_killed(pid_t pid)
 static bool reclaim(struct overload *overload, uint64_t now_ms)
 {
     overload_sample(overload, false, now_ms);
-    assert_false(overload_take_kill(overload));
+    assert_false(overload_take_report(overload).has_killed);
     overload_sample(overload, true, now_ms);
-    return overload_take_kill(overload);
+    return overload_take_report(overload).has_killed;
 }
 
 /* Runs one process through a memory shortage, and reports whether it was killed. */
@@ -106,6 +106,22 @@ static void only_a_recurring_overload_limits_sources_and_the_limits_expire(void 
     }
 }
 
+static void a_kill_by_the_kernel_and_the_resulting_limits_are_reported_once(void **state)
+{
+    for (uint64_t round = 1; round <= 2; round++) {
+        const struct haproxy_processes processes = {.current = start_child(ENTITLEMENT_MIB + 4)};
+        overload_track(*state, &processes, false, round);
+        overload_sample(*state, false, round);
+        assert_false(overload_take_report(*state).has_exited);
+        assert_int_equal(kill(processes.current, SIGKILL), 0);
+        assert_true(was_killed(processes.current));
+        overload_sample(*state, false, round);
+        const struct overload_report report = overload_take_report(*state);
+        assert_true(report.has_exited && !report.has_killed);
+        assert_int_equal(report.has_limited, round == 2);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -114,6 +130,7 @@ int main(void)
         TEST(the_entitlement_and_the_configuration_are_not_reclaimed),
         TEST(draining_processes_share_the_entitlement),
         TEST(only_a_recurring_overload_limits_sources_and_the_limits_expire),
+        TEST(a_kill_by_the_kernel_and_the_resulting_limits_are_reported_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
