@@ -30,6 +30,7 @@ enum drift {
     DRIFT_ACTIVATOR,
     DRIFT_FILES,
     DRIFT_CNI_FAILED,
+    DRIFT_SETUP_FAILED,
     DRIFT_COUNT
 };
 
@@ -43,6 +44,8 @@ static const char *const messages[DRIFT_COUNT] = {
     [DRIFT_FILES] = MESSAGE("the CNI files or the address allocations"),
     [DRIFT_CNI_FAILED] =
         "Failed to install the CNI files; new pods cannot start. See the agent log.",
+    [DRIFT_SETUP_FAILED] =
+        "Failed to set up the pod network; new pods cannot start. See the agent log.",
 };
 
 static void report(struct network *network, enum drift drift)
@@ -176,6 +179,14 @@ static void check_installation(struct network *network)
     /* A socket that is being reopened is missing for one tick. */
     if (network->cni_missing_ticks % REPEAT_TICKS == 2) {
         report(network, DRIFT_CNI_FAILED);
+    }
+}
+
+void network_check_setup(struct network *network, bool has_failed)
+{
+    network->setup_failed_ticks = has_failed ? network->setup_failed_ticks + 1 : 0;
+    if (network->setup_failed_ticks % REPEAT_TICKS == 2) {
+        network->drifts |= 1U << DRIFT_SETUP_FAILED; /* the cause is already logged */
     }
 }
 

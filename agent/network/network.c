@@ -354,6 +354,11 @@ static bool is_needed(const struct network *network)
     return network->plugin_dir[0] != '\0' || network->rules != NULL || has_pods(network);
 }
 
+static bool is_setup_due(const struct network *network)
+{
+    return network->synced_count == INFORMERS && network->has_range && !network->is_set_up;
+}
+
 /* Performs every setup step and update that is pending and whose preconditions are met. */
 static void sync_network(struct network *network)
 {
@@ -363,7 +368,7 @@ static void sync_network(struct network *network)
     if (!is_needed(network)) {
         return; /* no runtime yet: leave the machine unchanged */
     }
-    if (network->synced_count == INFORMERS && network->has_range && !network->is_set_up) {
+    if (is_setup_due(network)) {
         r = set_up(network, &err);
     } else if (network->is_set_up && (network->is_dirty || services_are_dirty(network->services) ||
                                       isolation_is_dirty(network->isolation))) {
@@ -566,6 +571,7 @@ static void tick_fired(struct tt_timer *timer)
         network_check_drift(network);
     }
     sync_network(network);
+    network_check_setup(network, is_needed(network) && is_setup_due(network));
     network_complete_drained(network, true);
     sync_checkpoint(network);
 }

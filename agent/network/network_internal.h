@@ -52,6 +52,7 @@ struct network {
     struct netlink notifications; /* of routing changes; fd -1 = not open */
     int resync_ticks;             /* until the next periodic resync */
     unsigned cni_missing_ticks;   /* consecutive ticks without the CNI files or socket */
+    unsigned setup_failed_ticks;  /* consecutive ticks in which the setup failed */
     _Atomic unsigned drifts;      /* bit mask for network_take_drift; any thread */
 
     struct services *checkpoint; /* owned; what `dns` serves until the setup, or NULL */
@@ -64,6 +65,8 @@ int network_detach(struct network *network, struct tt_str sandbox, struct tt_err
 /* Completes the drain requests of pods that no Service routes to any more. If `is_tick` is set,
  * also completes those that have waited since the previous tick. */
 void network_complete_drained(struct network *network, bool is_tick);
+/* Reports a setup that keeps failing, as when another agent holds the lock. Call on each tick. */
+void network_check_setup(struct network *network, bool has_failed);
 /* Restores the kernel state that other programs have removed, and sets is_dirty if the rules need a
  * commit. Call on each tick while is_set_up. */
 void network_check_drift(struct network *network);
