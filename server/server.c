@@ -37,6 +37,7 @@
 #include "server/join.h"
 #include "server/keys.h"
 #include "server/limits.h"
+#include "server/peers/reconnects.h"
 #include "server/reclaim.h"
 #include "server/reconcilers.h"
 #include "server/recovery_probe.h"
@@ -103,6 +104,7 @@ struct server {
     struct tt_timer tick;      /* periodic checks; every second, faster at startup */
     struct tt_propose_op seed; /* proposal of the bootstrap objects */
     bool is_seeding;           /* `seed` is in flight */
+    struct server_reconnects reconnects;
 };
 
 static void fatal(void *ctx, const struct tt_err *err)
@@ -320,6 +322,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     server_limits_write_metrics(&server->limits, buf);
     server_audit_write_metrics(server->audit, buf);
     server_backups_write_metrics(server->backups, buf);
+    server_reconnects_write_metrics(&server->reconnects, buf);
     server_skew_write_metrics(server->skew, buf);
     console_write_metrics(server->console_tls, buf);
     uint64_t end_s = 0;
@@ -574,6 +577,7 @@ static void tick_fired(struct tt_timer *timer)
     renew_when_due(server);
     rediscover_members(server);
     server_recovery_probe_tick(server->probe);
+    server_reconnects_tick(&server->reconnects, server->replica);
     server_skew_tick(server->skew);
     server_limits_tick(&server->limits, tt_loop_mailbox(server->loop));
     server_audit_tick(server->audit, tt_loop_mailbox(server->loop));

@@ -23,6 +23,7 @@ enum {
     BACKUP_OVERDUE_S = 1800, /* same as the TuttiBackupFailing alert */
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
+    RECONNECTS_MAX = 100,    /* in 10 s; well above what restarting peers cause */
     TEXT_SIZE_MAX = 64 << 10,
     POOLS_MAX = 100,
     NAMESPACE_POOLS_MAX = 10, /* so that one tenant cannot hide the pools of others */
@@ -280,6 +281,17 @@ static void check_clock(struct findings *findings, struct tt_str name, struct tt
     }
 }
 
+static void check_reconnects(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t count = sample(metrics, "tutti_peer_recent_reconnects");
+    if (count > RECONNECTS_MAX) {
+        add_finding(findings, "%.*s reconnected to its peers %" PRIu64 " times in 10 seconds",
+                    TT_STR_ARG(name), count);
+        add_hint(findings, "stop any clone of %.*s: docs/ops/recovery.md, \"A cloned server\"",
+                 TT_STR_ARG(name));
+    }
+}
+
 static void check_server(struct findings *findings, yyjson_val *member, struct tt_str metrics,
                          const char *tls_error)
 {
@@ -321,6 +333,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
                     commit - applied);
         add_hint(findings, "on its host: iostat -x 1; journalctl -u tuttid-server | grep disk");
     }
+    check_reconnects(findings, name, metrics);
     check_disk(findings, name, metrics);
     check_store(findings, metrics);
     check_certificate(findings, name, metrics);
