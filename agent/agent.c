@@ -1,7 +1,7 @@
 /* Wires up the agent's components, which all run on one loop.
  *
- * Startup order: certificates, TLS contexts, driver and client, refs and sync, pod informer, Node
- * object and log server. Nothing is removed from the runtime until the informer has listed all pods
+ * Startup order: certificates, TLS contexts, Lease, driver and client, refs and sync, pod informer,
+ * Node and log server. Nothing is removed from the runtime until the informer has listed all pods
  * once, and the cluster is not paused (orphans.h).
  * Shutdown order: informer, node, sync (starts no new steps), driver (cancels running steps),
  * events and refs, client. */
@@ -19,6 +19,7 @@
 #include "agent/metrics/sampler.h"
 #include "agent/network/network.h"
 #include "agent/node.h"
+#include "agent/node_lease.h"
 #include "agent/orphans.h"
 #include "agent/pod/pod_cache.h"
 #include "agent/pod/refs.h"
@@ -78,6 +79,7 @@ struct agent {
     struct tt_informer *volumes;       /* PersistentVolumes; closed first */
     struct tt_informer *pods;          /* pods bound to this node; closed second */
     struct identity_files files;
+    struct node_lease lease;
     struct identity identity;     /* same lifetime as the client */
     struct revoked revoked;       /* same lifetime as the client */
     struct orphans orphans;       /* stopped first */
@@ -748,6 +750,7 @@ int agent_new(const struct agent_options *options, struct agent **ret_agent, str
         r = open_tls(agent, err);
     }
     if (r == TT_OK) {
+        node_lease_acquire(&agent->lease, &agent->options, agent->client_tls);
         const struct tt_loop_config config = {.name = "agent",
                                               .mailbox_max = MAILBOX_MAX,
                                               .on_start = loop_started,
@@ -790,6 +793,7 @@ void agent_free(struct agent *agent)
     ingress_free(agent->ingress);
     network_free(agent->network);
     tt_loop_free(agent->loop);
+    node_lease_fini(&agent->lease);
     tt_tls_context_unref(agent->client_tls);
     tt_tls_context_unref(agent->server_tls);
     tt_free(agent);

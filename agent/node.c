@@ -13,6 +13,7 @@
 
 #include "agent/devices/devices.h"
 #include "agent/eviction/local_volumes.h"
+#include "agent/node_lease.h"
 #include "agent/request.h"
 #include "api/client/informer.h"
 #include "base/clock.h"
@@ -27,7 +28,6 @@
 #include "model/object/condition.h"
 
 enum {
-    LEASE_SECONDS = 10,
     RENEW_MS = 3000,
     RENEW_TIMEOUT_MS = 5000,
     STATUS_EVERY_MS = 300000,
@@ -37,7 +37,6 @@ enum {
     TEXT_MAX = 64 << 10,
     STATUS_MAX = 1 << 20,
 };
-#define LEASE_NAMESPACE "kube-node-lease"
 #define ADDRESS_MISSING "AddressMissing"
 
 static const struct pressure_text {
@@ -321,12 +320,12 @@ static void write_lease(const struct node *node, struct tt_buf *buf, bool whole)
         tt_json_c(&json, "kind", "Lease");
         tt_json_object(&json, "metadata");
         tt_json_c(&json, "name", node->config.name);
-        tt_json_c(&json, "namespace", LEASE_NAMESPACE);
+        tt_json_c(&json, "namespace", NODE_LEASE_NAMESPACE);
         tt_json_object_end(&json);
     }
     tt_json_object(&json, "spec");
     tt_json_c(&json, "holderIdentity", node->config.name);
-    tt_json_i64(&json, "leaseDurationSeconds", LEASE_SECONDS);
+    tt_json_i64(&json, "leaseDurationSeconds", NODE_LEASE_SECONDS);
     tt_json_c(&json, "renewTime", text);
     tt_json_object_end(&json);
     tt_json_object_end(&json);
@@ -432,7 +431,7 @@ static void send_lease(struct node *node, bool is_create)
     write_lease(node, &body, is_create);
     const struct request request = {.method = is_create ? "POST" : "PATCH",
                                     .resource = &request_leases,
-                                    .namespace = TT_STR(LEASE_NAMESPACE),
+                                    .namespace = TT_STR(NODE_LEASE_NAMESPACE),
                                     .name = is_create ? TT_STR_NONE : tt_str_c(node->config.name),
                                     .body = tt_buf_view(&body),
                                     .content_type = is_create ? NULL : REQUEST_MERGE_PATCH,

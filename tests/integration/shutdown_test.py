@@ -4,6 +4,7 @@
 Usage: shutdown_test.py [unittest arguments]
 """
 import os
+import pathlib
 import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
@@ -38,6 +39,8 @@ class Shutdown(unittest.TestCase):
              "--pod-network", "runtime", "--runtime-endpoint", f"unix://{cluster.dir}/no-runtime"],
             f"{cluster.dir}/n1.log")  # fmt: skip
         with open(aliases, "wb"):  # waits for the lookup
+            log = pathlib.Path(f"{cluster.dir}/n1.log")
+            wait_for("the agent starts", lambda: "agent started" in log.read_text())
             agent.terminate()
             self.assertEqual(agent.wait(HANG_S), os.EX_SOFTWARE)
 
