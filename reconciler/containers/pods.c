@@ -2,6 +2,7 @@
 #include "reconciler/containers/pods.h"
 
 #include "base/clock_filter.h"
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/object/selector.h"
@@ -32,6 +33,9 @@ bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint
     }
     if (min_ready_seconds <= 0) {
         return true;
+    }
+    if (tt_time_is_future(since, now_ms)) { /* the node's clock was wrong */
+        since = now_ms - tt_u64_min(pod_age_ms(pod, now_ms), now_ms);
     }
     uint64_t due = since + (uint64_t)min_ready_seconds * 1000u;
     if (due <= now_ms) {

@@ -15,7 +15,8 @@
 
 /* Reports whether the pod is not being deleted and its phase is neither Succeeded nor Failed. */
 bool pod_is_active(const struct tt_view *pod);
-/* Reports whether the pod has been Ready for min_ready_seconds at the Unix time now_ms.
+/* Reports whether the pod has been Ready for min_ready_seconds at the Unix time now_ms. If the
+ * condition is dated in the future, the pod's age counts instead.
  * *ret_wait_ms is the remaining time for a Ready pod that is not available yet, and otherwise 0. */
 bool pod_is_available(const struct tt_view *pod, int64_t min_ready_seconds, uint64_t now_ms,
                       uint64_t *ret_wait_ms);

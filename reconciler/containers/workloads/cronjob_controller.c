@@ -3,6 +3,7 @@
  * Of several missed times, only the most recent is run, subject to concurrencyPolicy. A Job's name
  * is derived from its scheduled time, so there is never more than one Job per time. The schedule
  * uses spec.timeZone, or UTC by default. */
+#include "base/clock_filter.h"
 #include "base/cron.h"
 #include "base/zone.h"
 #include "lib/json/build.h"
@@ -158,8 +159,10 @@ static bool needs_job(const struct cronjob_pass *rec, int64_t due)
     int64_t late_max = tt_json_get_i64(rec->spec, "startingDeadlineSeconds", INT64_MAX);
     int64_t late = (int64_t)(rec->pass->now_ms / 1000) - due;
     /* Times at which the CronJob was stopped are skipped, not missed. */
-    if (due == INT64_MIN || due <= last_scheduled(rec) ||
-        due < time_of(&rec->cron, "status.scaling.lastStartTime")) {
+    int64_t started = time_of(&rec->cron, "status.scaling.lastStartTime");
+    bool was_stopped =
+        due < started && !tt_time_is_future((uint64_t)started * 1000, rec->pass->now_ms);
+    if (due == INT64_MIN || due <= last_scheduled(rec) || was_stopped) {
         return false;
     }
     if (late > late_max) {

@@ -134,7 +134,7 @@ static void remember_failure(struct job_pass *rec, uint64_t at)
 static int visit_finished(struct job_pass *rec, const struct tt_view *pod, struct tt_err *err)
 {
     bool has_succeeded = tt_str_eq_c(tt_view_str(pod, "status.phase"), "Succeeded");
-    uint64_t at = job_pod_ended_ms(pod);
+    uint64_t at = job_pod_ended_ms(pod, rec->pass->now_ms);
     if (has_succeeded) {
         rec->success_ms = at > rec->success_ms ? at : rec->success_ms;
     } else {

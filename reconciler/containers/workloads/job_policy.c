@@ -1,5 +1,7 @@
 #include "reconciler/containers/workloads/job_policy.h"
 
+#include "base/clock_filter.h"
+
 enum { BACKOFF_MS = 10000, BACKOFF_MS_MAX = 600000 };
 
 static bool has_value(yyjson_val *values, int64_t code)
@@ -80,7 +82,7 @@ enum job_failure_action job_match_failure_policy(yyjson_val *spec, const struct 
     return JOB_COUNT;
 }
 
-uint64_t job_pod_ended_ms(const struct tt_view *pod)
+uint64_t job_pod_ended_ms(const struct tt_view *pod, uint64_t now_ms)
 {
     yyjson_val *container;
     size_t i;
@@ -90,14 +92,14 @@ uint64_t job_pod_ended_ms(const struct tt_view *pod)
     {
         uint64_t at;
         if (tt_time_parse(tt_json_get_str(container, "state.terminated.finishedAt"), &at) &&
-            at > newest) {
+            at > newest && !tt_time_is_future(at, now_ms)) {
             newest = at;
         }
     }
-    if (newest == 0) { /* no container ran */
+    if (newest == 0) {
         (void)tt_time_parse(tt_view_str(pod, "metadata.creationTimestamp"), &newest);
     }
-    return newest;
+    return tt_time_is_future(newest, now_ms) ? 0 : newest;
 }
 
 uint64_t job_backoff_ms(size_t failures)

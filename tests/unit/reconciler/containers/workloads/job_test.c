@@ -150,6 +150,17 @@ static void failures_are_counted_once_and_back_off(void **state)
     assert_true(job_is(world, "Failed", "BackoffLimitExceeded"));
 }
 
+static void a_failure_dated_in_the_future_does_not_extend_the_backoff(void **state)
+{
+    struct world *world = *state;
+    world_set_clock(world, 72000000);
+    add_job(world, "");
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    world_set_clock(world, 0);
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 1);
+    assert_int_equal(end_pods(world, "Failed", 1, 1), 0); /* the new failure backs off */
+}
+
 static void an_indexed_job_numbers_its_pods(void **state)
 {
     struct world *world = *state;
@@ -430,6 +441,8 @@ static void manual_job_counts_as_the_scheduled_run(void **state)
 
 static void run_ahead(struct tt_object *cron)
 {
+    assert_true(tt_json_set_str(cron->doc, cron->root, "status.scaling.lastStartTime",
+                                TT_STR("2099-01-01T00:00:00Z")));
     assert_true(tt_json_set_str(cron->doc, cron->root, "status.lastScheduleTime",
                                 TT_STR("2033-01-01T00:00:00Z")));
 }
@@ -594,6 +607,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(pod_is_counted_when_its_successor_fills_the_pass, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_failure_target_needs_no_reason, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_failure_dated_in_the_future_does_not_extend_the_backoff,
+                                        setup, teardown),
         cmocka_unit_test(index_sets_round_trip),
         cmocka_unit_test_setup_teardown(job_without_a_finish_time_does_not_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(placed_job_does_not_expire, setup, teardown),

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "reconciler/containers/pods.h"
 #include "reconciler/containers/workloads/rollout.h"
 
 static int64_t sum_available(const struct rollout_set *sets, size_t count)
@@ -169,9 +170,28 @@ static void a_large_surge_does_not_scale_a_set_beyond_the_deployment(void **stat
     assert_int_equal(sets[1].next, 2);
 }
 
+static void availability_uses_the_age_of_a_pod_that_is_ready_in_the_future(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 65536);
+    yyjson_doc *doc = NULL;
+    uint64_t wait_ms = 0;
+    (void)state;
+    const struct tt_str json =
+        TT_STR("{\"metadata\":{\"creationTimestamp\":\"1970-01-01T01:00:00Z\"},"
+               "\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\","
+               "\"lastTransitionTime\":\"1970-01-01T09:00:00Z\"}]}}");
+    assert_int_equal(tt_json_read(arena, json, &doc, NULL), TT_OK);
+    const struct tt_view pod = {.root = yyjson_doc_get_root(doc)};
+    assert_false(pod_is_available(&pod, 5, 3602000, &wait_ms));
+    assert_int_equal(wait_ms, 3000);
+    assert_true(pod_is_available(&pod, 5, 3605000, &wait_ms));
+    assert_true(pod_is_available(&pod, 5, 10000, &wait_ms)); /* also created in the future */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(availability_uses_the_age_of_a_pod_that_is_ready_in_the_future),
         cmocka_unit_test(a_large_surge_does_not_scale_a_set_beyond_the_deployment),
         cmocka_unit_test(every_rollout_ends_within_its_bounds),
         cmocka_unit_test(unavailable_old_pods_are_removed_first),
