@@ -7,6 +7,9 @@ responses (aws.py).
 Usage: aws_services_test.py [--seed N] [--long N] [unittest arguments]
 """
 import re
+from email.message import Message
+from types import SimpleNamespace
+from unittest import mock
 
 from aws import AwsTest
 from cluster import run_tests, wait_for
@@ -112,6 +115,15 @@ class Services(AwsTest):
         self.remove(BUCKETS, "next")
         self.remove(BUCKETS, "old")
         self.assertTrue(self.is_safe("old"))
+
+    def test_a_maintenance_page_does_not_confirm_the_deletion_of_a_bucket(self):
+        self.create(BUCKETS, self.bucket("proxied", deletionPolicy="Delete"))
+        self.wait_ready(BUCKETS, "proxied")
+        page = SimpleNamespace(status=200, headers=Message(), body=b"<html>Maintenance</html>")
+        with mock.patch.object(self.aws, "forward", return_value=page):
+            self.call("DELETE", f"{BUCKETS}/proxied")
+            wait_for("the failure", lambda: "not from S3" in self.ready(BUCKETS, "proxied")[2])
+        self.change(BUCKETS, "proxied", deletionPolicy="Retain")
 
     def test_bucket_is_bound_to_its_endpoint(self):
         def use(secret):

@@ -398,6 +398,12 @@ static void on_tags_for_delete(struct aws_work *work, const struct aws_response 
 {
     struct aws_rest rest = {.method = "DELETE", .action = "DeleteBucket"};
     const struct xml_node *tags = response->error.len == 0 ? response->root : NULL;
+    /* A proxy that responds with 200 to every request would also confirm the deletion. */
+    if (response->error.len == 0 && (tags == NULL || !tt_str_eq_c(tags->name, "Tagging"))) {
+        aws_fail(work, TT_EPROTO,
+                 "the response to GetBucketTagging is not from S3: check the endpoint and proxy");
+        return;
+    }
     if (!require_endpoint(work, tags)) {
         return;
     }
