@@ -155,20 +155,6 @@ static yyjson_val *configuration_of(const struct resource_pass *res)
     return both != NULL ? yyjson_doc_get_root(yyjson_mut_val_imut_copy(both, &doc->alc)) : NULL;
 }
 
-/* Returns the previous state after a refresh found nothing, which may be transient. The next
- * refresh, or a deletion, uses it again. Another Provider gets it only if the resource went missing
- * through a change of its Provider, and may therefore still exist. */
-static struct tt_str lost_state_of(const struct resource_pass *res)
-{
-    yyjson_val *request = res->run.request;
-    bool is_same = tt_str_eq(tt_json_get_str(request, "by"), resource_provider_name(res));
-    int64_t found = tt_json_get_i64(request, "foundProviderHash", 0);
-    bool may_exist = found != 0 && found != tt_json_get_i64(request, "providerHash", 0);
-    return last_run(res) == RUN_REFRESH && res->tf_state.len == 0 && (is_same || may_exist)
-               ? tt_json_get_str(request, "state")
-               : TT_STR("");
-}
-
 /* Counts the applies of the current spec since a refresh last found no difference. A new object
  * continues the count of the one that it replaces. */
 static int64_t count_applies(const struct resource_pass *res)
@@ -198,7 +184,7 @@ static int64_t count_applies(const struct resource_pass *res)
 static void evaluate(struct resource_pass *res)
 {
     res->tf_state = resource_state(&res->run);
-    res->lost_state = lost_state_of(res);
+    res->lost_state = resource_lost_state(res, last_run(res));
     res->taint = taint_of(res);
     res->applies = count_applies(res);
     bool is_lost = last_run(res) == RUN_APPLY && res->run.code == TT_ETIMEOUT;
@@ -241,9 +227,10 @@ static bool record_import(struct resource_pass *res)
 static bool carry_state(struct resource_pass *res, bool is_refresh)
 {
     yyjson_mut_doc *doc = res->object.doc;
-    bool was_lost = res->tf_state.len == 0 && (is_refresh || res->state.is_deleting);
-    struct tt_str state = was_lost ? res->lost_state : res->tf_state;
-    return (state.len == 0 || tt_json_set_str(doc, res->request, "state", state)) &&
+    bool is_creation = res->tf_state.len == 0 && !is_refresh && !res->state.is_deleting;
+    struct tt_str state = res->tf_state.len > 0 ? res->tf_state : res->lost_state;
+    return (state.len == 0 ||
+            tt_json_set_str(doc, res->request, is_creation ? "lostState" : "state", state)) &&
            (res->taint.len == 0 || tt_json_set_str(doc, res->request, "flaw", res->taint)) &&
            (!res->state.is_unconfirmed ||
             tt_json_set(doc, res->request, "unsure", yyjson_mut_true(doc))) &&
@@ -574,6 +561,12 @@ static int change(struct resource_pass *res, const char *verb, struct tt_err *er
     int r = res->state.is_deleting ? TT_OK : acquire_slot(res, &may_change, err);
     if (r != TT_OK) {
         return r;
+    }
+    /* The resource may have reappeared while the repair waited for a slot or for a request. */
+    if (may_change && res->state.existed &&
+        resource_drift_action(&res->state) == TT_DRIFT_ACTION_REPAIR &&
+        !tt_drift_has_slot(&res->view, res->pass->now_ms)) {
+        return run(res, "look", err);
     }
     if (may_change && !res->state.is_applied && !tt_drift_invalidate_applied(&res->object)) {
         return TT_TOO_LARGE(err, "the resource status");

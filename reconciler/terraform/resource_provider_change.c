@@ -93,6 +93,26 @@ bool resource_is_mismatched(const struct resource_pass *res)
     return res->run.state == TT_EFFECT_DONE && res->run.code == TF_EMISMATCH;
 }
 
+/* Another Provider gets the state only if the resource went missing through a change of its
+ * Provider, and may therefore still exist. */
+struct tt_str resource_lost_state(const struct resource_pass *res, enum resource_run last)
+{
+    yyjson_val *request = res->run.request;
+    bool is_same = tt_str_eq(tt_json_get_str(request, "by"), resource_provider_name(res));
+    int64_t found = tt_json_get_i64(request, "foundProviderHash", 0);
+    bool may_exist = found != 0 && found != tt_json_get_i64(request, "providerHash", 0);
+    if (res->tf_state.len > 0 || (!is_same && !may_exist)) {
+        return TT_STR("");
+    }
+    if (last == RUN_REFRESH) {
+        return tt_json_get_str(request, "state");
+    }
+    /* An import resolves a failed create, and only a request without a state imports. */
+    bool has_import =
+        resource_import(res, "spec.import").len > 0 || resource_import_secret(res).len > 0;
+    return has_import ? TT_STR("") : tt_json_get_str(request, "lostState");
+}
+
 static bool is_missing(const struct resource_pass *res)
 {
     return res->state.existed || resource_is_mismatched(res) ||

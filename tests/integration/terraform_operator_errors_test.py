@@ -46,6 +46,37 @@ class OperatorErrors(ProvidersTest):
             self.remove(path)
             self.cluster.call("DELETE", f"{providers}/{name}")
 
+    def create_in_folder(self, name, **spec):
+        """Creates a resource, and returns its path and a folder whose absence acts as an outage."""
+        os.mkdir(folder := f"{self.files}/{name}")
+        os.chmod(folder, 0o777)
+        path = self.make("FixtureFile", name, {"name": f"{name}/a", "content": "data"}, **spec)
+        self.wait_ready(path)
+        return path, folder
+
+    def test_a_failed_recreation_keeps_the_previous_state(self):
+        path, folder = self.create_in_folder("outage")
+        os.rename(folder, f"{folder}.hidden")
+        wait_for("the failure", lambda: "Not written" in str(self.status(path)))
+        os.rename(f"{folder}.hidden", folder)
+        self.change(path, arguments={"content": "edited"})  # ends the backoff
+        wait_for("the update", lambda: self.read("outage/a") == "edited")
+        self.assertEqual(self.read("outage/a.made"), "made\n")
+        self.remove(path)
+
+    def test_a_delayed_repair_does_not_duplicate_a_resource_that_has_reappeared(self):
+        self.provide("fixture", [], "rare", configuration={"folder": self.files}, secrets=[TOKEN])
+        path, folder = self.create_in_folder("delayed", provider="rare", driftPolicy="Report")
+        os.rename(folder, f"{folder}.hidden")
+        self.wait_ready(path, ("False", "Drifted"))
+        self.cluster.call("PATCH", "/apis/infra.tutti.dev/v1/providers/rare",
+                          {"spec": {"checkSeconds": 3600}}, MERGE)
+        os.rename(f"{folder}.hidden", folder)
+        self.cluster.ctl("drift", "--repair")
+        self.wait_ready(path)
+        self.assertEqual(self.read("delayed/a.made"), "made\n")
+        self.remove(path)
+
     def test_a_plan_can_skip_the_provider(self):
         spec = {"provider": "fixture", "arguments": {"name": "planned", "content": "data"}}
         manifest = stack("planned", {"name": "planned", "object": {
