@@ -18,6 +18,7 @@
 #define CONTAINERD_IMAGES     CONTAINERD_SERVICES "images.v1.Images/"
 #define CONTAINERD_LEASES     CONTAINERD_SERVICES "leases.v1.Leases/"
 #define CONTAINERD_SNAPSHOTS  CONTAINERD_SERVICES "snapshots.v1.Snapshots/"
+#define CONTAINERD_TASKS      CONTAINERD_SERVICES "tasks.v1.Tasks/"
 /* Marks the image names that its CRI plugin manages. */
 #define CONTAINERD_IMAGE_LABEL "io.cri-containerd.image"
 /* containerd's default snapshotter, and the directories of its plugins below its root. */

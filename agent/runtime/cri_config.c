@@ -445,13 +445,40 @@ static char **argv_array(struct tt_arena *arena, const char *const *list, size_t
     return out;
 }
 
+static uint64_t encoded_size(const char *text)
+{
+    enum { ESCAPE_SIZE = 6 };
+    uint64_t size = strlen("\"\",");
+    for (; *text != '\0'; text++) {
+        unsigned char byte = (unsigned char)*text;
+        bool is_short = byte > '~' || strchr("\"\\\n\r\t", byte) != NULL;
+        size += is_short ? 2u : byte < ' ' || strchr("<>&", byte) != NULL ? ESCAPE_SIZE : 1u;
+    }
+    return size;
+}
+
+uint64_t cri_process_size(const struct rt_container_config *config)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < config->env_count; i++) {
+        size += encoded_size(config->env[i].name) + encoded_size(config->env[i].value);
+    }
+    for (size_t i = 0; i < config->command_count; i++) {
+        size += encoded_size(config->command[i]);
+    }
+    for (size_t i = 0; i < config->arg_count; i++) {
+        size += encoded_size(config->args[i]);
+    }
+    return size;
+}
+
 /* Sets the annotations that store the agent's state with the container. */
 static void annotations(struct tt_arena *arena, const struct rt_container_config *config,
                         Tutti__Cri__ContainerConfig *out)
 {
     yyjson_val *spec = config->pod->containers[config->index].spec;
     struct tt_str policy = tt_json_get_str(spec, "terminationMessagePolicy");
-    out->annotations = must_alloc(arena, 3 * sizeof(Tutti__Cri__StringPair *));
+    out->annotations = must_alloc(arena, 4 * sizeof(Tutti__Cri__StringPair *));
     out->annotations[out->n_annotations++] =
         number_pair(arena, CRI_ANNOT_BACKOFF, config->backoff_ms);
     if (config->message_path != NULL) {
@@ -461,6 +488,8 @@ static void annotations(struct tt_arena *arena, const struct rt_container_config
     if (tt_str_eq_c(policy, "FallbackToLogsOnError")) {
         out->annotations[out->n_annotations++] = pair(arena, CRI_ANNOT_MESSAGE_LOG, "true");
     }
+    out->annotations[out->n_annotations++] =
+        number_pair(arena, CRI_ANNOT_SIZE, cri_process_size(config));
 }
 
 /* Adds the image's user if only a group is set, because containerd rejects a group alone. */

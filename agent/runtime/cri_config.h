@@ -17,6 +17,7 @@
 #define CRI_LABEL_OWNER       "tutti.io/managed" /* other sandboxes are ignored */
 #define CRI_ANNOT_GRACE       "tutti.io/termination-grace-seconds"
 #define CRI_ANNOT_BACKOFF     "tutti.io/backoff-ms"
+#define CRI_ANNOT_SIZE        "tutti.io/process-size"
 #define CRI_ANNOT_MESSAGE     "tutti.io/termination-message"     /* file path */
 #define CRI_ANNOT_MESSAGE_LOG "tutti.io/termination-message-log" /* fall back to the log */
 
@@ -34,6 +35,8 @@ Tutti__Cri__ContainerConfig *cri_container_config(struct tt_arena *arena,
  * pod's QoS class and the memory request. */
 Tutti__Cri__LinuxContainerResources *cri_resources(struct tt_arena *arena, const struct pod *pod,
                                                    const struct pod_container *container);
+/* Estimates the size of the environment, command and arguments in JSON. */
+uint64_t cri_process_size(const struct rt_container_config *config);
 enum { CRI_LOG_PATH_SIZE = 96 };
 /* Formats "CONTAINER/ATTEMPT.log", the path of a container's log relative to the pod's log
  * directory. */

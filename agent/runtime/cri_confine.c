@@ -236,6 +236,15 @@ static int check_paths(const Tutti__Containerd__Any *spec, struct tt_err *err)
                                    field, PATH_MAX - 1);
 }
 
+/* Charges the namespace for the OCI specification, which includes the image's environment. */
+static int charge_spec(const struct cri_op *op, const Tutti__Containerd__Any *spec,
+                       struct tt_err *err)
+{
+    uint64_t size = spec != NULL ? spec->value.len : 0;
+    cri_details_set_spec_size(op, size);
+    return cri_check_spec_size(op, size, err);
+}
+
 static void container_read(struct cri_op *op, const struct tt_err *err)
 {
     const Tutti__Containerd__ContainerResponse *reply = (const void *)op->cri.reply;
@@ -246,7 +255,8 @@ static void container_read(struct cri_op *op, const struct tt_err *err)
     } else if (reply->container == NULL || !cri_name_is_immutable(reply->container->image)) {
         (void)TT_FAIL(&cause, TT_EBUSY, "containerd used an image name that may have moved");
         cri_op_end(op, &cause);
-    } else if (check_paths(reply->container->spec, &cause) != TT_OK) {
+    } else if (charge_spec(op, reply->container->spec, &cause) != TT_OK ||
+               check_paths(reply->container->spec, &cause) != TT_OK) {
         cri_op_end(op, &cause);
     } else if (has_default_profile(op->call->container)) {
         update_profile(op);

@@ -9,6 +9,7 @@
  * remove treat NOT_FOUND as success. A name that is still reserved yields TT_EEXISTS; the next
  * attempt uses another name. */
 #include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_unloaded.h"
 #include "agent/runtime/kernel_limits.h"
 
 #include <stdio.h>
@@ -80,16 +81,21 @@ int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char 
                          "namespace %s has used its share of this node's concurrent %s", ns, what);
 }
 
-int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
-                 const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
-                 struct tt_err *err)
+const struct tt_http_header *cri_namespace_header(void)
 {
     static const char key[] = "containerd-namespace", value[] = "k8s.io";
     static const struct tt_http_header cri_namespace = {{key, sizeof key - 1},
                                                         {value, sizeof value - 1}};
+    return &cri_namespace;
+}
+
+int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *request,
+                 const ProtobufCMessageDescriptor *reply_type, uint64_t timeout_ms,
+                 struct tt_err *err)
+{
     tt_unary_fini(&op->cri);
     op->cri.metadata =
-        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_SERVICES)) ? &cri_namespace : NULL;
+        tt_str_starts(tt_str_c(path), TT_STR(CONTAINERD_SERVICES)) ? cri_namespace_header() : NULL;
     if (op->pull != NULL && strcmp(path, CRI_IMAGES "PullImage") == 0) {
         op->cri.metadata = cri_pull_lease(op->pull);
     }
@@ -343,6 +349,10 @@ static int create_container(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_container_config *config = op->call->container;
+    int r = cri_check_spec_size(op, cri_process_size(config), err);
+    if (r != TT_OK) {
+        return r;
+    }
     Tutti__Cri__CreateContainerRequest request;
     tutti__cri__create_container_request__init(&request);
     request.pod_sandbox_id = cri_text(config->sandbox_id);
@@ -457,6 +467,9 @@ static int start_stop(struct cri_op *op, struct tt_err *err)
     if (op->call->namespace != NULL) {
         pids_limit_cgroup(op->call->namespace, op->cgroup);
     }
+    if (cri_unloaded_get(op->driver, op->id) != NULL) {
+        return cri_unloaded_stop(op, NULL, err);
+    }
     Tutti__Cri__StopContainerRequest request;
     tutti__cri__stop_container_request__init(&request);
     request.container_id = op->id;
@@ -474,27 +487,6 @@ static int start_by_id(struct cri_op *op, const char *path, struct tt_err *err)
     request.id = op->id;
     op->next = done_ignore_missing;
     return cri_op_first(op, path, &request.base, &tutti__cri__empty__descriptor, STEP_MS, err);
-}
-
-static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
-{
-    if (err == NULL || is_missing(op, err)) {
-        cri_details_set_stopped(op->driver, op->id);
-    }
-    if (op->call->pod_uid != NULL) {
-        pod_cgroup_remove(POD_CGROUP_MOUNT, op->call->pod_uid);
-    }
-    done_ignore_missing(op, err);
-}
-
-static int start_stop_sandbox(struct cri_op *op, struct tt_err *err)
-{
-    Tutti__Cri__SandboxId request;
-    tutti__cri__sandbox_id__init(&request);
-    request.id = op->id;
-    op->next = op->call->verb == RT_STOP_SANDBOX ? sandbox_stopped : cri_remove_stopped_sandbox;
-    return cri_op_first(op, CRI_RUNTIME "StopPodSandbox", &request.base,
-                        &tutti__cri__empty__descriptor, STEP_MS, err);
 }
 
 /* ---- exec ---- */
@@ -547,6 +539,7 @@ static void executed(struct cri_op *op, const struct tt_err *err)
                       EXEC_OUTPUT_MAX >> 10);
         err = &local_err;
     } else if (err != NULL) {
+        cri_truncate_runtime_log(op);
         omit_exec_id(err, &local_err);
         err = &local_err;
     } else {
@@ -609,7 +602,7 @@ static int start_op(struct cri_op *op, struct tt_err *err)
         return cri_remove_container_start(op, err);
     case RT_STOP_SANDBOX:
     case RT_REMOVE_SANDBOX:
-        return start_stop_sandbox(op, err);
+        return cri_stop_sandbox_start(op, err);
     case RT_EXEC:
         return start_exec(op, err);
     case RT_IMAGE:
@@ -667,6 +660,7 @@ static void driver_free(struct cri_driver *driver)
     cri_pruner_free(driver->pruner);
     pull_records_free(driver->records);
     tt_map_free(driver->details);
+    tt_map_free(driver->unloaded);
     tt_map_free(driver->image_uses);
     tt_map_free(driver->inspected);
     tt_map_free(driver->pull_pauses);
@@ -783,6 +777,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->stops = tt_share_pool_new(STOPS_MAX);
     driver->pulls = tt_share_pool_new(PULLS_MAX);
     driver->details = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_details_free);
+    driver->unloaded = tt_map_new((size_t)2 * RT_SNAPSHOT_COUNT_MAX, cri_unloaded_free);
     driver->image_uses = tt_map_new((size_t)4 * RT_SNAPSHOT_COUNT_MAX, tt_free);
     driver->pull_pauses = tt_map_new(RT_SNAPSHOT_COUNT_MAX, tt_free);
     *ret_driver = &driver->base;

@@ -37,6 +37,7 @@ struct cri_driver {
     bool has_limits_warning;                     /* a failure to raise them was logged */
     bool has_kubelet_warning;                    /* a running pod of a kubelet was logged */
     struct tt_map *details;                      /* cached statuses by ID (cri_recover.c) */
+    struct tt_map *unloaded;                     /* owned; struct cri_unloaded by ID */
     uint64_t round;                              /* recover counter, for evicting details */
     struct tt_map *image_uses;                   /* by image ID (cri_storage.c) */
     struct tt_map *inspected;                    /* IDs of images that passed the check, or NULL */
@@ -54,6 +55,7 @@ struct cri_driver {
     bool events_running;                         /* the event stream is open */
     bool events_native;        /* no GetContainerEvents; use containerd's stream */
     bool ready;                /* last reported; valid if has_reported */
+    bool has_dirs;             /* the runtime has responded to Status */
     bool has_reported;         /* the condition callback has been called */
     bool closing;              /* no new calls are started */
     bool poll_open;            /* the poll timer is open */
@@ -92,6 +94,8 @@ struct cri_op {
     struct files_job job;       /* see cri_op_run */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
+    int (*resume)(struct cri_op *op, struct tt_err *err);      /* see cri_unloaded_stop */
+    uint32_t signal;                                           /* the last one that it sent */
     size_t cursor;                                             /* counts layers or containers */
     struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
     char id[RT_ID_SIZE];              /* copy of call->id, or "" */
@@ -109,6 +113,8 @@ static inline const char *cri_op_namespace(const struct cri_op *op)
     return op->call->namespace != NULL ? op->call->namespace : "";
 }
 
+/* Returns the header that containerd's native services require. */
+const struct tt_http_header *cri_namespace_header(void);
 /* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. Returns TT_EBUSY,
  * with `what` in the message, if the namespace has used its share. */
 int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
@@ -140,6 +146,18 @@ struct cri_execs {
     uint64_t expire_ms; /* of the cached count */
 };
 struct cri_execs *cri_details_execs(void *detail);
+/* Returns the size of a container's OCI specification, as far as it is known. */
+uint64_t cri_details_spec_size(const void *detail);
+/* Records that size for the container op->call->new_id, which may not have been listed yet. */
+void cri_details_set_spec_size(const struct cri_op *op, uint64_t size);
+/* Returns TT_EUNAVAILABLE unless op's namespace may add an OCI specification of `size` bytes. */
+int cri_check_spec_size(const struct cri_op *op, uint64_t size, struct tt_err *err) TT_MUST_USE;
+/* Returns the allocated path of `file` in the OCI bundle of the task `id`; "" if it is unknown. */
+char *cri_bundle_path(const struct cri_driver *driver, const char *id, const char *file);
+/* Returns the size of that file, or 0. */
+uint64_t cri_bundle_file_size(const struct cri_driver *driver, const char *id, const char *file);
+/* Truncates the OCI runtime's log of the container op->id, to which each failed exec appends. */
+void cri_truncate_runtime_log(const struct cri_op *op);
 /* Omits the sandbox's address from later snapshots, even if its state does not change. */
 void cri_details_set_stopped(struct cri_driver *driver, const char *sandbox_id);
 /* Returns TT_EBUSY if containerd holds too many execs for the namespace of the container op->id. */
@@ -196,6 +214,8 @@ int cri_run_sandbox(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 void cri_protect_sandbox_image(struct cri_op *op);
 /* Checks that containerd can safely use the image op->call->found, and ends `op`. */
 void cri_inspect_image(struct cri_op *op);
+/* Starts the RT_STOP_SANDBOX or RT_REMOVE_SANDBOX operation `op`. */
+int cri_stop_sandbox_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_REMOVE_CONTAINER operation `op`. */
 int cri_remove_container_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Continues the RT_REMOVE_SANDBOX operation `op` with the result of its last call. */

@@ -8,8 +8,9 @@
 #include <stdio.h>
 
 #include "agent/pod/termination_message.h"
-#include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_unloaded.h"
 #include "base/clock.h"
+#include "base/intmath.h"
 #include "base/log.h"
 
 enum {
@@ -35,6 +36,7 @@ struct detail {
     char *message; /* owned; termination or runtime message, or NULL */
     char *ip;      /* owned; NULL unless a sandbox with a network */
     struct cri_execs execs;
+    uint64_t spec_size; /* see cri_details_spec_size */
 };
 struct recover;
 struct status_call {
@@ -48,6 +50,7 @@ struct recover {
     struct rt_call *call;       /* the caller's RT_RECOVER call */
     struct tt_unary sandboxes;  /* ListPodSandbox; reply kept for the round */
     struct tt_unary containers; /* ListContainers; reply kept for the round */
+    struct cri_task_search tasks;
     struct status_call status[PARALLEL_MAX];
     bool busy[PARALLEL_MAX]; /* the status slot is in use */
     size_t next_sandbox;     /* index of the next sandbox to check */
@@ -63,8 +66,10 @@ static void detail_clear(struct detail *detail)
     tt_free(detail->reason);
     tt_free(detail->message);
     tt_free(detail->ip);
-    *detail = (struct detail){
-        .round = detail->round, .is_stopped = detail->is_stopped, .execs = detail->execs};
+    *detail = (struct detail){.round = detail->round,
+                              .is_stopped = detail->is_stopped,
+                              .execs = detail->execs,
+                              .spec_size = detail->spec_size};
 }
 
 void cri_details_free(void *value)
@@ -98,6 +103,22 @@ static struct detail *detail_of(struct cri_driver *driver, const char *id)
         }
     }
     return detail;
+}
+
+uint64_t cri_details_spec_size(const void *detail)
+{
+    return ((const struct detail *)detail)->spec_size;
+}
+
+void cri_details_set_spec_size(const struct cri_op *op, uint64_t size)
+{
+    struct detail *detail = detail_of(op->driver, op->call->new_id);
+    if (detail != NULL) {
+        detail->round = op->driver->round; /* a running round may not list it */
+        detail->spec_size = size;
+        (void)snprintf(detail->execs.namespace, sizeof detail->execs.namespace, "%s",
+                       cri_op_namespace(op));
+    }
 }
 
 static const char *lookup(Tutti__Cri__StringPair **pairs, size_t count, const char *key)
@@ -222,11 +243,33 @@ static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
     };
     if (detail != NULL && detail->valid) {
         set_owner(&detail->execs, item);
+        if (detail->spec_size == 0) { /* a previous agent created it */
+            detail->spec_size = tt_u64_max(
+                number(lookup(item->annotations, item->n_annotations, CRI_ANNOT_SIZE), 1),
+                cri_bundle_file_size(recover->driver, item->id, "config.json"));
+        }
         out->started_ms = detail->started_ms;
         out->finished_ms = detail->finished_ms;
         out->exit_code = detail->exit_code;
         out->reason = copy_string(snapshot, detail->reason);
         out->message = copy_string(snapshot, detail->message);
+    }
+}
+
+static void add_unloaded(const struct cri_driver *driver, struct rt_snapshot *snapshot)
+{
+    struct tt_str id;
+    void *value;
+    for (size_t cursor = 0; tt_map_next(driver->unloaded, &cursor, &id, &value);) {
+        struct rt_container out = ((const struct cri_unloaded *)value)->container;
+        if (out.id != NULL) {
+            out.id = copy_string(snapshot, out.id);
+            out.sandbox_id = copy_string(snapshot, out.sandbox_id);
+            out.pod_uid = copy_string(snapshot, out.pod_uid);
+            out.name = copy_string(snapshot, out.name);
+            out.image_ref = copy_string(snapshot, out.image_ref);
+            snapshot->containers[snapshot->container_count++] = out;
+        }
     }
 }
 
@@ -238,7 +281,9 @@ static void finish(struct recover *recover)
     if (err.code == TT_OK) {
         const Tutti__Cri__ListPodSandboxResponse *sandboxes = sandbox_list(recover);
         const Tutti__Cri__ListContainersResponse *containers = container_list(recover);
-        snapshot = rt_snapshot_new(sandboxes->n_items, containers->n_containers, &err);
+        snapshot = rt_snapshot_new(
+            sandboxes->n_items, containers->n_containers + tt_map_count(recover->driver->unloaded),
+            &err);
         for (size_t i = 0; snapshot != NULL && i < sandboxes->n_items; i++) {
             add_sandbox(recover, snapshot, sandboxes->items[i]);
         }
@@ -246,10 +291,12 @@ static void finish(struct recover *recover)
             add_container(recover, snapshot, containers->containers[i]);
         }
         if (snapshot != NULL) {
+            add_unloaded(recover->driver, snapshot);
             rt_snapshot_sort(snapshot);
             evict_details(recover);
         }
     }
+    tt_map_free(recover->tasks.ids);
     tt_unary_fini(&recover->sandboxes);
     tt_unary_fini(&recover->containers);
     tt_free(recover);
@@ -397,15 +444,32 @@ static void fetch_statuses(struct recover *recover)
 
 /* ---- lists ---- */
 
-static void containers_listed(struct tt_unary *cri, const struct tt_err *err)
+static void tasks_searched(struct cri_task_search *search, const struct tt_err *err)
 {
-    struct recover *recover = cri->ctx;
+    struct recover *recover = TT_CONTAINER_OF(search, struct recover, tasks);
     if (err != NULL) {
         recover->err = *err;
         finish(recover);
         return;
     }
     fetch_statuses(recover);
+}
+
+static void containers_listed(struct tt_unary *cri, const struct tt_err *err)
+{
+    struct recover *recover = cri->ctx;
+    if (err != NULL) {
+        tasks_searched(&recover->tasks, err);
+        return;
+    }
+    for (size_t i = 0; i < sandbox_list(recover)->n_items; i++) {
+        (void)tt_map_remove(recover->tasks.ids, tt_str_c(sandbox_list(recover)->items[i]->id));
+    }
+    for (size_t i = 0; i < container_list(recover)->n_containers; i++) {
+        (void)tt_map_remove(recover->tasks.ids,
+                            tt_str_c(container_list(recover)->containers[i]->id));
+    }
+    cri_unloaded_search(&recover->tasks);
 }
 
 static void sandboxes_listed(struct tt_unary *cri, const struct tt_err *err)
@@ -429,11 +493,16 @@ static void sandboxes_listed(struct tt_unary *cri, const struct tt_err *err)
 
 int cri_recover_start(struct cri_driver *driver, struct rt_call *call, struct tt_err *err)
 {
+    if (driver->poll_open && !driver->has_dirs) { /* unloaded containers would appear to be lost */
+        return TT_FAIL(err, TT_EUNAVAILABLE, "the container runtime has not reported its status");
+    }
     struct recover *recover = TT_NEW(struct recover);
     Tutti__Cri__Empty request;
     tutti__cri__empty__init(&request);
     recover->driver = driver;
     recover->call = call;
+    recover->tasks = (struct cri_task_search){
+        .driver = driver, .ids = cri_list_tasks(driver), .done = tasks_searched};
     recover->round = ++driver->round;
     recover->sandboxes.reply_type = &tutti__cri__list_pod_sandbox_response__descriptor;
     recover->sandboxes.done = sandboxes_listed;
@@ -441,6 +510,7 @@ int cri_recover_start(struct cri_driver *driver, struct rt_call *call, struct tt
     int r = tt_unary_start(driver->client, &recover->sandboxes, CRI_RUNTIME "ListPodSandbox",
                            &request.base, CALL_MS, err);
     if (r != TT_OK) {
+        tt_map_free(recover->tasks.ids);
         tt_free(recover);
     }
     return r;

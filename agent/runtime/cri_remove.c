@@ -2,10 +2,11 @@
  * container has written, because containerd cannot delete a very deep tree and would leak it:
  *   container  StopContainer -> Snapshots.Mounts -> delete files -> RemoveContainer
  *   sandbox    (ListContainers -> the same for one of them)... -> RemovePodSandbox
+ * An unloaded container (cri_unloaded.h) is stopped and deleted with the native services.
  * NOT_FOUND counts as success. See ADR 0571. */
 #include <stdio.h>
 
-#include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_unloaded.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "proto/containerd.pb-c.h"
@@ -30,12 +31,29 @@ static void removed(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, has_failed(op, err) ? err : NULL);
 }
 
+static void task_deleted(struct cri_op *op, const struct tt_err *err)
+{
+    struct tt_err cause;
+    tt_err_init(&cause);
+    op->next = removed;
+    if (has_failed(op, err)) {
+        cri_op_end(op, err);
+    } else if (send_id(op, CONTAINERD_CONTAINERS "Delete", op->id, &cause) != TT_OK) {
+        cri_op_end(op, &cause);
+    }
+}
+
 static void files_deleted(struct cri_op *op, const struct tt_err *err)
 {
     struct tt_err cause;
     tt_err_init(&cause);
     op->next = op->call->verb == RT_REMOVE_SANDBOX ? cri_remove_stopped_sandbox : removed;
-    if (err != NULL || send_id(op, CRI_RUNTIME "RemoveContainer", op->id, &cause) != TT_OK) {
+    const char *path = CRI_RUNTIME "RemoveContainer";
+    if (op->call->verb == RT_REMOVE_CONTAINER && cri_unloaded_get(op->driver, op->id) != NULL) {
+        op->next = task_deleted;
+        path = CONTAINERD_TASKS "Delete";
+    }
+    if (err != NULL || send_id(op, path, op->id, &cause) != TT_OK) {
         cri_op_end(op, err != NULL ? err : &cause);
     }
 }
@@ -96,8 +114,18 @@ static void stopped(struct cri_op *op, const struct tt_err *err)
                 &tutti__containerd__mounts_response__descriptor, CALL_MS);
 }
 
+static int remove_unloaded(struct cri_op *op, struct tt_err *err)
+{
+    (void)err; /* `stopped` ends the operation if it fails */
+    stopped(op, NULL);
+    return TT_OK;
+}
+
 int cri_remove_container_start(struct cri_op *op, struct tt_err *err)
 {
+    if (cri_unloaded_get(op->driver, op->id) != NULL) {
+        return cri_unloaded_stop(op, remove_unloaded, err);
+    }
     bool deletes_files = cri_is_containerd(op->driver);
     op->next = deletes_files ? stopped : removed;
     return send_id(op, deletes_files ? CRI_RUNTIME "StopContainer" : CRI_RUNTIME "RemoveContainer",
@@ -143,4 +171,26 @@ void cri_remove_stopped_sandbox(struct cri_op *op, const struct tt_err *err)
     } else {
         remove_sandbox(op);
     }
+}
+
+static void sandbox_stopped(struct cri_op *op, const struct tt_err *err)
+{
+    if (!has_failed(op, err)) {
+        cri_details_set_stopped(op->driver, op->id);
+    }
+    if (op->call->pod_uid != NULL) {
+        pod_cgroup_remove(POD_CGROUP_MOUNT, op->call->pod_uid);
+    }
+    removed(op, err);
+}
+
+int cri_stop_sandbox_start(struct cri_op *op, struct tt_err *err)
+{
+    const char *unloaded = cri_unloaded_running_in(op->driver, op->call->id);
+    (void)snprintf(op->id, sizeof op->id, "%s", unloaded != NULL ? unloaded : op->call->id);
+    if (unloaded != NULL) {
+        return cri_unloaded_stop(op, cri_stop_sandbox_start, err);
+    }
+    op->next = op->call->verb == RT_STOP_SANDBOX ? sandbox_stopped : cri_remove_stopped_sandbox;
+    return send_id(op, CRI_RUNTIME "StopPodSandbox", op->id, err);
 }

@@ -23,6 +23,7 @@ static int request_url(struct cri_op *op, const char *path, const ProtobufCMessa
 
 static int start_exec(struct cri_op *op, struct tt_err *err)
 {
+    cri_truncate_runtime_log(op);
     int r = cri_check_execs(op, op->call->session.has_priority, err);
     if (r != TT_OK) {
         return r;

@@ -127,6 +127,7 @@ static void dirs_done(struct tt_unary *cri, const struct tt_err *err)
     driver->version_running = false;
     if (!driver->closing && err == NULL) {
         read_dirs(driver, (const void *)cri->reply);
+        driver->has_dirs = true;
         report_ready(driver);
     } else if (!driver->closing) {
         report_unready(driver, err);
