@@ -53,6 +53,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
     }
     tt_unary_fini(&op->cri);
     tt_free(op->naming);
+    tt_free(op->exec);
     tt_map_free(op->digests);
     tt_free(op->checked_layers);
     allocation_free(op->devices);
@@ -64,7 +65,7 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
 static void op_done(struct tt_unary *cri, const struct tt_err *err)
 {
     struct cri_op *op = cri->ctx;
-    if (op->pull == NULL) {
+    if (op->pull == NULL && op->exec == NULL) {
         tt_share_release(TT_TAKE(op->share));
     }
     op->next(op, err);
@@ -505,6 +506,15 @@ static void exec_pinged(struct cri_op *op, const struct tt_err *err)
     cri_op_end(op, &cause);
 }
 
+void cri_confirm_exec_timeout(struct cri_op *op)
+{
+    tt_share_release(TT_TAKE(op->share));
+    Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
+    op->next = exec_pinged;
+    cri_op_send(op, CRI_RUNTIME "Version", &request.base, &tutti__cri__empty__descriptor,
+                EXEC_PING_MS);
+}
+
 /* Copies `err` without containerd's random exec ID, which prevents the aggregation of Events. */
 static void omit_exec_id(const struct tt_err *err, struct tt_err *ret_err)
 {
@@ -528,10 +538,7 @@ static void executed(struct cri_op *op, const struct tt_err *err)
     tt_err_init(&local_err);
     if (err != NULL && err->code == TT_ETIMEOUT &&
         op->cri.grpc.status != TT_GRPC_DEADLINE_EXCEEDED) {
-        Tutti__Cri__Empty request = TUTTI__CRI__EMPTY__INIT;
-        op->next = exec_pinged;
-        cri_op_send(op, CRI_RUNTIME "Version", &request.base, &tutti__cri__empty__descriptor,
-                    EXEC_PING_MS);
+        cri_confirm_exec_timeout(op);
         return;
     }
     if (err != NULL && err->code == TT_ETOOLARGE) {
@@ -566,6 +573,10 @@ static int start_exec(struct cri_op *op, struct tt_err *err)
     }
     if (r != TT_OK) {
         return r;
+    }
+    if ((!cri_may_buffer_output(op) || cri_unloaded_get(op->driver, op->id) != NULL) &&
+        cri_task_exec_is_supported(op)) {
+        return cri_task_exec_start(op, err);
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_call *call = op->call;

@@ -86,6 +86,7 @@ struct cri_op {
     struct allocation *devices; /* owned; of the container that starts, or NULL */
     struct cri_pull *pull;      /* cri_pull_end is due unless NULL */
     struct cri_naming *naming;  /* owned; may be NULL */
+    struct cri_task_exec *exec; /* owned; if set, `share` is held until the end */
     char *checked_layers;       /* owned; their directories, or NULL */
     struct tt_map *digests;     /* owned; the expected manifest by name, or NULL */
     bool has_intent;            /* pull_records_end is due */
@@ -143,7 +144,8 @@ void cri_details_free(void *detail);
 struct cri_execs {
     char namespace[64], pod[254];
     size_t count;
-    uint64_t expire_ms; /* of the cached count */
+    size_t leaked_count; /* processes that cri_task_exec.c has failed to delete */
+    uint64_t expire_ms;  /* of the cached count */
 };
 struct cri_execs *cri_details_execs(void *detail);
 /* Returns the size of a container's OCI specification, as far as it is known. */
@@ -162,6 +164,13 @@ void cri_truncate_runtime_log(const struct cri_op *op);
 void cri_details_set_stopped(struct cri_driver *driver, const char *sandbox_id);
 /* Returns TT_EBUSY if containerd holds too many execs for the namespace of the container op->id. */
 int cri_check_execs(const struct cri_op *op, bool has_priority, struct tt_err *err) TT_MUST_USE;
+/* Reports whether containerd may buffer the output of the RT_EXEC operation `op`. */
+bool cri_may_buffer_output(const struct cri_op *op);
+bool cri_task_exec_is_supported(const struct cri_op *op);
+/* Starts the RT_EXEC operation `op` without capturing its output. */
+int cri_task_exec_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
+/* Ends `op` with TT_ETIMEOUT if the runtime responds, and otherwise with TT_EUNAVAILABLE. */
+void cri_confirm_exec_timeout(struct cri_op *op);
 /* Starts the CRI Exec, Attach or PortForward call that obtains the streaming URL for op->call. */
 int cri_session_start(struct cri_op *op, struct tt_err *err) TT_MUST_USE;
 /* Starts the RT_IMAGE operation `op`, which pulls the image if its policy requires that. */

@@ -13,6 +13,7 @@ enum {
     EXECS_MAX = 256,           /* of a namespace */
     PRIORITY_EXECS_MAX = 1024, /* replaces it for probes and administrators */
     CONTAINER_RESERVE = 8,     /* what those can use in each container, beyond any limit */
+    BUFFERED_MAX = 4,          /* execs of a namespace, beyond which output is discarded */
     IDLE_LINK_COUNT = 3,       /* its name, "." and the FIFOs of the main process */
     CACHE_MS = 100,
 };
@@ -27,9 +28,28 @@ static size_t count_execs(const struct cri_driver *driver, struct tt_str id,
                        TT_STR_ARG(id));
         bool has_any = stat(path, &st) == 0 && st.st_nlink > IDLE_LINK_COUNT;
         execs->count = has_any ? st.st_nlink - IDLE_LINK_COUNT : 0;
+        execs->count += execs->leaked_count;
         execs->expire_ms = now_ms + CACHE_MS;
     }
     return execs->count;
+}
+
+bool cri_may_buffer_output(const struct cri_op *op)
+{
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    size_t total = 0;
+    struct tt_str id;
+    void *detail;
+    if (tt_share_count(op->share) > BUFFERED_MAX) { /* recent calls have no directory yet */
+        return false;
+    }
+    for (size_t cursor = 0; tt_map_next(op->driver->details, &cursor, &id, &detail);) {
+        struct cri_execs *execs = cri_details_execs(detail);
+        if (strcmp(execs->namespace, cri_op_namespace(op)) == 0) {
+            total += count_execs(op->driver, id, execs, now_ms);
+        }
+    }
+    return total < BUFFERED_MAX;
 }
 
 int cri_check_execs(const struct cri_op *op, bool has_priority, struct tt_err *err)
