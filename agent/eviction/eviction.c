@@ -522,6 +522,7 @@ static void measure(uv_work_t *work)
                                               .entries_max = DELETED_FILES_ENTRIES_MAX,
                                               .cancel = &eviction->is_stopped};
     struct usages *all = &eviction->scanned;
+    eviction_purge_stuck(eviction);
     eviction->result = SCAN_COMPLETE;
     if (eviction->differential.wait_ms > 0) {
         struct differential_scan differential = eviction->differential;
@@ -606,7 +607,10 @@ static void list_scanned(void *ctx, struct pod *pod, const struct rt_pod *observ
 {
     struct eviction *eviction = ctx;
     if (is_scanned(eviction, pod)) {
-        eviction_add_layers(eviction, usages_add(&eviction->scanned, pod), observed);
+        struct pod_usage *usage = usages_add(&eviction->scanned, pod);
+        usage->is_stuck = eviction->scans_all && eviction_is_imagefs_full(eviction) &&
+                          sync_is_evicted(eviction->config.sync, pod->uid);
+        eviction_add_layers(eviction, usage, observed);
     }
 }
 
@@ -726,6 +730,13 @@ static bool collect_image(struct eviction *eviction)
 
 /* ---- lifecycle ---- */
 
+static bool is_eviction_stuck(const struct eviction *eviction)
+{
+    return eviction->pressures[TT_PRESSURE_DISK].awaited[0] != '\0' &&
+           eviction_is_imagefs_full(eviction) &&
+           now_ms(eviction) + SCAN_MS >= eviction->scan_due_ms + SETTLE_MS;
+}
+
 static void tick_fired(struct tt_timer *timer)
 {
     struct eviction *eviction = TT_CONTAINER_OF(timer, struct eviction, tick);
@@ -746,6 +757,7 @@ static void tick_fired(struct tt_timer *timer)
         return;
     }
     bool lacks_disk = must_reclaim(eviction, &eviction->pressures[TT_PRESSURE_DISK]);
+    lacks_disk |= is_eviction_stuck(eviction);
     if (eviction_prepare_differential(eviction)) {
         eviction->pressures[TT_PRESSURE_DISK].needs_freeze = true;
         start_scan(eviction, true);

@@ -100,6 +100,10 @@ static inline int64_t threshold_of(const struct eviction *eviction, enum evictio
 void eviction_observe(struct eviction *eviction);
 /* Reports whether nodefs and imagefs are the same file system. */
 bool eviction_is_one_fs(const struct eviction *eviction);
+/* Reports whether imagefs may be too full for the runtime's metadata. */
+bool eviction_is_imagefs_full(const struct eviction *eviction);
+/* Kills the scanned pods that are stuck, and deletes their ephemeral storage. Runs in the pool. */
+void eviction_purge_stuck(const struct eviction *eviction);
 /* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
  * ample space, measures only the images, which may be the reason. */
 void eviction_refresh_baseline(struct eviction *eviction);

@@ -36,6 +36,7 @@ struct pod_usage {
     struct disk_usage images;    /* see usage_charge_images */
     struct disk_usage uncharged; /* the images' blobs, and their layers within the allowance */
     bool is_entitled;            /* its namespace is within its requests plus its entitlement */
+    bool is_stuck;               /* evicted, but the runtime has no space to record its exit */
     bool is_exempt;              /* usage_choose skips the pod */
     int64_t container_bytes[POD_CONTAINERS_MAX]; /* writable layer and logs */
     yyjson_val *full_volume;                     /* an emptyDir beyond its sizeLimit, or NULL */

@@ -141,6 +141,8 @@ void sync_each_present(const struct sync *sync,
                        void *ctx);
 /* Reports whether the pod has a sandbox, a container or files on this node. */
 bool sync_is_present(const struct sync *sync, const char *uid);
+/* Reports whether the pod's eviction has begun. */
+bool sync_is_evicted(const struct sync *sync, const char *uid);
 /* Schedules a pod to be killed, without hooks or a grace period, and its containers, volumes and
  * logs to be removed. Unless it has already finished or been rejected, it fails with the reason
  * Evicted and `message`. `is_disruption` means that the node, not a limit of the pod, is the cause.

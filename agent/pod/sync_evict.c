@@ -33,6 +33,12 @@ bool sync_is_present(const struct sync *sync, const char *uid)
     return sp != NULL && is_present(sp, &observed);
 }
 
+bool sync_is_evicted(const struct sync *sync, const char *uid)
+{
+    const struct sync_pod *sp = tt_map_get(sync->pods, tt_str_c(uid));
+    return sp != NULL && sp->eviction != PLAN_NOT_EVICTED;
+}
+
 void sync_each_present(const struct sync *sync,
                        void (*each)(void *ctx, struct pod *pod, const struct rt_pod *observed),
                        void *ctx)

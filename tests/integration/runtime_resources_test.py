@@ -133,7 +133,8 @@ class ExecTest(RuntimeCase):
         manifest["spec"]["runtimeClassName"] = "runc"
         self.run_pod(manifest)
         self.addCleanup(self.cluster.ctl, "delete", "pod", "typo", "--grace-period", "1")
-        (log,) = glob.glob(f"{self.node.runtime_dir}/state/*/*/{self.container_id('typo')}/log.json")
+        bundles = f"{self.node.runtime_dir}/state/*/k8s.io"
+        (log,) = glob.glob(f"{bundles}/{self.container_id('typo')}/log.json")
         wait_for("the log grows", lambda: os.path.getsize(log) > 10000)
         wait_for("the log leaves its range", lambda: not 10000 < os.path.getsize(log) < 40000)
         self.assertLess(os.path.getsize(log), 40000)

@@ -20,6 +20,7 @@
 #define sync_each_present     fake_each_present
 #define sync_evict            fake_evict
 #define sync_evict_orphans    fake_evict_orphans
+#define sync_is_evicted       fake_is_evicted
 #define sync_is_present       fake_is_present
 #define sync_set_backoff      fake_set_backoff
 #define sync_set_pressure     fake_set_pressure
@@ -136,6 +137,12 @@ void fake_evict(struct sync *sync, const char *uid, const char *message, bool is
     (void)sync, (void)message, (void)is_disruption;
     sim.evictions += !find(uid)->is_evicted;
     find(uid)->is_evicted = true;
+}
+
+bool fake_is_evicted(const struct sync *sync, const char *uid)
+{
+    (void)sync, (void)uid;
+    return false;
 }
 
 bool fake_is_present(const struct sync *sync, const char *uid)

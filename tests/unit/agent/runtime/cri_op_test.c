@@ -95,10 +95,35 @@ static void poll_for_a_name_is_delayed(void **state)
     assert_int_equal(test.polls, 1);
 }
 
+static void large_specifications_are_shared_among_namespaces(void **state)
+{
+    enum { LARGE = 2 << 20, SMALL = 64 << 10 };
+    struct cri_driver driver = {.details = tt_map_new(1 << 20, cri_details_free)};
+    struct rt_call call = {.namespace = "a"};
+    const struct cri_op op = {.driver = &driver, .call = &call};
+    const struct rt_env env = {"A", "<\n"};
+    unsigned count = 0;
+    (void)state;
+    assert_int_equal(cri_process_size(&(struct rt_container_config){.env = &env, .env_count = 1}),
+                     15);
+    while (cri_check_spec_size(&op, LARGE, NULL) == TT_OK) {
+        cri_details_set_spec_size(&op, LARGE);
+        assert_int_equal(cri_check_spec_size(&op, LARGE, NULL), TT_OK); /* it counts once */
+        (void)snprintf(call.new_id, sizeof call.new_id, "%u", ++count);
+        assert_true((uint64_t)count * LARGE < uv_get_total_memory() / 16);
+    }
+    assert_true(count >= 12);
+    assert_int_equal(cri_check_spec_size(&op, SMALL, NULL), TT_OK);
+    call.namespace = "b";
+    assert_int_equal(cri_check_spec_size(&op, LARGE, NULL), TT_OK);
+    tt_map_free(driver.details);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_does_not_wait_for_the_jobs_of_other_namespaces),
+        cmocka_unit_test(large_specifications_are_shared_among_namespaces),
         cmocka_unit_test(poll_for_a_name_is_delayed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
