@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "api/admission/capacity.h"
@@ -306,8 +307,19 @@ static void write_namespaces(const struct tt_version *version, struct tt_buf *bu
     }
 }
 
+/* Writes no sample for a file system without an inode limit, such as Btrfs. */
+static void write_inodes(const char *dir, struct tt_buf *buf)
+{
+    struct statvfs disk;
+    write_head(buf, "tutti_disk_free_inodes", "Free inodes in the data directory.");
+    if (statvfs(dir, &disk) == 0 && disk.f_files > 0) {
+        tt_buf_printf(buf, "tutti_disk_free_inodes %" PRIu64 "\n", (uint64_t)disk.f_favail);
+    }
+}
+
 void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf)
 {
+    write_inodes(limits->options->data_dir, buf);
     write_gauge(buf, "tutti_memory_headroom_bytes", "Free memory beyond the server's reserve.",
                 tt_headroom_measure(limits->headroom));
     write_gauge(buf, "tutti_memory_read_error", "1 if the memory limit or usage cannot be read.",

@@ -35,7 +35,7 @@ void server_limits_init(struct server_limits *limits, const struct server_option
  * logs a warning when the store approaches its limit. */
 void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply);
 void server_limits_fini(struct server_limits *limits);
-/* Writes the metrics of the store and the headroom. Any thread may call it. */
+/* Writes the metrics of the store, the headroom and the inodes. Any thread may call it. */
 void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf);
 
 /* Returns the smallest memory limit, in bytes, of this process's cgroup (v1 or v2) and its

@@ -185,6 +185,7 @@ tests:
       - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="Failing"}', values: 1x70}
       - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="AtMaximum"}', values: 1x70}
       - {series: 'tutti_disk_free_bytes{job="tutti"}', values: 1x70}
+      - {series: 'tutti_disk_free_inodes{job="tutti"}', values: 0x70}
       - {series: 'tutti_disk_pressure{job="tutti"}', values: 1x70}
       - {series: 'tutti_clock_skew_seconds{job="tutti"}', values: -3x70}
       - {series: 'tutti_effect_longest_running_seconds{job="tutti", class="dns"}', values: 1801x70}
@@ -218,6 +219,7 @@ tests:
           - {labels: '{alertname="TuttiControllersDisabled"}', value: 1}
           - {labels: '{alertname="TuttiDiskFilling"}', value: 1}
           - {labels: '{alertname="TuttiDiskFull"}', value: 1}
+          - {labels: '{alertname="TuttiInodesLow"}', value: 1}
           - {labels: '{alertname="TuttiEffectsFailing"}', value: 1}
           - {labels: '{alertname="TuttiEncryptionKeyMismatch"}', value: 1}
           - {labels: '{alertname="TuttiEffectsSlow"}', value: 1}
@@ -268,6 +270,7 @@ tests:
       - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="Failing"}', values: 0x70}
       - {series: 'tutti_horizontalpodautoscalers{job="tutti", state="AtMaximum"}', values: 0x70}
       - {series: 'tutti_disk_free_bytes{job="tutti"}', values: 2147483648x70}
+      - {series: 'tutti_disk_free_inodes{job="tutti"}', values: 10000x70}
       - {series: 'tutti_disk_pressure{job="tutti"}', values: 0x70}
       - {series: 'tutti_clock_skew_seconds{job="tutti"}', values: 2x70}
       - {series: 'tutti_effect_longest_running_seconds{job="tutti", class="dns"}', values: 1800x70}

@@ -73,6 +73,12 @@ class Controllers(unittest.TestCase):
         self.wait_metric('tutti_objects_not_ready{kind="Server"}', lambda n: n < 40)
         self.wait_metric('tutti_effect_consecutive_failures{class="program"}', lambda n: n < 5)
 
+    def test_free_inodes_are_measured(self):
+        if os.statvfs(self.cluster.dir).f_files == 0:
+            self.skipTest("the file system has no inode limit")
+        self.wait_metric("tutti_disk_free_inodes",
+                         lambda n: abs(n - os.statvfs(self.cluster.dir).f_favail) < 1000)
+
     def test_unavailable_deployment_has_an_age(self):
         path = "/apis/apps/v1/namespaces/default/deployments"
         unavailable = deployment("unavailable")

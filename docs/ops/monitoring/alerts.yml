@@ -188,6 +188,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left."
+      - alert: TuttiInodesLow
+        expr: tutti_disk_free_inodes < 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} free inodes."
       - alert: TuttiDiskFull
         expr: tutti_disk_pressure == 1
         for: 1m

@@ -24,6 +24,7 @@ enum {
     SKEW_MAX_S = 2,          /* same as the TuttiClockSkew alert */
     NODE_SKEW_MAX_S = 120,   /* well above the age of a ready node's heartbeat */
     RECONNECTS_MAX = 100,    /* in 10 s; well above what restarting peers cause */
+    INODES_MIN = 10000,      /* same as the TuttiInodesLow alert */
     TEXT_SIZE_MAX = 64 << 10,
     POOLS_MAX = 100,
     NAMESPACE_POOLS_MAX = 10, /* so that one tenant cannot hide the pools of others */
@@ -131,6 +132,15 @@ static void check_disk(struct findings *findings, struct tt_str name, struct tt_
     }
     add_hint(findings,
              "free disk space, but never in the data directory: du -xsh /var/* | sort -h");
+}
+
+static void check_inodes(struct findings *findings, struct tt_str name, struct tt_str metrics)
+{
+    uint64_t count = sample(metrics, "tutti_disk_free_inodes");
+    if (count < INODES_MIN && tt_str_find_str(metrics, TT_STR("\ntutti_disk_free_inodes ")) >= 0) {
+        add_finding(findings, "%.*s has %" PRIu64 " free inodes", TT_STR_ARG(name), count);
+        add_hint(findings, "delete files, but never in the data directory: du -xs --inodes /var/*");
+    }
 }
 
 static bool is_nearly_full(uint64_t usage, uint64_t limit)
@@ -335,6 +345,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
     }
     check_reconnects(findings, name, metrics);
     check_disk(findings, name, metrics);
+    check_inodes(findings, name, metrics);
     check_store(findings, metrics);
     check_certificate(findings, name, metrics);
     check_ca(findings, name, metrics);

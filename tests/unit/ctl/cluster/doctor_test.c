@@ -47,7 +47,7 @@ static void healthy_cluster_has_no_findings(void **state)
 static void findings_suggest_next_command(void **state)
 {
     (void)state;
-    assert_findings("doctor_ill", 10);
+    assert_findings("doctor_ill", 11);
 }
 
 static void lost_and_duplicate_addresses_are_findings(void **state)
