@@ -64,9 +64,11 @@ struct tt_str resource_state(const struct tt_effect_row *run);
  * operation) and the previous `state`. Returns NULL if the arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
 
+/* Reports whether `run` is a refresh that looks for the original resource after a failed create. */
+bool resource_verifies_lost_state(const struct tt_effect_row *run);
 /* Returns the previous state of a resource that a refresh did not find and that no create has
  * replaced, or "". The absence may be transient, so the next refresh or deletion uses this state.
- * Requires res->tf_state. */
+ * After a failed create, only a refresh does. Requires res->tf_state. */
 struct tt_str resource_lost_state(const struct resource_pass *res, enum resource_run last);
 /* Records two hashes of the Provider's settings and Secret revisions in res->request: the current
  * one, and the one with which a run last found the resource. Requires res->pass. Returns false if

@@ -5,6 +5,7 @@
 #include "model/object/renames.h"
 #include "model/stack/provider/plan.h"
 #include "reconciler/terraform/definition.h"
+#include "reconciler/terraform/identity.h"
 
 static bool lists_namespace(const struct resource_pass *res, const char *field)
 {
@@ -94,10 +95,12 @@ struct tt_str resource_import_secret(const struct resource_pass *res)
 }
 
 /* A result without a state means that the resource does not exist. Without a result, the request's
- * state still applies. */
+ * state still applies, unless the resource has not been found since a failed create. */
 struct tt_str resource_state(const struct tt_effect_row *run)
 {
-    return tt_json_get_str(yyjson_is_obj(run->result) ? run->result : run->request, "state");
+    bool is_lost = resource_verifies_lost_state(run) && run->code != TF_EMISMATCH;
+    return tt_json_get_str(yyjson_is_obj(run->result) || is_lost ? run->result : run->request,
+                           "state");
 }
 
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider)

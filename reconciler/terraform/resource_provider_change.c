@@ -5,6 +5,7 @@
  *   foundProviderHash   that of the last run that found the resource and planned no replacement
  *   missing             the last successful refresh did not find the resource
  *   verify              when and how the effector verifies the identity of the resource
+ *   verify.lost         the state predates a failed create, so its ID may be reused (ADR 0832)
  *
  * A data source records the hash for its published attributes in status.appliedHash (ADR 0641). */
 #include "base/hash.h"
@@ -93,6 +94,11 @@ bool resource_is_mismatched(const struct resource_pass *res)
     return res->run.state == TT_EFFECT_DONE && res->run.code == TF_EMISMATCH;
 }
 
+bool resource_verifies_lost_state(const struct tt_effect_row *run)
+{
+    return yyjson_is_true(tt_json_get(run->request, "verify.lost"));
+}
+
 /* Another Provider gets the state only if the resource went missing through a change of its
  * Provider, and may therefore still exist. */
 struct tt_str resource_lost_state(const struct resource_pass *res, enum resource_run last)
@@ -104,13 +110,16 @@ struct tt_str resource_lost_state(const struct resource_pass *res, enum resource
     if (res->tf_state.len > 0 || (!is_same && !may_exist)) {
         return TT_STR("");
     }
-    if (last == RUN_REFRESH) {
+    if (last == RUN_REFRESH && !resource_verifies_lost_state(&res->run)) {
         return tt_json_get_str(request, "state");
     }
-    /* An import resolves a failed create, and only a request without a state imports. */
+    /* An import resolves a failed create, and only a request without a state imports. A deletion
+     * does not verify the identity, and could destroy a resource that has reused the ID. */
     bool has_import =
         resource_import(res, "spec.import").len > 0 || resource_import_secret(res).len > 0;
-    return has_import ? TT_STR("") : tt_json_get_str(request, "lostState");
+    return has_import || tt_view_is_deleting(&res->view)
+               ? TT_STR("")
+               : tt_json_get_str(request, last == RUN_REFRESH ? "state" : "lostState");
 }
 
 static bool is_missing(const struct resource_pass *res)
@@ -143,15 +152,19 @@ static bool is_accepted(const struct resource_pass *res)
 static bool record_verification(struct resource_pass *res)
 {
     yyjson_mut_doc *doc = res->object.doc;
-    if (found_hash(res) == 0 || yyjson_mut_obj_get(res->request, "state") == NULL ||
+    bool is_lost = resource_verifies_lost_state(&res->run)
+                       ? res->state.existed || resource_is_mismatched(res)
+                       : res->state.existed && res->state.last == RUN_APPLY;
+    if ((found_hash(res) == 0 && !is_lost) || yyjson_mut_obj_get(res->request, "state") == NULL ||
         is_accepted(res)) {
         return true;
     }
-    bool is_changed = found_hash(res) != provider_hash(res);
+    bool is_changed = is_lost || found_hash(res) != provider_hash(res);
     bool ignores_drift = res->state.drift == TT_DRIFT_IGNORE && res->state.is_applied;
     return tt_json_set(doc, res->request, "verify",
-                       TT_JSON_BUILD(doc, "{changed: %?, ignoreDrift: %?, secretRevisions: %}",
-                                     TT_IN(is_changed), TT_IN(ignores_drift),
+                       TT_JSON_BUILD(doc,
+                                     "{changed: %?, lost: %?, ignoreDrift: %?, secretRevisions: %}",
+                                     TT_IN(is_changed), TT_IN(is_lost), TT_IN(ignores_drift),
                                      TT_IN((int64_t)current_revisions(res))));
 }
 
@@ -296,6 +309,15 @@ struct tt_str resource_provider_message(const struct resource_pass *res)
         return TT_STR("the data source has another result after its Provider changed: revert that "
                       "change, or run \"tuttictl drift --repair\" to accept the result, which may "
                       "replace the resources that use it");
+    }
+    if (resource_is_mismatched(res) && resource_verifies_lost_state(&res->run)) {
+        return tt_str_c(tt_arena_printf(
+            res->pass->arena,
+            "%.*s since the resource was missing, so this may be another resource with the same "
+            "name: delete the object with spec.deletionPolicy: Retain, or run \"tuttictl drift "
+            "--repair\" to %s this resource",
+            TT_STR_ARG(res->run.message),
+            res->state.is_deleting ? "delete" : "manage and overwrite"));
     }
     if (resource_is_mismatched(res)) {
         return tt_str_c(tt_arena_printf(

@@ -148,6 +148,8 @@ bool resource_record_origin(struct resource_pass *res)
         is_created = tt_str_eq_c(tt_json_mut_get_str(res->request, "do"), "apply") &&
                      yyjson_mut_obj_get(res->request, "import") == NULL;
         (void)tt_json_remove_path(root, "status.created"); /* may be absent */
+    } else if (res->state.existed && res->state.last == RUN_APPLY) {
+        (void)tt_json_remove_path(root, "status.created"); /* the create has failed */
     }
     return !is_created || resource_is_data(res) ||
            tt_json_set(res->object.doc, root, "status.created", yyjson_mut_true(res->object.doc));

@@ -54,12 +54,45 @@ class OperatorErrors(ProvidersTest):
         self.wait_ready(path)
         return path, folder
 
+    def fail_recreation(self, folder, *paths):
+        """Hides the folder until each object has failed to recreate its resource."""
+        os.rename(folder, f"{folder}.hidden")
+        wait_for("the failure", lambda: all("Not written" in str(self.status(p)) for p in paths))
+        os.rename(f"{folder}.hidden", folder)
+
+    def test_a_failed_recreation_spares_a_resource_that_reuses_the_name(self):
+        path, folder = self.create_in_folder("reused")
+        deleted, invalid = (self.make("FixtureFile", name, {"name": "reused/a", "content": "data"},
+                                      **{"import": "reused/a"}) for name in ("gone", "invalid"))
+        self.wait_ready(deleted)
+        self.wait_ready(invalid)
+        self.fail_recreation(folder, path, deleted, invalid)
+        self.write("reused/a", "foreign")
+        os.chmod(f"{folder}/a", 0o666)
+        self.remove(deleted)
+        self.change(invalid, argumentSecrets=[{"argument": "secret", "secret": "typo", "key": "a"}])
+        wait_for("a failed refresh", lambda: "typo" in str(self.status(invalid)))
+        self.remove(invalid)
+        self.assertEqual(self.read("reused/a"), "foreign")
+        for generation in 2, 3:
+            self.change(path, arguments={"ratio": generation})  # ends the backoff
+            wait_for("a refresh", lambda: self.status(path)["observedGeneration"] == generation)
+            self.assertEqual((self.ready(path), self.read("reused/a")), (CHANGED, "foreign"))
+        self.cluster.ctl("drift", "--repair")
+        self.wait_ready(path)
+        self.remove(path)
+
     def test_a_failed_recreation_keeps_the_previous_state(self):
         path, folder = self.create_in_folder("outage")
-        os.rename(folder, f"{folder}.hidden")
-        wait_for("the failure", lambda: "Not written" in str(self.status(path)))
-        os.rename(f"{folder}.hidden", folder)
-        self.change(path, arguments={"content": "edited"})  # ends the backoff
+        twin = self.make("FixtureFile", "outage-twin", {"name": "outage/a", "content": "data"},
+                         **{"import": "outage/a"})
+        self.wait_ready(twin)
+        self.fail_recreation(folder, path, twin)
+        for each in path, twin:
+            self.change(each, arguments={"on": True})  # ends the backoff
+            self.wait_ready(each)
+        self.remove(twin)  # retains the shared resource
+        self.change(path, arguments={"content": "edited"})
         wait_for("the update", lambda: self.read("outage/a") == "edited")
         self.assertEqual(self.read("outage/a.made"), "made\n")
         self.remove(path)
