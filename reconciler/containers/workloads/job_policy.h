@@ -14,7 +14,8 @@ enum job_failure_action { JOB_COUNT, JOB_IGNORE, JOB_FAIL_INDEX, JOB_FAIL };
  * JOB_COUNT. */
 enum job_failure_action job_match_failure_policy(yyjson_val *spec, const struct tt_view *pod);
 /* Returns the latest finish time of the pod's containers (not init containers) in Unix
- * milliseconds, or the pod's creation time if none has terminated. Ignores times that a wrong clock has dated in the future, and returns 0 if none remains. */
+ * milliseconds, or the pod's creation time if none has terminated. Ignores times that a wrong clock
+ * has dated in the future, and returns 0 if none remains. */
 uint64_t job_pod_ended_ms(const struct tt_view *pod, uint64_t now_ms);
 /* Returns the delay after this many consecutive failures: 0 for none, then 10 s, doubling up to 10
  * min. */
