@@ -16,6 +16,7 @@ enum {
     GROWTH_PER_MS = 16 << 20, /* bytes; the assumed rate of allocation */
     PENALTY_MS = 30000,       /* a raised score outlasts the pauses between bursts */
     RESCORE_MS = 1000,        /* new containers and exec sessions start with the initial score */
+    WEIGHTS_MS = 500, /* between updates of the CPU weights, at least */
     WARNING_MS = 60000,       /* between warnings about failed writes */
     SOFT_LIMIT_MIN = 64 << 20,
     NODE_AVAILABLE_MIN = 100 << 20, /* more than HAProxy allocates between two samples */
@@ -25,6 +26,7 @@ enum {
 struct namespace_state {
     char cgroup[PIDS_CGROUP_SIZE];
     uint64_t requests, used;
+    int64_t cpu_milli; /* requested by the pods that have a sandbox */
     bool is_borrowing; /* beyond its soft limit */
 };
 struct pod_state {
@@ -49,6 +51,7 @@ struct memory_monitor {
     struct tt_map *namespaces, *pods; /* owned; by name and by UID */
     uint64_t available;               /* bytes */
     uint64_t now_ms;                  /* monotonic; when the sample began */
+    uint64_t weights_due_ms; /* monotonic */
     uint64_t warning_due_ms;          /* monotonic */
 };
 
@@ -109,6 +112,19 @@ static void update_score(struct memory_monitor *monitor, struct pod_state *pod)
     }
 }
 
+/* Writes the namespaces' CPU weights even if unchanged, because a cgroup may have been recreated. */
+static void update_weights(struct memory_monitor *monitor)
+{
+    const struct namespace_state *ns;
+    if (monitor->now_ms < monitor->weights_due_ms) {
+        return;
+    }
+    monitor->weights_due_ms = monitor->now_ms + WEIGHTS_MS;
+    for (size_t cursor = 0; (ns = next_value(monitor->namespaces, &cursor)) != NULL;) {
+        pod_cgroup_set_namespace_weight(POD_CGROUP_MOUNT, monitor->host.is_unified, ns->cgroup, ns->cpu_milli);
+    }
+}
+
 static void sample(uv_work_t *work)
 {
     struct memory_monitor *monitor = TT_CONTAINER_OF(work, struct memory_monitor, work);
@@ -121,6 +137,7 @@ static void sample(uv_work_t *work)
     for (size_t cursor = 0; (pod = next_value(monitor->pods, &cursor)) != NULL;) {
         update_score(monitor, pod);
     }
+    update_weights(monitor);
 }
 
 /* ---- on the loop ---- */
@@ -165,6 +182,9 @@ static void list_pod(void *ctx, struct pod *pod, const struct rt_pod *observed)
     state->requests = (uint64_t)pod_requests(pod).memory;
     state->initial_score = oom_score_of(pod);
     ns->requests += state->requests;
+    if (observed->sandbox_count > 0) {
+        ns->cpu_milli += (int64_t)tt_u64_min((uint64_t)pod_requests(pod).cpu_milli, INT32_MAX);
+    }
     state->is_critical = usage_is_critical(pod);
 }
 

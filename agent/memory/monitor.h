@@ -1,5 +1,6 @@
 /* The memory monitor, which directs OOM kills at the namespaces that overcommit the node. It
- * covers the allocations that are too fast for the eviction manager. See ADR 0574.
+ * covers the allocations that are too fast for the eviction manager. See ADR 0574. Because it sums
+ * the requests of each namespace, it also sets the namespaces' CPU weights.
  *
  * Ownership: borrows `loop` and `sync` until memory_monitor_stop, `overload` until the loop ends.
  * Thread: the loop thread. Cgroups are read on the thread pool.

@@ -48,9 +48,6 @@ void cri_op_end(struct cri_op *op, const struct tt_err *err)
     if (op->has_intent) {
         pull_records_end(op->driver->records, call->image, op->is_settled);
     }
-    if (op->cgroup[0] != '\0') {
-        pids_limit_sum_weights(op->driver->is_unified, op->cgroup);
-    }
     tt_unary_fini(&op->cri);
     tt_free(op->naming);
     tt_free(op->exec);
@@ -194,11 +191,12 @@ static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
                 ? TT_FAIL(&cause, TT_EUNAVAILABLE, "the runtime is not containerd")
                 : TT_OK;
     if (r == TT_OK) {
-        pids_limit_cgroup(pod->namespace, op->cgroup);
+        char parent[PIDS_CGROUP_SIZE];
+        pids_limit_cgroup(pod->namespace, parent);
         pod_cgroup_path(pod, op->pod_cgroup);
         config->linux_->cgroup_parent = op->pod_cgroup;
         r = pod_cgroup_apply(POD_CGROUP_MOUNT, driver->is_unified, pod, &cause);
-        int pids = pids_limit_prepare(driver->is_unified, op->cgroup, r == TT_OK ? &cause : NULL);
+        int pids = pids_limit_prepare(driver->is_unified, parent, r == TT_OK ? &cause : NULL);
         if (r == TT_OK) {
             r = pids;
         }
@@ -445,7 +443,6 @@ static int start_resize(struct cri_op *op, struct tt_err *err)
     tutti__cri__update_container_resources_request__init(&request);
     request.container_id = op->id;
     request.linux_ = cri_resources(arena, pod, &pod->containers[op->call->container->index]);
-    pids_limit_cgroup(pod->namespace, op->cgroup); /* its CPU weight is the containers' sum */
     (void)resize_pod(op, NULL); /* an increase must precede the container's, a decrease follow it */
     op->next = resized;
     return cri_op_first(op, CRI_RUNTIME "UpdateContainerResources", &request.base,
@@ -464,9 +461,6 @@ static int start_stop(struct cri_op *op, struct tt_err *err)
     int r = cri_op_take_share(op, op->driver->stops, "container stops", err);
     if (r != TT_OK) {
         return r;
-    }
-    if (op->call->namespace != NULL) {
-        pids_limit_cgroup(op->call->namespace, op->cgroup);
     }
     if (cri_unloaded_get(op->driver, op->id) != NULL) {
         return cri_unloaded_stop(op, NULL, err);

@@ -100,7 +100,6 @@ struct cri_op {
     size_t cursor;                                             /* counts layers or containers */
     struct rt_layer *layer;           /* borrowed; the one that containerd is describing */
     char id[RT_ID_SIZE];              /* copy of call->id, or "" */
-    char cgroup[PIDS_CGROUP_SIZE];    /* of the namespace whose containers change, or "" */
     char pod_cgroup[POD_CGROUP_SIZE]; /* of the pod that starts, or "" */
 };
 

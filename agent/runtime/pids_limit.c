@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -18,8 +17,6 @@
 enum {
     PATH_SIZE = 320,
     RESERVED_PERCENT = 20, /* of the node's process IDs, for processes outside pods */
-    WEIGHT_MAX = 10000,    /* cpu.weight of cgroup v2 */
-    SHARES_MAX = 262144,   /* cpu.shares of cgroup v1 */
 };
 
 /* Returns the start of a file, stored in `text`, or "" if it cannot be read. */
@@ -104,25 +101,6 @@ int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err)
     }
     return create_limited(is_unified, pods, own, total * TT_SHARE_FACTOR / (TT_SHARE_FACTOR + 1),
                           err);
-}
-
-void pids_limit_sum_weights(bool is_unified, const char *cgroup)
-{
-    const char *file = is_unified ? "cpu.weight" : "cpu.shares";
-    const uint64_t most = is_unified ? WEIGHT_MAX : SHARES_MAX;
-    char dir[PATH_SIZE], pattern[2 * PATH_SIZE];
-    glob_t found = {0};
-    uint64_t sum = 0;
-    (void)snprintf(dir, sizeof dir, "%s%s", is_unified ? MOUNT : MOUNT "/cpu", cgroup);
-    (void)snprintf(pattern, sizeof pattern, "%s/*/%s", dir, file);
-    (void)glob(pattern, GLOB_NOSORT, NULL, &found); /* no match is fine */
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        sum += read_number(found.gl_pathv[i], 0);
-    }
-    globfree(&found);
-    if (sum > 0) {
-        (void)write_number(dir, file, sum < most ? sum : most, NULL); /* it may just be removed */
-    }
 }
 
 int pids_limit_write_v1(const char *cgroup, const char *container_id, const char *limit,

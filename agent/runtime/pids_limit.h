@@ -21,9 +21,6 @@ void pids_limit_cgroup(const char *ns, char out[PIDS_CGROUP_SIZE]);
  * together get 80% of the kernel's pid_max or threads-max, whichever is lower, and the namespace
  * gets three quarters of that. */
 int pids_limit_prepare(bool is_unified, const char *cgroup, struct tt_err *err) TT_MUST_USE;
-/* Sets the CPU weight of the namespace's `cgroup` to the sum of its pods' weights, so that
- * CPU requests keep their proportions across namespaces. Does nothing without a cpu controller. */
-void pids_limit_sum_weights(bool is_unified, const char *cgroup);
 /* Writes `limit` to pids.max of a started container's cgroup v1, which containerd's cgroupfs driver
  * creates below `cgroup`, the cgroup of the pod. Fails if the container's cgroup does not exist,
  * which is also the case once the container has exited. */

@@ -75,6 +75,16 @@ static void create(const char *mount, bool is_unified, const char *controller,
     }
 }
 
+/* Writes the CPU weight that corresponds to a request of `milli` millicores. */
+static int write_weight(bool is_unified, const char *dir, int64_t milli, struct tt_err *err)
+{
+    int64_t shares = milli < SHARES_MAX ? milli * 1024 / 1000 : SHARES_MAX;
+    shares = shares < SHARES_MIN ? SHARES_MIN : shares > SHARES_MAX ? SHARES_MAX : shares;
+    int64_t weight = 1 + (shares - SHARES_MIN) * (WEIGHT_MAX - 1) / (SHARES_MAX - SHARES_MIN);
+    return is_unified ? write_limit(true, dir, "cpu.weight", weight, err)
+                      : write_limit(false, dir, "cpu.shares", shares, err);
+}
+
 static int apply_cpu(bool is_unified, const char *dir, const struct pod *pod, struct tt_err *err)
 {
     int64_t limit = pod_limit(pod, TT_CPU);
@@ -82,12 +92,7 @@ static int apply_cpu(bool is_unified, const char *dir, const struct pod *pod, st
     /* Cgroup v1 rejects a quota below a container's. The resize of that container sets it. */
     (void)write_limit(is_unified, dir, is_unified ? "cpu.max" : "cpu.cfs_quota_us",
                       quota > 0 && quota < QUOTA_US_MIN ? QUOTA_US_MIN : quota, NULL);
-    int64_t milli = pod_requests(pod).cpu_milli;
-    int64_t shares = milli < SHARES_MAX ? milli * 1024 / 1000 : SHARES_MAX;
-    shares = shares < SHARES_MIN ? SHARES_MIN : shares > SHARES_MAX ? SHARES_MAX : shares;
-    int64_t weight = 1 + (shares - SHARES_MIN) * (WEIGHT_MAX - 1) / (SHARES_MAX - SHARES_MIN);
-    return is_unified ? write_limit(true, dir, "cpu.weight", weight, err)
-                      : write_limit(false, dir, "cpu.shares", shares, err);
+    return write_weight(is_unified, dir, pod_requests(pod).cpu_milli, err);
 }
 
 int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod, struct tt_err *err)
@@ -100,6 +105,12 @@ int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod, 
     int r = write_limit(is_unified, dir, is_unified ? "memory.max" : "memory.limit_in_bytes",
                         pod_limit(pod, TT_MEMORY), cpu == TT_OK ? err : NULL);
     return cpu != TT_OK ? cpu : r;
+}
+
+void pod_cgroup_set_namespace_weight(const char *mount, bool is_unified, const char *cgroup, int64_t cpu_milli)
+{
+    TT_AUTO_FREE char *dir = tt_xasprintf("%s%s%s", mount, is_unified ? "" : "/cpu", cgroup);
+    (void)write_weight(is_unified, dir, cpu_milli, NULL); /* the cgroup may not exist */
 }
 
 static void thaw(const char *dir)

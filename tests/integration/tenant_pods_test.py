@@ -543,9 +543,20 @@ class TenantPodsTest(unittest.TestCase):
         self.assertEqual(number(f"{pods}/pids.max"), ids * 4 // 5)
         self.assertEqual(number(f"{pods}/ns-tenant/pids.max"), ids * 4 // 5 * 3 // 4)
         self.assertGreater(number(f"{pods}/ns-tenant/pod-*/{container}/pids.current"), 0)
-        # Without CPU requests, the namespace weighs less than a cgroup does by default.
-        weight = "cpu/k8s.io/ns-tenant/cpu.shares" if is_v1 else "k8s.io/ns-tenant/cpu.weight"
-        self.assertLess(number(f"/sys/fs/cgroup/{weight}"), 1024 if is_v1 else 100)
+
+    def test_pods_without_requests_add_no_cpu_weight(self):
+        def wait_for_weight(v1, v2):
+            read = ("cd /sys/fs/cgroup; grep -s . cpu/k8s.io/ns-weights/cpu.shares "
+                    "k8s.io/ns-weights/cpu.weight || true")  # fmt: skip
+            wait_for("the weight is set",
+                     lambda: lan.sh(read).endswith((f"shares:{v1}\n", f"weight:{v2}\n")))
+
+        self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "weights"}})
+        self.create("weights", pod("none", "n1", SLEEP))
+        self.create("weights", pod("some", "n1", SLEEP, resources={"requests": {"cpu": "125m"}}))
+        self.wait_running("weights", "none")
+        self.wait_running("weights", "some")
+        wait_for_weight(v1=128, v2=5)
 
     def test_slow_registry_does_not_block_other_pods(self):
         registry = self.start_registry("n1", Registry)
