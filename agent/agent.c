@@ -328,6 +328,9 @@ static void tick_fired(struct tt_timer *timer)
     for (const char *text; agent->node != NULL && (text = network_take_drift(agent->network));) {
         node_warn(agent->node, "NetworkDrift", text);
     }
+    if (agent->node != NULL) {
+        node_warn(agent->node, "SystemdCgroup", cri_driver_take_cgroup_warning(agent->driver));
+    }
     orphans_tick(&agent->orphans);
     if (agent->shutdown.end_ms != 0) {
         advance_shutdown(agent);

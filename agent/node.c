@@ -621,7 +621,9 @@ void node_runtime_condition(struct node *node, bool ready, const char *reason, c
 
 void node_warn(struct node *node, const char *reason, const char *message)
 {
-    events_node(node->config.events, node->uid, EVENTS_WARNING, reason, message);
+    if (message != NULL) {
+        events_node(node->config.events, node->uid, EVENTS_WARNING, reason, message);
+    }
 }
 
 void node_shut_down(struct node *node)

@@ -46,7 +46,7 @@ void node_set_pressure(struct node *node, enum tt_pressure pressure, const char 
 void node_set_orphans(struct node *node, struct tt_str names);
 /* Sets or removes the condition NamespaceBackOff in the same way. */
 void node_set_backoff(struct node *node, struct tt_str namespaces);
-/* Records a Warning Event for the Node. */
+/* Records a Warning Event for the Node, unless `message` is NULL. */
 void node_warn(struct node *node, const char *reason, const char *message);
 /* Reports the node as not ready from now on, because it is shutting down. */
 void node_shut_down(struct node *node);

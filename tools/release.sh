@@ -89,6 +89,7 @@ release_files() {
     for unit in tuttid-server tuttid-agent tuttid-site; do
         install -D -m 0644 "packaging/$unit.service" "$tree/usr/lib/systemd/system/$unit.service"
     done
+    install -m 0644 packaging/tuttipods.slice "$tree/usr/lib/systemd/system"
     install -D -m 0755 -t "$tree/usr/share/tutti/providers" packaging/providers/*
     install -D -m 0644 packaging/sysusers.conf "$tree/usr/lib/sysusers.d/tutti.conf"
     install -D -m 0644 packaging/tmpfiles.conf "$tree/usr/lib/tmpfiles.d/tutti.conf"

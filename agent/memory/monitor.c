@@ -16,7 +16,7 @@ enum {
     GROWTH_PER_MS = 16 << 20, /* bytes; the assumed rate of allocation */
     PENALTY_MS = 30000,       /* a raised score outlasts the pauses between bursts */
     RESCORE_MS = 1000,        /* new containers and exec sessions start with the initial score */
-    WEIGHTS_MS = 500, /* between updates of the CPU weights, at least */
+    WEIGHTS_MS = 500,         /* between updates of the CPU weights, at least */
     WARNING_MS = 60000,       /* between warnings about failed writes */
     SOFT_LIMIT_MIN = 64 << 20,
     NODE_AVAILABLE_MIN = 100 << 20, /* more than HAProxy allocates between two samples */
@@ -51,7 +51,7 @@ struct memory_monitor {
     struct tt_map *namespaces, *pods; /* owned; by name and by UID */
     uint64_t available;               /* bytes */
     uint64_t now_ms;                  /* monotonic; when the sample began */
-    uint64_t weights_due_ms; /* monotonic */
+    uint64_t weights_due_ms;          /* monotonic */
     uint64_t warning_due_ms;          /* monotonic */
 };
 
@@ -121,7 +121,8 @@ static void update_weights(struct memory_monitor *monitor)
     }
     monitor->weights_due_ms = monitor->now_ms + WEIGHTS_MS;
     for (size_t cursor = 0; (ns = next_value(monitor->namespaces, &cursor)) != NULL;) {
-        pod_cgroup_set_namespace_weight(POD_CGROUP_MOUNT, monitor->host.is_unified, ns->cgroup, ns->cpu_milli);
+        pod_cgroup_set_namespace_weight(POD_CGROUP_MOUNT, monitor->host.is_unified, ns->cgroup,
+                                        ns->cpu_milli);
     }
 }
 

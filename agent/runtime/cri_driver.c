@@ -179,35 +179,6 @@ static void prepared(struct cri_op *op, const struct tt_err *err)
     }
 }
 
-/* Limits the processes of the pod's namespace, and places the pod in a cgroup of its own. */
-static void set_cgroup_parent(struct cri_op *op, const struct pod *pod,
-                              Tutti__Cri__PodSandboxConfig *config)
-{
-    struct cri_driver *driver = op->driver;
-    struct tt_err cause;
-    tt_err_init(&cause);
-    /* CRI-O uses the systemd driver by default, which rejects a path as the parent. */
-    int r = tt_str_starts(tt_str_c(driver->version), TT_STR("cri-o"))
-                ? TT_FAIL(&cause, TT_EUNAVAILABLE, "the runtime is not containerd")
-                : TT_OK;
-    if (r == TT_OK) {
-        char parent[PIDS_CGROUP_SIZE];
-        pids_limit_cgroup(pod->namespace, parent);
-        pod_cgroup_path(pod, op->pod_cgroup);
-        config->linux_->cgroup_parent = op->pod_cgroup;
-        r = pod_cgroup_apply(POD_CGROUP_MOUNT, driver->is_unified, pod, &cause);
-        int pids = pids_limit_prepare(driver->is_unified, parent, r == TT_OK ? &cause : NULL);
-        if (r == TT_OK) {
-            r = pids;
-        }
-    }
-    if (r != TT_OK && !driver->has_cgroup_warning) {
-        driver->has_cgroup_warning = true;
-        TT_LOG(TT_LOG_WARN, "agent", "cannot apply the limits of a pod or of its namespace",
-               TT_F_ERR(&cause));
-    }
-}
-
 static void raise_kernel_limits(void)
 {
     struct tt_err cause;
@@ -240,7 +211,7 @@ int cri_run_sandbox(struct cri_op *op, struct tt_err *err)
     tutti__cri__run_pod_sandbox_request__init(&request);
     request.config = cri_sandbox_config(arena, op->call->pod, op->driver->base.name_server,
                                         op->call->attempt, op->call->log_directory);
-    set_cgroup_parent(op, op->call->pod, request.config);
+    cri_set_cgroup_parent(op, op->call->pod, request.config);
     raise_runtime_limits(op->driver);
     request.runtime_handler = cri_text(op->call->handler);
     op->next = prepared;
@@ -369,7 +340,7 @@ static int create_container(struct cri_op *op, struct tt_err *err)
     }
     request.sandbox_config = cri_sandbox_config(arena, config->pod, op->driver->base.name_server, 0,
                                                 config->log_directory);
-    set_cgroup_parent(op, config->pod, request.sandbox_config);
+    cri_set_cgroup_parent(op, config->pod, request.sandbox_config);
     op->next = created;
     return cri_op_first(op, CRI_RUNTIME "CreateContainer", &request.base,
                         &tutti__cri__container_id__descriptor, STEP_MS, err);
@@ -664,6 +635,7 @@ static void driver_free(struct cri_driver *driver)
 {
     cri_pruner_free(driver->pruner);
     pull_records_free(driver->records);
+    tt_map_free(driver->systemd_handlers);
     tt_map_free(driver->details);
     tt_map_free(driver->unloaded);
     tt_map_free(driver->image_uses);

@@ -23,5 +23,8 @@ struct cri_driver_config {
  * TT_EBADREQUEST for an invalid endpoint. Free the driver with its ops->close. */
 int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
                    struct rt_driver **ret_driver, struct tt_err *err) TT_MUST_USE;
+/* Logs and returns a static warning once after a pod has used containerd's systemd cgroup driver.
+ * Otherwise returns NULL. Accepts NULL. */
+const char *cri_driver_take_cgroup_warning(struct rt_driver *base);
 
 #endif

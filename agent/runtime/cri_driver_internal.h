@@ -33,6 +33,9 @@ struct cri_driver {
     bool is_unified;                             /* the runtime applies pids_limit */
     bool has_pids_warning;                       /* a failure to apply it was logged */
     bool has_cgroup_warning;                     /* a failure to limit a namespace was logged */
+    struct tt_map *systemd_handlers;             /* set; "" is the default handler; may be NULL */
+    bool has_used_systemd;                       /* a pod has used one of them */
+    bool has_systemd_warning;                    /* that use was reported */
     char limits_socket[108];                     /* the runtime's socket; "" = keep its rlimits */
     bool has_limits_warning;                     /* a failure to raise them was logged */
     bool has_kubelet_warning;                    /* a running pod of a kubelet was logged */
@@ -133,6 +136,13 @@ void cri_op_send(struct cri_op *op, const char *path, const ProtobufCMessage *re
 void cri_op_run(struct cri_op *op, int (*work)(struct files_job *job, struct tt_err *err));
 /* Frees `op` and calls the `done` callback of its rt_call with `err`, which is NULL on success. */
 void cri_op_end(struct cri_op *op, const struct tt_err *err);
+
+/* Records which runtime handlers use the systemd cgroup driver in containerd's CRI `config`. */
+void cri_read_cgroup_drivers(struct cri_driver *driver, yyjson_val *config);
+/* Sets the parent cgroup in `config`. With the cgroupfs driver, also creates the cgroups of the pod
+ * and its namespace, and applies their limits. */
+void cri_set_cgroup_parent(struct cri_op *op, const struct pod *pod,
+                           Tutti__Cri__PodSandboxConfig *config);
 
 /* Starts listing the runtime's sandboxes and containers, to complete the RT_RECOVER `call` with a
  * snapshot. */

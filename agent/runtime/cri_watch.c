@@ -109,6 +109,7 @@ static void read_dirs(struct cri_driver *driver, const Tutti__Cri__StatusRespons
                        TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "sandboxImage")));
         (void)snprintf(driver->state_dir, sizeof driver->state_dir, "%.*s",
                        TT_STR_ARG(tt_json_get_str(yyjson_doc_get_root(doc), "stateDir")));
+        cri_read_cgroup_drivers(driver, yyjson_doc_get_root(doc));
         yyjson_val *cni = tt_json_get(yyjson_doc_get_root(doc), "cni");
         /* containerd 2.1 has replaced binDir with a list. */
         yyjson_val *plugins = yyjson_arr_get_first(yyjson_obj_get(cni, "binDirs"));
@@ -170,7 +171,8 @@ static void version_done(struct tt_unary *cri, const struct tt_err *err)
                    reply->runtime_version);
     (void)snprintf(driver->base.name, sizeof driver->base.name, "%s", reply->runtime_name);
     tt_unary_fini(cri);
-    if (driver->ready) {
+    /* If the stream has ended, containerd may have restarted with another configuration. */
+    if (driver->ready && (driver->events_running || !cri_is_containerd(driver))) {
         report_ready(driver);
     } else {
         fetch_dirs(driver);

@@ -1,4 +1,4 @@
-/* Tests how operations of the CRI driver wait for threads and for containerd. */
+/* Tests how operations of the CRI driver wait for threads and for containerd, and select cgroups. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -119,11 +119,45 @@ static void large_specifications_are_shared_among_namespaces(void **state)
     tt_map_free(driver.details);
 }
 
+/* Returns the parent cgroup of a new sandbox that uses `handler`. */
+static const char *cgroup_parent_of(const char *handler)
+{
+    Tutti__Cri__LinuxPodSandboxConfig linux_config = {.cgroup_parent = NULL};
+    Tutti__Cri__PodSandboxConfig config = {.linux_ = &linux_config};
+    test.calls[0] = (struct rt_call){.verb = RT_PREPARE, .handler = handler};
+    test.ops[0] = (struct cri_op){.driver = &test.driver, .call = test.calls};
+    cri_set_cgroup_parent(test.ops, NULL, &config);
+    return linux_config.cgroup_parent;
+}
+
+static void handler_with_the_systemd_driver_gets_a_slice(void **state)
+{
+    const char *json = "{\"containerd\":{\"defaultRuntimeName\":\"runc\",\"runtimes\":{"
+                       "\"runc\":{\"options\":{\"SystemdCgroup\":true}},"
+                       "\"crun\":{\"options\":{\"SystemdCgroup\":false}},\"kata\":{}}}}";
+    yyjson_doc *doc = yyjson_read(json, strlen(json), 0);
+    (void)state;
+    test.driver = (struct cri_driver){.version = "cri-o"}; /* creates no cgroups on this machine */
+    cri_read_cgroup_drivers(&test.driver, yyjson_doc_get_root(doc));
+    yyjson_doc_free(doc);
+    assert_null(cgroup_parent_of("crun"));
+    assert_null(cgroup_parent_of("kata"));
+    assert_null(cri_driver_take_cgroup_warning(&test.driver.base));
+    assert_string_equal(cgroup_parent_of(""), "tuttipods.slice");
+    assert_string_equal(cgroup_parent_of("runc"), "tuttipods.slice");
+    assert_non_null(cri_driver_take_cgroup_warning(&test.driver.base));
+    assert_null(cri_driver_take_cgroup_warning(&test.driver.base));
+    cri_read_cgroup_drivers(&test.driver, NULL);
+    assert_null(cgroup_parent_of(""));
+    tt_map_free(test.driver.systemd_handlers);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_does_not_wait_for_the_jobs_of_other_namespaces),
         cmocka_unit_test(large_specifications_are_shared_among_namespaces),
+        cmocka_unit_test(handler_with_the_systemd_driver_gets_a_slice),
         cmocka_unit_test(poll_for_a_name_is_delayed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
