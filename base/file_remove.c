@@ -1,8 +1,7 @@
 /* Removes directory trees. This file is separate from file.c because it needs Linux.
  * Failure modes: a removal continues after a failure and may leave deep directories as
  * `.removing-*` in the root of the tree, which the next call removes like any other entry. Mounts
- * inside the tree are never entered (the kernel enforces this), and the removal fails at the mount
- * point. */
+ * inside the tree are never entered, and the removal fails at the mount point. */
 #include "base/file.h"
 
 #include <dirent.h>
@@ -51,13 +50,43 @@ static void move_up(struct removal *removal, int dir_fd, const char *name)
     }
 }
 
+static bool read_mount_id(int fd, uint64_t *ret_id)
+{
+    struct statx info;
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &info) != 0 ||
+        (info.stx_mask & STATX_MNT_ID) == 0) {
+        return false;
+    }
+    *ret_id = info.stx_mnt_id;
+    return true;
+}
+
+/* Emulates RESOLVE_NO_XDEV for one path component. Fails with ENOSYS if a mount ID is unknown. */
+static int open_in_same_mount(int dir_fd, const char *name, int flags)
+{
+    uint64_t parent = 0, child = 0;
+    int fd = openat(dir_fd, name, flags);
+    if (fd < 0) {
+        return -1;
+    }
+    bool is_known = read_mount_id(dir_fd, &parent) && read_mount_id(fd, &child);
+    if (is_known && parent == child) {
+        return fd;
+    }
+    (void)close(fd); /* read-only */
+    errno = is_known ? EXDEV : ENOSYS;
+    return -1;
+}
+
 /* Opens a directory. Fails with EXDEV at a mount point, including a bind mount of the same file
  * system. */
 static int open_no_xdev(int dir_fd, const char *name, uint64_t flags)
 {
     const struct open_how how = {.flags = flags | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC,
                                  .resolve = RESOLVE_NO_XDEV};
-    return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof how);
+    int fd = (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof how);
+    /* systemd's RestrictSUIDSGID=, which the server's unit sets, disables openat2. */
+    return fd < 0 && errno == ENOSYS ? open_in_same_mount(dir_fd, name, (int)how.flags) : fd;
 }
 
 /* Gives the owner full access to the directory `fd`, which has O_PATH, and closes it. A program of

@@ -3,15 +3,20 @@
 #include "base/mem.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -293,6 +298,26 @@ static void owner_removes_a_tree_without_permissions(void **state)
     assert_int_equal(access(root, F_OK), -1);
 }
 
+/* Disables openat2 as systemd's RestrictSUIDSGID= does. The filter is permanent, so this test runs
+ * last. */
+static void trees_are_removed_without_openat2(void **state)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_openat2, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    const struct sock_fprog program = {sizeof code / sizeof code[0], code};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0) {
+        skip();
+    }
+    removing_a_tree_does_not_follow_links(state);
+    owner_removes_a_tree_without_permissions(state);
+    tree_removal_does_not_cross_mounts(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +330,7 @@ int main(void)
         cmocka_unit_test(a_tree_of_any_depth_is_removed_with_few_descriptors),
         cmocka_unit_test(a_removal_that_fails_removes_the_rest_and_can_be_repeated),
         cmocka_unit_test(tree_removal_does_not_cross_mounts),
+        cmocka_unit_test(trees_are_removed_without_openat2),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
