@@ -552,7 +552,7 @@ class TenantPodsTest(unittest.TestCase):
                      lambda: lan.sh(read).endswith((f"shares:{v1}\n", f"weight:{v2}\n")))
 
         self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "weights"}})
-        self.create("weights", pod("none", "n1", SLEEP))
+        self.create("weights", pod("none", "n1", SLEEP, resources={}))
         self.create("weights", pod("some", "n1", SLEEP, resources={"requests": {"cpu": "125m"}}))
         self.wait_running("weights", "none")
         self.wait_running("weights", "some")
