@@ -112,7 +112,7 @@ static void update_score(struct memory_monitor *monitor, struct pod_state *pod)
     }
 }
 
-/* Writes the namespaces' CPU weights even if unchanged, because a cgroup may have been recreated. */
+/* Writes the namespaces' CPU weights even if unchanged, because a cgroup can be recreated. */
 static void update_weights(struct memory_monitor *monitor)
 {
     const struct namespace_state *ns;

@@ -1,4 +1,4 @@
-/* Tests how operations of the CRI driver wait for threads and for containerd, and select cgroups. */
+/* Tests how CRI operations wait for threads and for containerd, and select cgroups. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
