@@ -42,7 +42,6 @@
 #include "base/rng.h"
 #include "base/service.h"
 #include "lib/tls/context.h"
-#include "lib/tls/pki.h"
 #include "model/kinds/core/service_range.h"
 
 enum {
@@ -106,32 +105,6 @@ static int open_tls(struct agent *agent, struct tt_err *err)
         r = tt_tls_context_new(&config, &agent->server_tls, err);
     }
     return r;
-}
-
-/* Verifies that the certificate was issued to this node. */
-static int check_identity(const struct agent *agent, struct tt_err *err)
-{
-    const struct agent_options *o = &agent->options;
-    struct tt_buf pem;
-    struct tt_pki_info info;
-    int r = tt_file_read(o->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
-    if (r == TT_OK) {
-        r = tt_pki_cert_info(tt_buf_view(&pem), &info, err);
-        tt_buf_fini(&pem);
-    }
-    if (r != TT_OK) {
-        return TT_WRAP(err, r,
-                       "--cert %s (create one with `tuttictl pki issue agent %s`, or request one "
-                       "with --token-file)",
-                       o->cert_path, o->name);
-    }
-    if (info.identity.role != TT_IDENTITY_AGENT || strcmp(info.identity.name, o->name) != 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--cert %s is for %s, not for agent %s: issue one with "
-                       "`tuttictl pki issue agent %s`",
-                       o->cert_path, info.identity.uri, o->name, o->name);
-    }
-    return TT_OK;
 }
 
 /* Reloads the context's files. Returns true if they changed and are now in use. */
@@ -747,7 +720,7 @@ int agent_new(const struct agent_options *options, struct agent **ret_agent, str
     tt_err_init(&agent->failure);
     int r = identity_join(&agent->options, err);
     if (r == TT_OK) {
-        r = check_identity(agent, err);
+        r = identity_check(&agent->options, err);
     }
     if (r == TT_OK) {
         r = open_tls(agent, err);

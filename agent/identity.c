@@ -597,3 +597,27 @@ void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms
     identity->next_try_ms = mono_ms + identity->retry_ms;
     renew(identity);
 }
+
+int identity_check(const struct agent_options *options, struct tt_err *err)
+{
+    struct tt_buf pem;
+    struct tt_pki_info info;
+    int r = tt_file_read(options->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    if (r == TT_OK) {
+        r = tt_pki_cert_info(tt_buf_view(&pem), &info, err);
+        tt_buf_fini(&pem);
+    }
+    if (r != TT_OK) {
+        return TT_WRAP(err, r,
+                       "--cert %s (create one with `tuttictl pki issue agent %s`, or request one "
+                       "with --token-file)",
+                       options->cert_path, options->name);
+    }
+    if (info.identity.role != TT_IDENTITY_AGENT || strcmp(info.identity.name, options->name) != 0) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--cert %s is for %s, not for agent %s: issue one with "
+                       "`tuttictl pki issue agent %s`",
+                       options->cert_path, info.identity.uri, options->name, options->name);
+    }
+    return TT_OK;
+}

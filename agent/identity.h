@@ -31,6 +31,8 @@ struct identity_files identity_files_of(const struct agent_options *options);
  * the certificate is missing or expired; otherwise does nothing. If an expired certificate cannot
  * be replaced, logs the error and succeeds, so that the node keeps running its pods. */
 int identity_join(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
+/* Verifies that the certificate file was issued to this node. Blocks. */
+int identity_check(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
 
 struct identity {
     const struct identity_files *files; /* borrowed */
