@@ -24,7 +24,13 @@ struct cri_task_exec {
 
 bool cri_task_exec_is_supported(const struct cri_op *op)
 {
-    TT_AUTO_FREE char *path = cri_bundle_path(op->driver, op->id, "shim-binary-path");
+    /* In containerd 2, a container uses the shim of the sandbox that this file names. */
+    TT_AUTO_FREE char *sandbox_path = cri_bundle_path(op->driver, op->id, "sandbox");
+    TT_AUTO_BUF struct tt_buf sandbox = {.ptr = NULL};
+    bool has_sandbox =
+        tt_file_read(sandbox_path, RT_ID_SIZE, &sandbox, NULL) == TT_OK && sandbox.len > 0;
+    TT_AUTO_FREE char *path =
+        cri_bundle_path(op->driver, has_sandbox ? sandbox.ptr : op->id, "shim-binary-path");
     TT_AUTO_BUF struct tt_buf shim = {.ptr = NULL};
     return tt_file_read(path, PATH_MAX, &shim, NULL) == TT_OK && shim.len > 0 &&
            strstr(shim.ptr, "containerd-shim-runc-v2") != NULL;
