@@ -2,7 +2,7 @@
  *   Containers.Get -> Containers.Update -> Snapshots.Mounts
  * CRI can select that profile, but cannot change it. The last call identifies the container's
  * writable layer, because other programs can use the same snapshotter. See ADR 0551. */
-#include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_bundle.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -240,9 +240,7 @@ static int check_paths(const Tutti__Containerd__Any *spec, struct tt_err *err)
 static int charge_spec(const struct cri_op *op, const Tutti__Containerd__Any *spec,
                        struct tt_err *err)
 {
-    uint64_t size = spec != NULL ? spec->value.len : 0;
-    cri_details_set_spec_size(op, size);
-    return cri_check_spec_size(op, size, err);
+    return cri_admit_spec(op, spec != NULL ? spec->value.len : 0, err);
 }
 
 static void container_read(struct cri_op *op, const struct tt_err *err)

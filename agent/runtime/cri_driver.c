@@ -8,6 +8,7 @@
  * Recover is in cri_recover.c, pulls are in cri_image.c and sessions are in cri_session.c. Stop and
  * remove treat NOT_FOUND as success. A name that is still reserved yields TT_EEXISTS; the next
  * attempt uses another name. */
+#include "agent/runtime/cri_bundle.h"
 #include "agent/runtime/cri_driver_internal.h"
 #include "agent/runtime/cri_unloaded.h"
 #include "agent/runtime/kernel_limits.h"
@@ -319,7 +320,7 @@ static int create_container(struct cri_op *op, struct tt_err *err)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     const struct rt_container_config *config = op->call->container;
-    int r = cri_check_spec_size(op, cri_process_size(config), err);
+    int r = cri_admit_spec(op, cri_process_size(config), err);
     if (r != TT_OK) {
         return r;
     }

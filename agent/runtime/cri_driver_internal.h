@@ -157,12 +157,6 @@ struct cri_execs {
     uint64_t expire_ms;  /* of the cached count */
 };
 struct cri_execs *cri_details_execs(void *detail);
-/* Returns the size of a container's OCI specification, as far as it is known. */
-uint64_t cri_details_spec_size(const void *detail);
-/* Records that size for the container op->call->new_id, which may not have been listed yet. */
-void cri_details_set_spec_size(const struct cri_op *op, uint64_t size);
-/* Returns TT_EUNAVAILABLE unless op's namespace may add an OCI specification of `size` bytes. */
-int cri_check_spec_size(const struct cri_op *op, uint64_t size, struct tt_err *err) TT_MUST_USE;
 /* Returns the allocated path of `file` in the OCI bundle of the task `id`; "" if it is unknown. */
 char *cri_bundle_path(const struct cri_driver *driver, const char *id, const char *file);
 /* Returns the size of that file, or 0. */

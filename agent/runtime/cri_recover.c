@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/pod/termination_message.h"
+#include "agent/runtime/cri_bundle.h"
 #include "agent/runtime/cri_unloaded.h"
 #include "base/clock.h"
 #include "base/intmath.h"
@@ -36,7 +37,7 @@ struct detail {
     char *message; /* owned; termination or runtime message, or NULL */
     char *ip;      /* owned; NULL unless a sandbox with a network */
     struct cri_execs execs;
-    uint64_t spec_size; /* see cri_details_spec_size */
+    struct cri_charge charge;
 };
 struct recover;
 struct status_call {
@@ -69,7 +70,7 @@ static void detail_clear(struct detail *detail)
     *detail = (struct detail){.round = detail->round,
                               .is_stopped = detail->is_stopped,
                               .execs = detail->execs,
-                              .spec_size = detail->spec_size};
+                              .charge = detail->charge};
 }
 
 void cri_details_free(void *value)
@@ -105,17 +106,17 @@ static struct detail *detail_of(struct cri_driver *driver, const char *id)
     return detail;
 }
 
-uint64_t cri_details_spec_size(const void *detail)
+struct cri_charge *cri_details_charge(void *detail)
 {
-    return ((const struct detail *)detail)->spec_size;
+    return &((struct detail *)detail)->charge;
 }
 
-void cri_details_set_spec_size(const struct cri_op *op, uint64_t size)
+void cri_details_set_charge(const struct cri_op *op, const struct cri_charge *charge)
 {
     struct detail *detail = detail_of(op->driver, op->call->new_id);
     if (detail != NULL) {
         detail->round = op->driver->round; /* a running round may not list it */
-        detail->spec_size = size;
+        detail->charge = *charge;
         (void)snprintf(detail->execs.namespace, sizeof detail->execs.namespace, "%s",
                        cri_op_namespace(op));
     }
@@ -243,8 +244,11 @@ static void add_container(struct recover *recover, struct rt_snapshot *snapshot,
     };
     if (detail != NULL && detail->valid) {
         set_owner(&detail->execs, item);
-        if (detail->spec_size == 0) { /* a previous agent created it */
-            detail->spec_size = tt_u64_max(
+        detail->charge.has_exited = out->state == RT_EXITED;
+        if (detail->charge.size == 0) { /* a previous agent created it */
+            (void)snprintf(detail->charge.key, sizeof detail->charge.key, "%s/%s", out->pod_uid,
+                           out->name);
+            detail->charge.size = tt_u64_max(
                 number(lookup(item->annotations, item->n_annotations, CRI_ANNOT_SIZE), 1),
                 cri_bundle_file_size(recover->driver, item->id, "config.json"));
         }

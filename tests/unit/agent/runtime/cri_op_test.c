@@ -10,6 +10,8 @@
 #define cri_send_image_status fake_send_status
 #include "agent/runtime/cri_name.c" // NOLINT(bugprone-suspicious-include)
 
+#include "agent/runtime/cri_bundle.h"
+
 enum { OPS = 7 };
 
 static struct {
@@ -99,23 +101,39 @@ static void large_specifications_are_shared_among_namespaces(void **state)
 {
     enum { LARGE = 2 << 20, SMALL = 64 << 10 };
     struct cri_driver driver = {.details = tt_map_new(1 << 20, cri_details_free)};
-    struct rt_call call = {.namespace = "a"};
+    struct rt_call call = {.namespace = "a", .new_id = "0"};
+    struct pod_container container = {.name = call.new_id};
+    const struct pod pod = {.uid = "u", .containers = &container};
+    call.container = &(struct rt_container_config){.pod = &pod};
     const struct cri_op op = {.driver = &driver, .call = &call};
     const struct rt_env env = {"A", "<\n"};
     unsigned count = 0;
     (void)state;
     assert_int_equal(cri_process_size(&(struct rt_container_config){.env = &env, .env_count = 1}),
                      15);
-    while (cri_check_spec_size(&op, LARGE, NULL) == TT_OK) {
-        cri_details_set_spec_size(&op, LARGE);
-        assert_int_equal(cri_check_spec_size(&op, LARGE, NULL), TT_OK); /* it counts once */
+    while (cri_admit_spec(&op, LARGE, NULL) == TT_OK) {
+        assert_int_equal(cri_admit_spec(&op, LARGE, NULL), TT_OK); /* it counts once */
         (void)snprintf(call.new_id, sizeof call.new_id, "%u", ++count);
         assert_true((uint64_t)count * LARGE < uv_get_total_memory() / 16);
     }
     assert_true(count >= 12);
-    assert_int_equal(cri_check_spec_size(&op, SMALL, NULL), TT_OK);
+    assert_int_equal(cri_admit_spec(&op, SMALL, NULL), TT_OK);
+
+    /* A restart reuses the charge, but cannot increase it step by step. */
+    container.name = "0";
+    (void)snprintf(call.new_id, sizeof call.new_id, "0");
+    uint64_t size = LARGE;
+    for (unsigned i = 0; i < count + 20; i++) {
+        cri_details_charge(tt_map_get(driver.details, tt_str_c(call.new_id)))->has_exited = true;
+        call.new_id[0] = '\0';
+        size += cri_admit_spec(&op, size + size / 8, NULL) == TT_OK ? size / 8 : 0;
+        (void)snprintf(call.new_id, sizeof call.new_id, "restart%u", i);
+        assert_int_equal(cri_admit_spec(&op, size, NULL), TT_OK);
+    }
+    assert_in_range(size, LARGE + 1, (uint64_t)3 * LARGE);
+    container.name = "other";
     call.namespace = "b";
-    assert_int_equal(cri_check_spec_size(&op, LARGE, NULL), TT_OK);
+    assert_int_equal(cri_admit_spec(&op, LARGE, NULL), TT_OK);
     tt_map_free(driver.details);
 }
 
