@@ -66,7 +66,7 @@ static void op_done(struct tt_unary *cri, const struct tt_err *err)
     if (op->pull == NULL && op->exec == NULL) {
         tt_share_release(TT_TAKE(op->share));
     }
-    op->next(op, err);
+    cri_op_continue(op, err);
 }
 
 int cri_op_take_share(struct cri_op *op, struct tt_share_pool *pool, const char *what,
@@ -101,6 +101,7 @@ int cri_op_first(struct cri_op *op, const char *path, const ProtobufCMessage *re
     op->cri.reply_type = reply_type;
     op->cri.done = op_done;
     op->cri.ctx = op;
+    op->deadline_ms = tt_clock_ms(tt_clock_real()) + timeout_ms;
     struct tt_http_client *client =
         op->share != NULL ? op->driver->long_client : op->driver->client;
     return tt_unary_start(client, &op->cri, path, request, timeout_ms, err);

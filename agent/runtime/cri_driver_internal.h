@@ -95,6 +95,7 @@ struct cri_op {
     bool has_intent;            /* pull_records_end is due */
     bool is_settled;            /* the pull has left no unrecorded image */
     bool is_preloaded;          /* the agent did not pull the image */
+    uint64_t deadline_ms;       /* of `cri`; monotonic */
     struct files_job job;       /* see cri_op_run */
     struct rt_call *call;       /* the caller's; completed by cri_op_end */
     void (*next)(struct cri_op *op, const struct tt_err *err); /* continuation */
@@ -116,6 +117,8 @@ static inline const char *cri_op_namespace(const struct cri_op *op)
     return op->call->namespace != NULL ? op->call->namespace : "";
 }
 
+/* Passes the result of op->cri to op->next. A late error of an exec or a stop is TT_ETIMEOUT. */
+void cri_op_continue(struct cri_op *op, const struct tt_err *err);
 /* Returns the header that containerd's native services require. */
 const struct tt_http_header *cri_namespace_header(void);
 /* Takes a unit of `pool` for the next CRI call, whose duration the pod decides. Returns TT_EBUSY,

@@ -34,6 +34,19 @@ static size_t count_execs(const struct cri_driver *driver, struct tt_str id,
     return execs->count;
 }
 
+void cri_op_continue(struct cri_op *op, const struct tt_err *err)
+{
+    /* If containerd detects the deadline first, it returns UNKNOWN or resets the stream. */
+    struct tt_err timeout;
+    if (err != NULL && (op->call->verb == RT_EXEC || op->call->verb == RT_STOP) &&
+        tt_clock_ms(tt_clock_real()) >= op->deadline_ms) {
+        timeout = *err;
+        timeout.code = TT_ETIMEOUT;
+        err = &timeout;
+    }
+    op->next(op, err);
+}
+
 bool cri_may_buffer_output(const struct cri_op *op)
 {
     uint64_t now_ms = tt_clock_ms(tt_clock_real());

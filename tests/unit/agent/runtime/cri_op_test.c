@@ -170,10 +170,29 @@ static void handler_with_the_systemd_driver_gets_a_slice(void **state)
     tt_map_free(test.driver.systemd_handlers);
 }
 
+static void store_code(struct cri_op *op, const struct tt_err *err)
+{
+    op->call->exit_code = err->code;
+}
+
+static void error_after_the_deadline_is_a_timeout(void **state)
+{
+    struct rt_call call = {.verb = RT_EXEC};
+    struct cri_op op = {.call = &call, .next = store_code, .deadline_ms = UINT64_MAX};
+    const struct tt_err err = {.code = TT_EINTERNAL};
+    (void)state;
+    cri_op_continue(&op, &err);
+    assert_int_equal(call.exit_code, TT_EINTERNAL);
+    op.deadline_ms = 0;
+    cri_op_continue(&op, &err);
+    assert_int_equal(call.exit_code, TT_ETIMEOUT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(check_does_not_wait_for_the_jobs_of_other_namespaces),
+        cmocka_unit_test(error_after_the_deadline_is_a_timeout),
         cmocka_unit_test(large_specifications_are_shared_among_namespaces),
         cmocka_unit_test(handler_with_the_systemd_driver_gets_a_slice),
         cmocka_unit_test(poll_for_a_name_is_delayed)};
