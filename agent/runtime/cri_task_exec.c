@@ -15,7 +15,12 @@
 #define PROCESS_TYPE "types.containerd.io/opencontainers/runtime-spec/1/Process"
 #define DISCARD      "file:///dev/null" /* without a URI, the command's writes would fail */
 
-enum { CALL_MS = 5000, ARENA_MAX = 256 << 20, SPEC_SIZE_MAX = 16 << 20 };
+enum {
+    CALL_MS = 5000,
+    DELETE_MS = 20000, /* the shim waits up to 10 s for child processes to close the output */
+    ARENA_MAX = 256 << 20,
+    SPEC_SIZE_MAX = 16 << 20,
+};
 
 struct cri_task_exec {
     char id[32];
@@ -73,7 +78,7 @@ static void delete_process(struct cri_op *op, const struct tt_err *err)
     if (err != NULL && op->driver->closing) {
         cri_op_end(op, err);
     } else {
-        send_request(op, CONTAINERD_TASKS "DeleteProcess", CALL_MS, deleted);
+        send_request(op, CONTAINERD_TASKS "DeleteProcess", DELETE_MS, deleted);
     }
 }
 
