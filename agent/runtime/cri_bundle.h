@@ -1,4 +1,4 @@
-/* Limits the total size of the OCI specifications of a namespace (ADRs 0821 and 0830).
+/* Accesses OCI bundles, and limits their total size in a namespace (ADRs 0821 and 0830).
  *
  * Ownership: the driver's details own the charges.
  * Thread: the loop.
@@ -21,5 +21,11 @@ void cri_details_set_charge(const struct cri_op *op, const struct cri_charge *ch
 /* Checks that the RT_START operation `op` may add a specification of `size` bytes, and charges the
  * namespace if the container has been created. */
 int cri_admit_spec(const struct cri_op *op, uint64_t size, struct tt_err *err) TT_MUST_USE;
+/* Returns the allocated path of `file` in the OCI bundle of the task `id`; "" if it is unknown. */
+char *cri_bundle_path(const struct cri_driver *driver, const char *id, const char *file);
+/* Returns the size of that file, or 0. */
+uint64_t cri_bundle_file_size(const struct cri_driver *driver, const char *id, const char *file);
+/* Truncates the OCI runtime's log of the container op->id, to which each failed exec appends. */
+void cri_truncate_runtime_log(const struct cri_op *op);
 
 #endif

@@ -160,12 +160,6 @@ struct cri_execs {
     uint64_t expire_ms;  /* of the cached count */
 };
 struct cri_execs *cri_details_execs(void *detail);
-/* Returns the allocated path of `file` in the OCI bundle of the task `id`; "" if it is unknown. */
-char *cri_bundle_path(const struct cri_driver *driver, const char *id, const char *file);
-/* Returns the size of that file, or 0. */
-uint64_t cri_bundle_file_size(const struct cri_driver *driver, const char *id, const char *file);
-/* Truncates the OCI runtime's log of the container op->id, to which each failed exec appends. */
-void cri_truncate_runtime_log(const struct cri_op *op);
 /* Omits the sandbox's address from later snapshots, even if its state does not change. */
 void cri_details_set_stopped(struct cri_driver *driver, const char *sandbox_id);
 /* Returns TT_EBUSY if containerd holds too many execs for the namespace of the container op->id. */

@@ -1,7 +1,7 @@
 /* Exec, Attach and PortForward all return a short-lived, single-use streaming URL. */
 #include <stdio.h>
 
-#include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_bundle.h"
 
 enum { OPEN_MS = 20000, ARENA_CHUNK = 16 << 10, ARENA_MAX = 1 << 20 };
 

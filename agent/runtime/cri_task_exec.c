@@ -6,7 +6,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "agent/runtime/cri_driver_internal.h"
+#include "agent/runtime/cri_bundle.h"
 #include "base/file.h"
 #include "base/rng.h"
 #include "lib/json/build.h"

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "agent/runtime/cri_bundle.h"
 #include "base/log.h"
 #include "proto/containerd.pb-c.h"
 
