@@ -338,8 +338,7 @@ static void begin_instance(struct sync_pod *sp, size_t index, const struct rt_co
         slot->restarts_to_resize = false;
     }
     slot->reached = milestones_read(sp->sync->root, sp->pod, index, container->id);
-    slot->started = spec_of(sp->pod, index, SYNC_CHECK_STARTUP) == NULL ||
-                    (slot->reached & MILESTONE_STARTED) != 0;
+    slot->started = (slot->reached & MILESTONE_STARTED) != 0;
     slot->ready = spec_of(sp->pod, index, SYNC_CHECK_READINESS) == NULL ||
                   (slot->reached & MILESTONE_READY) != 0;
     uint64_t wall_ms = sync_wall_ms(sp->sync);
@@ -377,12 +376,11 @@ static void check_container(struct sync_pod *sp, size_t index)
     }
 }
 
-/* Reports whether the postStart hook is neither running nor recorded as finished, which means that
- * the agent that started the container was killed. */
-static bool lacks_hook(const struct sync_pod *sp, size_t index)
+/* Reports whether the container has a postStart hook that is not recorded as finished. */
+static bool awaits_hook(const struct sync_pod *sp, size_t index)
 {
     const struct sync_slot *slot = &sp->containers[index];
-    return hook_find(sp->pod, index, "postStart") != NULL && !sync_slot_busy(sp->sync, slot) &&
+    return hook_find(sp->pod, index, "postStart") != NULL &&
            (slot->reached & MILESTONE_HOOK) == 0 && strcmp(slot->hooked_id, slot->instance) != 0;
 }
 
@@ -398,10 +396,13 @@ void sync_check_pod(struct sync_pod *sp)
         if (strcmp(newest->id, sp->containers[i].instance) != 0) {
             begin_instance(sp, i, newest);
         }
-        if (!sp->pod->is_deleting && lacks_hook(sp, i)) {
-            sync_resume_hook(sp, i, newest->id);
+        /* As in Kubernetes, a container is neither probed nor ready before its hook succeeds. */
+        if (!awaits_hook(sp, i)) {
+            sp->containers[i].started |= spec_of(sp->pod, i, SYNC_CHECK_STARTUP) == NULL;
+            check_container(sp, i);
+        } else if (!sp->pod->is_deleting && !sync_slot_busy(sp->sync, &sp->containers[i])) {
+            sync_resume_hook(sp, i, newest->id); /* the agent that started it was killed */
         }
-        check_container(sp, i);
     }
 }
 

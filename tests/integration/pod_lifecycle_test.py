@@ -149,6 +149,21 @@ class PodLifecycleTest(unittest.TestCase):
                        + message(1, request, END_STREAM))  # fmt: skip
         return server
 
+    def test_0_container_is_not_ready_until_its_post_start_hook_succeeds(self):
+        def container():
+            return self.status("hooked")["containerStatuses"][0]
+
+        command = ["/bin/sh", "-c", "until [ -e /s/done ]; do sleep 0.1; done"]
+        os.mkdir(shared := f"{self.node.dir}/hooked")
+        self.create("hooked", SLEEP, {"volumes": [{"name": "s", "hostPath": {"path": shared}}]},
+                    volumeMounts=[{"name": "s", "mountPath": "/s"}],
+                    lifecycle={"postStart": {"exec": {"command": command}}})
+        self.wait_phase("hooked", "Running")
+        self.assertEqual((container()["started"], container()["ready"]), (False, False))
+        os.mkdir(f"{shared}/done")
+        wait_for("the container is ready", lambda: container()["ready"], HANG_S, 0.1)
+        self.call("DELETE", f"{PODS}/hooked?gracePeriodSeconds=0")
+
     def test_1_pod_cgroup_limits_memory_volumes_until_the_pod_finishes(self):
         volume = {"name": "m", "emptyDir": {"medium": "Memory"}}
         script = "df -m /m | awk 'END {print $2}'; until [ -e /m/end ]; do sleep 0.1; done"
