@@ -4,8 +4,58 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+
+#ifdef TT_PORTABLE
+static bool is_private_tmp(const char *path)
+{
+    (void)path;
+    return false;
+}
+#else
+static bool is_private_tmp(const char *path)
+{
+    enum { MOUNTS_SIZE_MAX = 16 << 20 };
+    TT_AUTO_FREE char *copy = tt_xstrdup(path);
+    TT_AUTO_BUF struct tt_buf mounts = {.ptr = NULL};
+    struct statx info;
+    char *ancestor = copy;
+    while (!tt_path_exists(ancestor) && strlen(ancestor) > 1) {
+        ancestor = dirname(ancestor);
+    }
+    if (statx(AT_FDCWD, ancestor, 0, STATX_MNT_ID, &info) != 0 ||
+        (info.stx_mask & STATX_MNT_ID) == 0 ||
+        tt_file_read("/proc/self/mountinfo", MOUNTS_SIZE_MAX, &mounts, NULL) != TT_OK) {
+        return false;
+    }
+    struct tt_str rest = tt_buf_view(&mounts), line, field;
+    for (uint64_t id; tt_str_cut(&rest, '\n', &line);) {
+        if (tt_str_cut(&line, ' ', &field) && tt_str_to_u64(field, &id) && id == info.stx_mnt_id) {
+            /* The root of the mount is systemd-private-BOOT-UNIT-RANDOM/tmp. */
+            return tt_str_find_str(line, TT_STR("/systemd-private-")) >= 0 &&
+                   tt_str_find_str(line, TT_STR("-tuttid")) >= 0;
+        }
+    }
+    return false;
+}
+#endif
+
+int tt_dir_reject_private_tmp(const char *path, struct tt_err *err)
+{
+    return is_private_tmp(path)
+               ? TT_FAIL(err, TT_EBADREQUEST,
+                         "systemd deletes %s when the service stops (PrivateTmp=): use a directory "
+                         "outside /tmp and /var/tmp",
+                         path)
+               : TT_OK;
+}
 
 uint64_t tt_raise_descriptor_limit(void)
 {

@@ -31,5 +31,8 @@ bool tt_thread_set_nice(int value);
 void tt_cond_init_monotonic(pthread_cond_t *cond);
 /* Raises the soft limit on file descriptors to the hard limit if possible, and returns it. */
 uint64_t tt_raise_descriptor_limit(void);
+/* Fails if the directory `path`, which need not exist, is in the PrivateTmp= mount of a tuttid
+ * service. Succeeds if the mount is unknown, as it always is with TT_PORTABLE. */
+int tt_dir_reject_private_tmp(const char *path, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -22,6 +22,7 @@
 #include "base/file.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "base/os.h"
 #include "base/rng.h"
 #include "base/service.h"
 #include "base/work.h"
@@ -215,11 +216,12 @@ static int open_replica(struct server *server, struct tt_err *err)
 {
     const struct server_options *o = &server->options;
     struct join_response join = {.member_count = 0};
-    if (is_new_joiner(o)) {
-        int r = join_fetch(o, 0, &join, err);
-        if (r != TT_OK) {
-            return r;
-        }
+    int r = tt_dir_reject_private_tmp(o->data_dir, err);
+    if (r == TT_OK && is_new_joiner(o)) {
+        r = join_fetch(o, 0, &join, err);
+    }
+    if (r != TT_OK) {
+        return r;
     }
     bool joins = join.member_count > 0;
     const struct tt_clock *clock = server_store_clock_init(&server->store_clock, tt_clock_real());
@@ -246,7 +248,7 @@ static int open_replica(struct server *server, struct tt_err *err)
                                              .fatal = fatal,
                                              .before_snapshot = sync_audit_log,
                                              .ctx = server};
-    int r = tt_replica_new(&config, &server->replica, err);
+    r = tt_replica_new(&config, &server->replica, err);
     const struct server_audit_config audit = {o, server->replica, fatal};
     return r != TT_OK ? r : server_audit_new(&audit, &server->audit, err);
 }

@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/intmath.h"
+#include "base/os.h"
 #include "ctl/cluster/backup_writer.h"
 #include "server/backup/s3.h"
 #include "store/stream.h"
@@ -22,6 +23,9 @@ enum { CHUNK_SIZE = 256 << 10, BUF_MAX = 4 << 20, DIR_MODE = 0700 };
 static int list_dir(const char *path, struct backup_catalog *catalog, struct tt_err *err)
 {
     int r = tt_dir_create(path, DIR_MODE, err);
+    if (r == TT_OK) {
+        r = tt_dir_reject_private_tmp(path, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -159,5 +159,27 @@ class Backups(unittest.TestCase):
                 self.assertIn(message, done.stderr)
 
 
+@unittest.skipUnless(os.geteuid() == 0, "mounting requires root")
+@unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+class PrivateTmp(unittest.TestCase):
+    def test_backups_and_data_are_not_stored_where_systemd_deletes_them(self):
+        cluster = self.enterContext(Cluster(1))
+        server, tmp = cluster.first[0], f"{cluster.dir}/tmp"
+        private = f"{cluster.dir}/systemd-private-0-tuttid-server.service-a/tmp"
+        os.makedirs(private)
+        os.makedirs(tmp, exist_ok=True)
+        unit = ["unshare", "-m", "sh", "-c", f'mount --bind {private} {tmp} && exec "$@"', "sh"]
+        server.stop()
+        server.options = ["--backup-dir", f"{tmp}/backups"]
+        server.start(unit, wait=True)
+        wait_for("a backup attempt", lambda: re.search(f"{STORED}|systemd deletes", server.log()))
+        self.assertEqual(os.listdir(f"{private}/backups"), [])
+        server.stop()
+        server.data_dir = f"{tmp}/data"
+        done = subprocess.run([*unit, *server.command()], capture_output=True, text=True,
+                              timeout=HANG_S, check=False)  # fmt: skip
+        self.assertIn(f"systemd deletes {tmp}/data", done.stderr)
+
+
 if __name__ == "__main__":
     run_tests(__doc__)
