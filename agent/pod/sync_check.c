@@ -386,6 +386,7 @@ static bool awaits_hook(const struct sync_pod *sp, size_t index)
 
 void sync_check_pod(struct sync_pod *sp)
 {
+    bool is_ending = sp->pod->is_deleting || sp->rejected_reason[0] != '\0';
     struct rt_pod observed = sync_observed(sp->sync, sp);
     for (size_t i = 0; i < sp->pod->container_count; i++) {
         const struct rt_container *newest =
@@ -400,7 +401,7 @@ void sync_check_pod(struct sync_pod *sp)
         if (!awaits_hook(sp, i)) {
             sp->containers[i].started |= spec_of(sp->pod, i, SYNC_CHECK_STARTUP) == NULL;
             check_container(sp, i);
-        } else if (!sp->pod->is_deleting && !sync_slot_busy(sp->sync, &sp->containers[i])) {
+        } else if (!is_ending && !sync_slot_busy(sp->sync, &sp->containers[i])) {
             sync_resume_hook(sp, i, newest->id); /* the agent that started it was killed */
         }
     }

@@ -164,6 +164,17 @@ class PodLifecycleTest(unittest.TestCase):
         wait_for("the container is ready", lambda: container()["ready"], HANG_S, 0.1)
         self.call("DELETE", f"{PODS}/hooked?gracePeriodSeconds=0")
 
+    def test_0_post_start_hook_does_not_delay_the_deadline(self):
+        def state():
+            return self.status("hung")["containerStatuses"][0]["state"]
+
+        hook = {"exec": {"command": ["/bin/sh", "-c", SLEEP]}}
+        self.create("hung", SLEEP, lifecycle={"postStart": hook})
+        self.wait_phase("hung", "Running")
+        self.call("PATCH", f"{PODS}/hung", {"spec": {"activeDeadlineSeconds": 1}})
+        wait_for("the container is stopped", lambda: "terminated" in state(), HANG_S, 0.1)
+        self.call("DELETE", f"{PODS}/hung?gracePeriodSeconds=0")
+
     def test_1_pod_cgroup_limits_memory_volumes_until_the_pod_finishes(self):
         volume = {"name": "m", "emptyDir": {"medium": "Memory"}}
         script = "df -m /m | awk 'END {print $2}'; until [ -e /m/end ]; do sleep 0.1; done"
