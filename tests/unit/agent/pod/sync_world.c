@@ -353,6 +353,7 @@ static void on_start(void *ctx)
 static void sim_closed(void *ctx)
 {
     struct test *test = ctx;
+    sim_fired(&test->sim.timer); /* a replaced agent is freed only after its calls complete */
     tt_timer_close(&test->sim.timer, NULL);
 }
 
