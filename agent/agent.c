@@ -160,7 +160,7 @@ static void runtime_condition(void *ctx, bool ready, const char *reason)
     struct agent *agent = ctx;
     if (ready) {
         TT_LOG(TT_LOG_INFO, "agent", "the container runtime is ready",
-               TT_F_C("node", agent->driver->ops->version(agent->driver)));
+               TT_F_C("version", agent->driver->ops->version(agent->driver)));
         configure_network(agent);
         runtime_changed(agent);
     } else {
