@@ -598,15 +598,17 @@ void identity_tick(struct identity *identity, uint64_t wall_ms, uint64_t mono_ms
     renew(identity);
 }
 
+int identity_read_certificate(const char *path, struct tt_pki_info *ret_info, struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf pem = {0};
+    int r = tt_file_read(path, TT_PKI_PEM_SIZE_MAX, &pem, err);
+    return r == TT_OK ? tt_pki_cert_info(tt_buf_view(&pem), ret_info, err) : r;
+}
+
 int identity_check(const struct agent_options *options, struct tt_err *err)
 {
-    struct tt_buf pem;
     struct tt_pki_info info;
-    int r = tt_file_read(options->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
-    if (r == TT_OK) {
-        r = tt_pki_cert_info(tt_buf_view(&pem), &info, err);
-        tt_buf_fini(&pem);
-    }
+    int r = identity_read_certificate(options->cert_path, &info, err);
     if (r != TT_OK) {
         return TT_WRAP(err, r,
                        "--cert %s (create one with `tuttictl pki issue agent %s`, or request one "

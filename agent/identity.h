@@ -15,6 +15,7 @@
 #include "agent/agent_options.h"
 #include "api/client/api_client.h"
 #include "lib/tls/identity.h"
+#include "lib/tls/pki.h"
 
 /* The subject of a certificate and the paths of its files. Strings are borrowed. */
 struct identity_files {
@@ -31,6 +32,9 @@ struct identity_files identity_files_of(const struct agent_options *options);
  * the certificate is missing or expired; otherwise does nothing. If an expired certificate cannot
  * be replaced, logs the error and succeeds, so that the node keeps running its pods. */
 int identity_join(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
+/* Reads and parses the PEM certificate at `path`. Blocks. */
+int identity_read_certificate(const char *path, struct tt_pki_info *ret_info,
+                              struct tt_err *err) TT_MUST_USE;
 /* Verifies that the certificate file was issued to this node. Blocks. */
 int identity_check(const struct agent_options *options, struct tt_err *err) TT_MUST_USE;
 

@@ -257,13 +257,8 @@ static void loop_stopping(void *ctx)
 
 static int read_owner(struct site_agent *agent, const struct site_side *hub, struct tt_err *err)
 {
-    struct tt_buf pem;
     struct tt_pki_info info;
-    int r = tt_file_read(hub->cert_path, TT_PKI_PEM_SIZE_MAX, &pem, err);
-    if (r == TT_OK) {
-        r = tt_pki_cert_info(tt_buf_view(&pem), &info, err);
-        tt_buf_fini(&pem);
-    }
+    int r = identity_read_certificate(hub->cert_path, &info, err);
     if (r == TT_OK && info.identity.role != TT_IDENTITY_SITE) {
         r = TT_FAIL(err, TT_EBADREQUEST,
                     "%s is for %s, not for a site: obtain one with tuttictl site join",
