@@ -1,4 +1,6 @@
-/* Each round requests the cluster status from one --join address after the other.
+/* Each round requests the cluster ID from one --join address after the other. The requests are
+ * anonymous, because the recovered cluster may have revoked this server's certificate or retired
+ * its CA.
  *
  * An address does not identify a member, and a node's certificate can be valid for the same host. A
  * response that reports a recovery is therefore only a claim. The request is repeated on a
@@ -64,7 +66,7 @@ static void fence(const struct server_recovery_probe *probe, struct tt_str succe
 }
 
 /* Evaluates a response. Returns true if the request must be repeated with probe->identity. */
-static bool handle_status(struct server_recovery_probe *probe, struct tt_str body)
+static bool handle_identity(struct server_recovery_probe *probe, struct tt_str body)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, ARENA_MAX);
     struct tt_cluster_status status;
@@ -89,7 +91,8 @@ static bool handle_status(struct server_recovery_probe *probe, struct tt_str bod
 static void on_done(struct tt_http_call *call, const struct tt_err *err)
 {
     struct server_recovery_probe *probe = call->ctx;
-    if (err != NULL || call->status != 200 || !handle_status(probe, tt_buf_view(&call->response))) {
+    if (err != NULL || call->status != 200 ||
+        !handle_identity(probe, tt_buf_view(&call->response))) {
         probe->identity[0] = '\0';
     }
     close_client(probe);
@@ -103,14 +106,15 @@ static bool send_request(struct server_recovery_probe *probe)
         .tls = probe->config.tls,
         .host = probe->endpoint.host,
         .port = probe->endpoint.port,
-        .server_name = probe->identity[0] != '\0' ? probe->identity : probe->endpoint.host};
+        .server_name = probe->identity[0] != '\0' ? probe->identity : probe->endpoint.host,
+        .is_anonymous = true};
     if (tt_http_client_new(&config, &probe->client, NULL) != TT_OK) {
         probe->identity[0] = '\0';
         return false;
     }
     tt_http_call_fini(&probe->call);
     probe->call = (struct tt_http_call){.method = "GET",
-                                        .path = TT_STR("/tutti/v1/cluster"),
+                                        .path = TT_STR("/tutti/v1/cluster/identity"),
                                         .timeout_ms = REQUEST_TIMEOUT_MS,
                                         .response_size_max = RESPONSE_SIZE_MAX,
                                         .done = on_done,

@@ -132,6 +132,28 @@ static int handle_status(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+/* Responds with the cluster's ID and this server's name. The route is public, so that a member of a
+ * replaced cluster learns of the recovery without a valid certificate (docs/adr/0843). */
+static int handle_identity(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    if (!status) {
+        return api_no_memory(err);
+    }
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
+    cluster->status(cluster, status);
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    struct tt_json_writer w;
+    tt_json_begin(&w, buf);
+    tt_json_object(&w, NULL);
+    tt_json_c(&w, "clusterId", status->cluster_id);
+    tt_json_c(&w, "self", name_of(status, status->self_id));
+    tt_json_object_end(&w);
+    api_respond_json(rq, 200, tt_buf_view(buf));
+    return TT_OK;
+}
+
 /* ---- changes ---- */
 
 /* A membership change. It is heap-allocated because it outlives a disconnected client, and is freed
@@ -403,6 +425,7 @@ static int handle_backup(struct api_request *rq, struct tt_err *err)
 
 static const struct api_route routes[] = {
     {"/tutti/v1/cluster", TT_HTTP_GET, TT_ACCESS_MEMBERS, handle_status},
+    {"/tutti/v1/cluster/identity", TT_HTTP_GET, TT_ACCESS_PUBLIC, handle_identity},
     {"/tutti/v1/cluster/members", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_add},
     {"/tutti/v1/cluster/promote", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_promote},
     {"/tutti/v1/cluster/remove", TT_HTTP_POST, TT_ACCESS_ADMIN, handle_remove},

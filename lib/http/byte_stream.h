@@ -46,6 +46,7 @@ struct tt_byte_stream_config {
     size_t write_queue_max;      /* bytes */
     uint32_t eof_timeout_ms;     /* TLS: see tt_tls_stream_set_eof_timeout; 0: not set */
     bool limits_socket;          /* as in tt_tls_stream_config */
+    bool is_anonymous;           /* as in tt_tls_stream_config */
     uint64_t connect_timeout_ms; /* 0: 10 s */
     struct tt_byte_stream_events events; /* copied; all four are required */
     void *ctx;                           /* retained; passed to the events */

@@ -27,6 +27,7 @@ struct tt_http_client_config {
     const char *host;           /* all strings are copied */
     uint16_t port;
     const char *server_name;     /* TLS: expected SPIFFE URI or name; NULL: any signed by the CA */
+    bool is_anonymous;           /* TLS: presents no certificate, even if the context has one */
     const char *unix_path;       /* Unix socket path; NULL: use host and port */
     const char *authority;       /* NULL: "host:port", or "localhost" for Unix sockets */
     uint32_t connections_max;    /* 0 = 1 */

@@ -509,6 +509,7 @@ int http_client_conn_open(struct tt_http_client *client, struct tt_err *err)
         .host = client->host,
         .port = client->config.port,
         .server_name = client->server_name,
+        .is_anonymous = client->config.is_anonymous,
         .alpn = client->config.tls ? "h2" : NULL,
         .unix_path = client->unix_path,
         .write_queue_max = HTTP_CLIENT_QUEUE_MAX,

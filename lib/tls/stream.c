@@ -94,6 +94,7 @@ struct tt_tls_stream *tt_stream_new(const struct tt_tls_stream_config *config,
     stream->server_name = config->server_name != NULL ? tt_xstrdup(config->server_name) : NULL;
     stream->alpn = config->alpn;
     stream->unauth = config->unauth;
+    stream->is_anonymous = config->is_anonymous;
     stream->limits_socket = config->limits_socket || config->unauth != NULL;
     stream->may_read = config->may_read;
     stream->user_timeout_ms = config->user_timeout_ms;

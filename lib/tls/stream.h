@@ -32,7 +32,8 @@ struct tt_tls_stream_config {
     /* Clients: expected SPIFFE URI, DNS name or IP address of the server; NULL = any certificate of
      * the CA; copied. */
     const char *server_name;
-    const char *alpn; /* clients: the only protocol to offer; NULL: the context's list; borrowed */
+    const char *alpn;  /* clients: the only protocol to offer; NULL: the context's list; borrowed */
+    bool is_anonymous; /* clients: presents no certificate, even if the context has one */
     size_t write_queue_max;        /* bytes; tt_tls_stream_write rejects more */
     struct tt_unauth_conn *unauth; /* servers: limits its work; borrowed until `closed`, or NULL */
     /* Returns false to defer a read to a later iteration of the loop; may be NULL. */

@@ -220,6 +220,9 @@ int tt_stream_expect(struct tt_tls_stream *stream, struct tt_err *err)
     if (r != TT_OK) {
         return r;
     }
+    if (stream->is_anonymous) {
+        SSL_certs_clear(stream->ssl);
+    }
     return stream->server_name != NULL ? expect_host(stream, stream->server_name, err) : 0;
 }
 

@@ -47,6 +47,7 @@ struct tt_tls_stream {
     bool failed;           /* err is set and is passed to `closed` */
     bool refused;          /* every address tried refused the connection */
     bool limits_socket;    /* as in the config; also set for a server with `unauth` */
+    bool is_anonymous;     /* as in the config */
     bool has_peer;
     bool is_deferred;              /* reading waits for the timer; see read_some */
     struct tt_ring ring;           /* bytes not yet given to OpenSSL */
@@ -80,8 +81,9 @@ int tt_stream_poll_open(struct tt_tls_stream *stream, int mask, uv_poll_cb on_ev
 void tt_stream_finish(struct tt_tls_stream *stream);
 /* Releases one pending handle or request. The last release calls `closed` and frees the stream. */
 void tt_stream_release(struct tt_tls_stream *stream);
-/* Makes a client's handshake offer stream->alpn and verify stream->server_name, where they are set.
- * A SPIFFE URI is not verified until after the handshake. Requires stream->ssl. */
+/* Makes a client's handshake offer stream->alpn, verify stream->server_name and honour
+ * stream->is_anonymous, where they are set. A SPIFFE URI is not verified until after the handshake.
+ * Requires stream->ssl. */
 int tt_stream_expect(struct tt_tls_stream *stream, struct tt_err *err) TT_MUST_USE;
 /* Handles poll events from the handshake onwards. */
 void tt_stream_on_event(uv_poll_t *poll, int status, int events);

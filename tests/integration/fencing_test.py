@@ -12,6 +12,7 @@ import ssl
 import threading
 import unittest
 
+from ca_rotation_test import separate_files
 from cluster import HANG_S, Cluster, free_ports, run_tests
 
 
@@ -34,7 +35,7 @@ def forward(first, second):
 
 class Fencing(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(3))
+        self.cluster = self.enterContext(separate_files(Cluster(3)))
         self.moved, *self.old = self.cluster.first
 
     def listen(self):
@@ -84,6 +85,15 @@ class Fencing(unittest.TestCase):
         self.assertEqual(server.stop(), 0)
         self.assertFalse(os.path.exists(f"{server.data_dir}/member/fenced"))
 
+    def check_fences(self, servers):
+        for server in servers:
+            server.membership = join(*free_ports(1), self.moved.api_port)
+            server.start()
+        for server in servers:
+            self.assertEqual(server.wait_exit(), 6)
+            self.assertIn("this server is fenced", server.tail())
+            self.assertTrue(os.path.exists(f"{server.data_dir}/member/fenced"))
+
     def test_only_the_recovered_member_fences(self):
         self.moved.kill()
         self.recover_at_new_peer_address()
@@ -92,13 +102,18 @@ class Fencing(unittest.TestCase):
         self.check_does_not_fence(port)
         self.assertEqual(len(accepted), 2, "the claim was received, and then checked")
         self.old[1].kill()
-        for server in self.old:
-            server.membership = join(*free_ports(1), self.moved.api_port)
-            server.start()
-        for server in self.old:
-            self.assertEqual(server.wait_exit(), 6)
-            self.assertIn("this server is fenced", server.tail())
-            self.assertTrue(os.path.exists(f"{server.data_dir}/member/fenced"))
+        self.check_fences(self.old)
+
+    def test_fences_after_a_revocation_and_the_retirement_of_the_ca(self):
+        for server in self.cluster.first:
+            server.kill()
+        self.recover_at_new_peer_address()
+        self.cluster.ctl("pki", "revoke", f"server/{self.old[0].name}")
+        self.check_fences(self.old[:1])
+        rotate = ("pki", "rotate-ca", "--dir", f"{self.cluster.dir}/pki2")
+        self.cluster.ctl(*rotate)
+        self.assertIn("no longer trusted", self.cluster.ctl(*rotate, "--retire"))
+        self.check_fences(self.old[1:])
 
     def test_a_restored_cluster_does_not_fence_even_after_a_recovery(self):
         moved, backup = self.moved, f"{self.cluster.dir}/backup"

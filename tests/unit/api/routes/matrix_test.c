@@ -94,6 +94,7 @@ static const struct fixed_row fixed_rows[] = {
     {"/tutti/v1/terraform/state/*", TT_HTTP_LOCK, "nrAsa"},
     {"/tutti/v1/terraform/state/*", TT_HTTP_UNLOCK, "nrAsa"},
     {"/tutti/v1/cluster", TT_HTTP_GET, "rAs"},
+    {"/tutti/v1/cluster/identity", TT_HTTP_GET, "-nrAsa"},
     {"/tutti/v1/cluster/members", TT_HTTP_POST, "A"},
     {"/tutti/v1/cluster/promote", TT_HTTP_POST, "A"},
     {"/tutti/v1/cluster/remove", TT_HTTP_POST, "A"},
