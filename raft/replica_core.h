@@ -4,7 +4,7 @@
  *   replica_core.c       ops, the node's outputs, responses, leadership, housekeeping
  *   replica_disk.c       loads a data directory into struct tt_node_disk
  *   replica_space.c      handles low disk space
- *   replica_marks.c      persists the other members' watermarks
+ *   replica_marks.c      persists the watermarks
  *   replica_snapshots.c  implements struct tt_node_snapshots as pool jobs
  *
  *   init → open → (the owner takes wal and creates the node) → start → ... → stop → fini
@@ -106,7 +106,7 @@ struct replica_core {
     size_t reply_count;                                  /* 0 at the end of each turn */
     struct snapshot_stage stage;     /* the snapshot being received from a leader */
     struct tt_list jobs;             /* snapshot jobs in flight */
-    struct replica_marks marks;      /* the other members' watermarks */
+    struct replica_marks marks;      /* the watermarks */
     struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
     struct tt_propose_op compaction; /* at most one in flight */
     bool compaction_pending;
@@ -142,7 +142,7 @@ void replica_core_start(struct replica_core *core);
  * Call it after each batch of inputs. */
 void replica_core_turn(struct replica_core *core);
 /* Checks disk space, proposes a due compaction, paces and resumes snapshot jobs, persists the
- * peers' watermarks and updates the status for other threads. Call it every 100 ms, or once a
+ * watermarks and updates the status for other threads. Call it every 100 ms, or once a
  * second while idle. A leader change is published earlier, by the turn that observes it. */
 void replica_core_housekeeping(struct replica_core *core);
 /* Reports any loss of leadership to the listeners, fails the pending ops (tt_node_stop) and rejects
@@ -161,8 +161,8 @@ int replica_core_open(struct replica_core *core, struct tt_err *err) TT_MUST_USE
  * leadership transfer to a voter that is not, at most every 5 s. Does nothing if the free space
  * cannot be read. Part of housekeeping. */
 void replica_space_check(struct replica_core *core);
-/* Starts a background write of each peer's highest reported term, vote and commit index if they
- * have changed, at most once a second and one write at a time. Called periodically. */
+/* Starts a background write of the watermarks (marks.h) if they have changed, at most once a second
+ * and one write at a time. Called periodically. */
 void replica_marks_write(struct replica_core *core);
 /* Returns the callbacks through which the Raft node writes, reads and installs snapshots. */
 struct tt_node_snapshots replica_snapshots(struct replica_core *core);

@@ -1,4 +1,4 @@
-/* Persists the other members' watermarks (marks.h) on a pool: one write at a time, at most every
+/* Persists the watermarks (marks.h) on a pool: one write at a time, at most every
  * MARKS_MS, and only after a change.
  * A failed write is retried. It is not fatal, because watermarks only guard against another
  * member's disk being rolled back. */
@@ -15,7 +15,7 @@ static void marks_work(struct tt_work *work)
     core->marks.code = tt_marks_save(core->env.disk, tt_datadir_member_dir(core->datadir),
                                      core->identity.cluster_id, &core->marks.writing, &err);
     if (core->marks.code != TT_OK) {
-        TT_LOG(TT_LOG_WARN, "raft", "cannot persist the other members' watermarks", TT_F_ERR(&err));
+        TT_LOG(TT_LOG_WARN, "raft", "cannot persist the members' watermarks", TT_F_ERR(&err));
     }
 }
 

@@ -1,6 +1,8 @@
 /* The file has a fixed size and is replaced as a whole:
- *   u64 magic | cluster ID | {u64 member ID, ballot, index} per slot | u32 CRC-32C of the rest
- */
+ *   u64 magic | cluster ID | {u64 member ID, ballot, index} per peer |
+ *   {u64 0, election ID, commit index} | u32 CRC-32C of the rest
+ * The commit index has the form of a free slot, so that a release that does not know it can read
+ * the file after a rollback. Such a release can also have stored a peer in that slot. */
 #include "raft/node/marks.h"
 
 #include <stdio.h>
@@ -12,7 +14,8 @@ enum {
     MARKS_ID_SIZE = 40, /* cluster ID, zero-padded */
     MARKS_HEAD_SIZE = 8 + MARKS_ID_SIZE,
     MARK_SIZE = 24,
-    MARKS_SIZE = MARKS_HEAD_SIZE + TT_MARKS_MAX * MARK_SIZE + 4,
+    COMMIT_OFFSET = MARKS_HEAD_SIZE + TT_MARKS_MAX * MARK_SIZE,
+    MARKS_SIZE = COMMIT_OFFSET + MARK_SIZE + 4,
 };
 #define MARKS_MAGIC UINT64_C(0x312d6b726d747574) /* "tutmrk-1" */
 
@@ -73,6 +76,11 @@ static void marks_decode(const uint8_t *in, struct tt_marks *ret)
         const uint8_t *at = in + MARKS_HEAD_SIZE + i * MARK_SIZE;
         ret->list[i] = (struct tt_mark){tt_le64_get(at), tt_le64_get(at + 8), tt_le64_get(at + 16)};
     }
+    const uint8_t *commit = in + COMMIT_OFFSET;
+    if (tt_le64_get(commit) == 0) {
+        ret->committed.election_id = tt_le64_get(commit + 8);
+        ret->committed.index = tt_le64_get(commit + 16);
+    }
 }
 
 int tt_marks_load(const struct tt_disk *disk, const char *dir, const char *cluster_id,
@@ -114,6 +122,9 @@ int tt_marks_save(const struct tt_disk *disk, const char *dir, const char *clust
         tt_le64_put(at + 8, marks->list[i].ballot);
         tt_le64_put(at + 16, marks->list[i].index);
     }
+    tt_le64_put(bytes + COMMIT_OFFSET, 0);
+    tt_le64_put(bytes + COMMIT_OFFSET + 8, marks->committed.election_id);
+    tt_le64_put(bytes + COMMIT_OFFSET + 16, marks->committed.index);
     tt_le32_put(bytes + MARKS_SIZE - 4, tt_crc32c(0, bytes, MARKS_SIZE - 4));
     return tt_disk_replace(disk, dir, "marks", tt_str((const char *)bytes, sizeof bytes), err);
 }

@@ -164,9 +164,9 @@ void tt_node_stop(struct tt_node *node);
  * TT_ECORRUPT if `disk` is inconsistent, or TT_EPROTO for an invalid snapshot configuration. */
 int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk,
                   struct tt_err *err) TT_MUST_USE;
-/* Restores each peer's highest reported term, vote and commit index, before tt_node_start. */
+/* Restores the persisted watermarks (marks.h), before tt_node_start. */
 void tt_node_set_marks(struct tt_node *node, const struct tt_marks *marks);
-/* Returns each peer's highest reported term, vote and commit index (borrowed), to persist. */
+/* Returns the current watermarks (borrowed), which the caller persists. */
 const struct tt_marks *tt_node_marks(const struct tt_node *node);
 void tt_node_tick(struct tt_node *node);
 /* Adds peers to accept until a member reports a configuration at least as new. `members` is the

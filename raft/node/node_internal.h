@@ -211,9 +211,9 @@ struct tt_node {
     uint64_t led_by;        /* leader of led_term, confirmed by its AppendEntries */
     uint64_t led_term;      /* 0 = none yet */
 
-    struct tt_marks marks;  /* the peers' watermarks */
-    uint64_t own_stored;    /* last durable index, as reported to peers */
-    uint64_t own_committed; /* last durable and committed index, as reported; only grows */
+    struct tt_marks marks; /* the peers' watermarks and this server's; they only grow */
+    uint64_t own_stored;   /* last durable index, as reported to peers */
+    uint64_t election_term, election_id;    /* the latest known leader's term and its election */
     struct node_peer peers[NODE_PEERS_MAX]; /* unordered; slots of non-members are reused */
     uint64_t disk_free;                     /* bytes; UINT64_MAX until first reported */
 

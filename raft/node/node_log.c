@@ -27,6 +27,18 @@ static void write_free(struct node_write *write)
     tt_free(write);
 }
 
+uint64_t node_log_term(const struct tt_node *node, uint64_t index)
+{
+    const struct raft_trail *trail = &node->raft.trail;
+    for (unsigned i = trail->front; index > trail->offset && i != trail->back;
+         i = (i + 1) % trail->size) {
+        if (index <= trail->records[i].index) {
+            return trail->records[i].term;
+        }
+    }
+    return index == trail->snapshot.index ? trail->snapshot.term : 0;
+}
+
 void node_log_fini(struct tt_node *node)
 {
     struct tt_list *link;

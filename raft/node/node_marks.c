@@ -8,8 +8,10 @@
  *   and is safe to drop. Snapshot chunks use a separate channel and are exempt.
  * - A peer's watermark for this server is ahead of the local state. This server stops and reports
  *   the remedy. This also detects a machine that was reverted together with its memory.
- * Only peers that received a member's last frames know of its last actions; see
- * docs/ops/recovery.md. */
+ * Only peers that received a member's last frames know of its last actions. While they are down,
+ * the member can help to elect a leader that lacks committed entries, which Raft otherwise rules
+ * out (Leader Completeness; dissertation, 3.6). A server that has those entries stops instead of
+ * following that leader, so that its copy survives (docs/adr/0842). */
 #include "raft/node/node_parts.h"
 
 #include <inttypes.h>
@@ -23,20 +25,40 @@ static uint64_t ballot(const struct tt_node *node)
  * core has no log but the disk still has the old one. */
 static void refresh_own_indexes(struct tt_node *node)
 {
-    if (tt_sm_state(&node->sm) == NODE_RUNNING) {
-        node->own_stored = node->raft.last_stored;
-        node->own_committed =
-            tt_u64_max(node->own_committed, tt_u64_min(node->commit_index, node->own_stored));
+    if (tt_sm_state(&node->sm) != NODE_RUNNING) {
+        return;
     }
+    node->own_stored = node->raft.last_stored;
+    uint64_t index = tt_u64_min(node->commit_index, node->own_stored);
+    if (index > node->marks.committed.index) {
+        bool is_known = node_log_term(node, index) == node->election_term;
+        node->marks.committed = (struct tt_commit_mark){index, is_known ? node->election_id : 0};
+    }
+}
+
+/* Returns the ID of the election that made this server the leader, or 0 if it is not the leader.
+ * The ID derives from the clocks, because a reverted machine can repeat its random numbers. */
+static uint64_t own_election_id(struct tt_node *node)
+{
+    if (raft_state(&node->raft) != RAFT_LEADER) {
+        return 0;
+    }
+    if (node->election_term != node->hard_term) {
+        const struct tt_clock *clock = node->config.clock;
+        node->election_term = node->hard_term;
+        node->election_id = (tt_clock_wall_ms(clock) << 20) ^ tt_clock_ns(clock) ^ node->config.id;
+    }
+    return node->election_id;
 }
 
 void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message)
 {
     const struct tt_mark *mark = tt_marks_find(&node->marks, peer_id);
+    message->election_id = own_election_id(node);
     refresh_own_indexes(node);
     message->ballot = ballot(node);
     message->stored = node->own_stored;
-    message->kept = node->own_committed;
+    message->kept = node->marks.committed.index;
     message->observed_ballot = mark ? mark->ballot : 0;
     message->observed_kept = mark ? mark->index : 0;
 }
@@ -64,6 +86,71 @@ static bool is_behind(const struct tt_mark *mark, const Tt__Peer__Message *messa
            (message->ballot < mark->ballot || message->stored < mark->index);
 }
 
+/* Reports whether a log that has an entry of `term` at `index` must lack a committed entry of the
+ * local log. Terms never decrease within a log, which also decides for compacted entries. */
+static bool entry_conflicts(const struct tt_node *node, uint64_t index, uint64_t term)
+{
+    uint64_t commit_index = node->marks.committed.index;
+    uint64_t commit_term = node_log_term(node, commit_index);
+    if (index > commit_index) {
+        return term < commit_term;
+    }
+    uint64_t local_term = node_log_term(node, index);
+    return local_term != 0 ? term != local_term : term > commit_term;
+}
+
+/* Reports whether the term of the last committed entry was won a second time, possibly by the same
+ * server. The two leaders' entries then differ although their indexes and terms are equal. */
+static bool is_repeated_term(const struct tt_node *node, uint64_t term, uint64_t election_id)
+{
+    const struct tt_commit_mark *committed = &node->marks.committed;
+    return election_id != 0 && committed->election_id != 0 &&
+           election_id != committed->election_id && term == node_log_term(node, committed->index);
+}
+
+static bool entries_conflict(const struct tt_node *node, const Tt__Peer__AppendEntries *append)
+{
+    bool conflicts = entry_conflicts(node, append->prev_log_index, append->prev_log_term);
+    for (size_t i = 0; !conflicts && i < append->n_entries; i++) {
+        conflicts = entry_conflicts(node, append->prev_log_index + 1 + i, append->entries[i]->term);
+    }
+    return conflicts;
+}
+
+/* Reports whether `message` comes from a leader that lacks a committed entry of the local log. The
+ * leader of an earlier term may lack entries, and the core rejects its messages. */
+static bool is_diverged_leader(const struct tt_node *node, const Tt__Peer__Message *message)
+{
+    if (tt_sm_state(&node->sm) != NODE_RUNNING || node->marks.committed.index == 0) {
+        return false;
+    }
+    if (message->body_case == TT__PEER__MESSAGE__BODY_APPEND_ENTRIES) {
+        const Tt__Peer__AppendEntries *append = message->append_entries;
+        return append->term >= node->hard_term &&
+               (is_repeated_term(node, append->term, message->election_id) ||
+                entries_conflict(node, append));
+    }
+    if (message->body_case == TT__PEER__MESSAGE__BODY_SNAPSHOT_OFFER) {
+        const Tt__Peer__SnapshotOffer *offer = message->snapshot_offer;
+        return offer->term >= node->hard_term &&
+               (is_repeated_term(node, offer->term, message->election_id) ||
+                entry_conflicts(node, offer->snapshot->index, offer->snapshot->term));
+    }
+    return false;
+}
+
+static void fail_diverged(struct tt_node *node, uint64_t peer_id)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    (void)TT_FAIL(&err, TT_ECONFLICT,
+                  "diverged log: the leader %s lacks committed writes of this server, probably "
+                  "after a server was reverted; keep this data directory, which may be their only "
+                  "copy (docs/ops/recovery.md)",
+                  node_member(node, peer_id)->name);
+    node_fault(node, &err);
+}
+
 static bool is_member(const void *ctx, uint64_t member_id)
 {
     return node_member(ctx, member_id) != NULL;
@@ -80,6 +167,14 @@ bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Me
     }
     if (!skip_checks && is_behind(tt_marks_find(&node->marks, peer_id), message)) {
         return false;
+    }
+    if (!skip_checks && is_diverged_leader(node, message)) {
+        fail_diverged(node, peer_id);
+        return false;
+    }
+    if (message->election_id != 0 && message->ballot / 2 >= node->hard_term) {
+        node->election_term = message->ballot / 2;
+        node->election_id = message->election_id;
     }
     const struct tt_mark reported = {peer_id, message->ballot, message->kept};
     tt_marks_raise(&node->marks, &reported, is_member, node);

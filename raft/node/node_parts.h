@@ -68,6 +68,8 @@ void node_log_read(struct tt_node *node, uint64_t peer_id, uint64_t first, uint6
 void node_log_snapshot(struct tt_node *node, const struct tt_node_snapshot *snapshot,
                        uint64_t keep_from, bool install);
 void node_log_hard_state(struct tt_node *node, uint64_t term, uint64_t vote);
+/* Returns the term at `index` in the core's log or snapshot, or 0 if there is none. */
+uint64_t node_log_term(const struct tt_node *node, uint64_t index);
 void node_log_fini(struct tt_node *node);
 /* ---- node_config.c ---- */
 
@@ -139,7 +141,7 @@ void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message
 /* Detects a rolled-back disk by comparing the term, vote and log position in `message` with earlier
  * reports, and records the sender's values if the check passes. Returns false if the message must
  * be dropped: either the sender has regressed (not checked for snapshot chunks), or this server
- * has, which also faults the node. */
+ * has, or the sender is a leader that lacks a committed entry. The last two fault the node. */
 bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Message *message);
 /* ---- node_announce.c ---- */
 

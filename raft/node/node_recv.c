@@ -57,18 +57,6 @@ static bool feed_part(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Ap
     return fed && node->last_index >= wire->prev_log_index + to;
 }
 
-/* Returns the term at `index` in the core's log or snapshot, or 0 if there is none. */
-static uint64_t term_at(const struct raft_trail *trail, uint64_t index)
-{
-    for (unsigned i = trail->front; index > trail->offset && i != trail->back;
-         i = (i + 1) % trail->size) {
-        if (index <= trail->records[i].index) {
-            return trail->records[i].term;
-        }
-    }
-    return index == trail->snapshot.index ? trail->snapshot.term : 0;
-}
-
 /* Commits earlier configurations before a new one is fed. If the local log matches the leader's up
  * to the new one, any earlier configuration is committed regardless of the commit index, because a
  * leader may not append a new one before that. The core tracks only one uncommitted configuration;
@@ -80,7 +68,7 @@ static void commit_earlier_configs(struct tt_node *node, const Tt__Peer__AppendE
     uint64_t prev_term = from > 0 ? wire->entries[from - 1]->term : wire->prev_log_term;
     if (from < wire->n_entries && wire->entries[from]->type == RAFT_CHANGE &&
         node->config_count > 0 && wire->term >= raft_current_term(&node->raft) && prev_index > 0 &&
-        term_at(&node->raft.trail, prev_index) == prev_term) {
+        node_log_term(node, prev_index) == prev_term) {
         node_config_commit(node, prev_index);
     }
 }

@@ -213,6 +213,10 @@ int tt_node_start(struct tt_node *node, const struct tt_node_disk *disk, struct 
         node->start.first_index = 1;
     }
     node->last_index = node->start.first_index + node->start.entry_count - 1;
+    if (node->marks.committed.index > node->last_index) {
+        /* The log is older than the watermarks, so they do not describe its entries. */
+        node->marks.committed = (struct tt_commit_mark){0};
+    }
     node->commit_index = disk->snapshot.index;
     node->applied_index = disk->snapshot.index;
     node->applied_term = disk->snapshot.term;

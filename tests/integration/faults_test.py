@@ -8,7 +8,6 @@ Usage: faults_test.py [--seed N] [--long N] [unittest arguments]
 """
 import errno
 import glob
-import glob
 import os
 import random
 import shutil
@@ -390,14 +389,15 @@ class RestoredCopy(FaultTest):
     """A server's data directory is replaced with an older copy, as by a VM snapshot restore."""
 
     def persisted_index(self, server, member_id):
-        """Returns the index in the server's persisted watermark for a member (raft/node/marks.c).
+        """Returns the index in the server's persisted watermark for a member, or its own commit
+        index for the ID 0 (raft/node/marks.c).
         """
         try:
             with open(f"{server.data_dir}/member/marks", "rb") as handle:
                 marks = struct.iter_unpack("<QQQ", handle.read()[48:-4])
         except FileNotFoundError:
             return 0
-        return next((index for member, _, index in marks if member == member_id), 0)
+        return max((index for member, _, index in marks if member == member_id), default=0)
 
     def test_older_copy_is_rejected_after_a_full_restart(self):
         with Cluster() as cluster:
@@ -429,6 +429,44 @@ class RestoredCopy(FaultTest):
             for server in others:
                 server.wait_ready()
             load.verify()  # against the two intact servers
+
+    def create(self, server, prefix, count):
+        names = {f"{prefix}-{i}" for i in range(count)}
+        server.wait_ready()
+        for name in names:
+            server.cluster.call("POST", PATH, configmap(name, "1"), codes=(201, 409))
+        return names
+
+    def test_writes_survive_a_quorum_of_a_reverted_and_an_offline_server(self):
+        with Cluster() as cluster:
+            intact, reverted, offline = self.rng.sample(list(cluster.servers.values()), 3)
+            offline.kill()
+            reverted.kill()
+            copy = shutil.copytree(reverted.data_dir, f"{reverted.data_dir}.copy")
+            reverted.start()
+            kept = self.create(intact, "kept", 10)
+            index = intact.wait_status()["commitIndex"]
+            wait_for("the commit index is persisted",
+                     lambda: self.persisted_index(intact, 0) >= index)
+            intact.kill()
+            reverted.kill()
+            shutil.rmtree(reverted.data_dir)
+            os.rename(copy, reverted.data_dir)
+            reverted.start()
+            offline.start()
+            self.create(offline, "other", 50)
+
+            intact.start()
+            self.assertEqual(intact.wait_exit(), 6, intact.tail())
+            self.assertRegex(intact.log(), "diverged log: .* keep this data directory")
+            self.create(offline, "later", 1)
+
+            reverted.kill()
+            offline.kill()
+            cluster.ctl("cluster", "recover", "--data-dir", intact.data_dir)
+            intact.start(wait=True)
+            names = {item["metadata"]["name"] for item in cluster.call("GET", PATH)["items"]}
+            self.assertEqual({name for name in names if name != "kube-root-ca.crt"}, kept)
 
 
 class Corruption(FaultTest):

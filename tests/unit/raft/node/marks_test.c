@@ -141,6 +141,158 @@ static void member_rejoins_after_power_loss(void **state)
     cluster_free(cluster);
 }
 
+/* ---- diverged logs ---- */
+
+/* Three servers in the roles that let a revert go undetected. */
+struct split {
+    struct cluster *cluster;
+    struct server *offline;  /* missed the writes */
+    struct server *reverted; /* acknowledged the writes, and then lost them */
+    struct server *intact;   /* has the writes; partitioned since then */
+    uint64_t last_index;     /* of the intact server's log */
+};
+
+/* How the two histories begin. */
+enum fork {
+    FORK_LATER_TERM, /* the intact server's term continues, and the other history has a later one */
+    FORK_SAME_LEADER, /* the reverted server wins the same term in both */
+    FORK_OTHER_LEADER /* the reverted server and the offline one win the same term */
+};
+
+/* Runs the cluster until `winner` leads, by suspending the other servers' timers. */
+static void elect(struct server *winner)
+{
+    struct cluster *cluster = winner->cluster;
+    for (int ms = 0; ms < 5000 && winner->leading == 0; ms++) {
+        for (size_t i = 0; i < cluster->count; i++) {
+            if (&cluster->servers[i] != winner) {
+                cluster->servers[i].timer_ms = UINT64_MAX;
+            }
+        }
+        cluster_run(cluster, 1);
+    }
+    assert_true(winner->leading != 0);
+}
+
+static void restart(struct server *server)
+{
+    server_crash(server);
+    server_start(server);
+}
+
+/* Commits writes on two servers, reverts one of them, and lets it commit `write_count` other writes
+ * with the third. */
+static struct split split_new(enum fork fork, size_t write_count)
+{
+    struct cluster *cluster = cluster_new(3, 3);
+    struct split split = {cluster, &cluster->servers[0], &cluster->servers[1], &cluster->servers[2],
+                          0};
+    elect(split.intact);
+    write_one(cluster, "common");
+    const struct copy copy = copy_of(split.reverted);
+    const struct tt_marks marks = *tt_node_marks(split.reverted->node);
+    server_crash(split.offline);
+    if (fork != FORK_LATER_TERM) {
+        restart(split.intact);
+        elect(split.reverted);
+    }
+    for (size_t i = 0; i < 3; i++) {
+        write_one(cluster, "kept");
+    }
+    split.intact->cut = true;
+    split.last_index = split.intact->entry_count;
+    server_crash(split.reverted);
+    restore_disk(split.reverted, &copy);
+    split.reverted->marks = marks;
+    server_start(split.reverted);
+    server_start(split.offline);
+    elect(fork == FORK_SAME_LEADER ? split.reverted : split.offline);
+    for (size_t i = 0; i < write_count; i++) {
+        write_one(cluster, "other");
+    }
+    return split;
+}
+
+/* Ends the partition, and checks that the intact server stops without changing its log. */
+static void assert_log_is_kept(const struct split *split)
+{
+    struct server *intact = split->intact;
+    intact->cut = false;
+    cluster_run(split->cluster, 5000);
+    assert_int_equal(intact->fatal_code, TT_ECONFLICT);
+    assert_int_equal(intact->entry_base + intact->entry_count, split->last_index);
+    for (size_t i = 0; i < intact->applied_count; i++) {
+        assert_string_not_equal(intact->applied[i], "other");
+    }
+    assert_int_equal(split->offline->fatal_code, 0);
+}
+
+static void partitioned_server_keeps_writes_that_the_leader_lacks(void **state)
+{
+    (void)state;
+    const struct split split = split_new(FORK_LATER_TERM, 10);
+    assert_log_is_kept(&split);
+    write_one(split.cluster, "other");
+    cluster_free(split.cluster);
+}
+
+static void restarted_server_keeps_writes_that_the_leader_lacks(void **state)
+{
+    (void)state;
+    static const size_t write_counts[] = {0, 1, 10};
+    for (size_t i = 0; i < sizeof write_counts / sizeof write_counts[0]; i++) {
+        const struct split split = split_new(FORK_LATER_TERM, write_counts[i]);
+        for (size_t start = 0; start < 2; start++) {
+            restart(split.intact);
+            assert_log_is_kept(&split);
+        }
+        cluster_free(split.cluster);
+    }
+}
+
+static void compacted_writes_are_kept_from_a_leader_with_a_shorter_log(void **state)
+{
+    (void)state;
+    const struct split split = split_new(FORK_LATER_TERM, 0);
+    server_crash(split.intact);
+    server_compact(split.intact);
+    server_start(split.intact);
+    assert_log_is_kept(&split);
+    cluster_free(split.cluster);
+}
+
+static void second_leader_of_a_term_is_rejected(void **state)
+{
+    (void)state;
+    static const enum fork forks[] = {FORK_SAME_LEADER, FORK_OTHER_LEADER};
+    for (size_t i = 0; i < sizeof forks / sizeof forks[0]; i++) {
+        const struct split split = split_new(forks[i], 10);
+        assert_int_equal(split.intact->disk.term, split.offline->disk.term);
+        restart(split.intact);
+        assert_log_is_kept(&split);
+        cluster_free(split.cluster);
+    }
+}
+
+static void uncommitted_entries_are_replaced_after_a_restart(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct tt_propose_op lost;
+    write_one(cluster, "one");
+    struct server *former = cluster_leader(cluster);
+    former->cut = true;
+    propose(former, &lost, "lost");
+    write_one(cluster, "two");
+    former->cut = false;
+    restart(former);
+    cluster_run(cluster, 3000);
+    assert_int_equal(former->fatal_code, 0);
+    assert_int_equal(former->applied_count, 2);
+    assert_string_equal(former->applied[1], "two");
+    cluster_free(cluster);
+}
+
 /* ---- watermark file ---- */
 
 static bool is_member(const void *ctx, uint64_t member_id)
@@ -172,6 +324,7 @@ static void watermarks_are_monotonic_and_persistent(void **state)
     assert_non_null(tt_marks_find(&marks, 8));
     assert_int_equal(tt_marks_find(&marks, 1)->index, 10);
     assert_int_equal(tt_marks_find(&marks, 3)->index, 30);
+    marks.committed = (struct tt_commit_mark){.index = 77, .election_id = 3};
     assert_int_equal(tt_marks_save(disk, "m", "c", &marks, NULL), 0);
     assert_int_equal(tt_marks_load(disk, "m", "c", &again, NULL), 0);
     assert_memory_equal(&again, &marks, sizeof marks);
@@ -191,6 +344,11 @@ int main(void)
         cmocka_unit_test(two_stale_disks_do_not_form_a_quorum),
         cmocka_unit_test(lost_vote_is_detected),
         cmocka_unit_test(member_rejoins_after_power_loss),
+        cmocka_unit_test(partitioned_server_keeps_writes_that_the_leader_lacks),
+        cmocka_unit_test(restarted_server_keeps_writes_that_the_leader_lacks),
+        cmocka_unit_test(compacted_writes_are_kept_from_a_leader_with_a_shorter_log),
+        cmocka_unit_test(second_leader_of_a_term_is_rejected),
+        cmocka_unit_test(uncommitted_entries_are_replaced_after_a_restart),
         cmocka_unit_test(watermarks_are_monotonic_and_persistent),
     };
     return cmocka_run_group_tests_name("raft/marks", tests, NULL, NULL);

@@ -57,7 +57,7 @@ struct server {
     size_t published_count;
     size_t published_when_elected; /* published_count when it reported its leadership */
     struct tt_node_disk disk;      /* durable state */
-    struct tt_marks marks;         /* peers' watermarks, persisted at the crash */
+    struct tt_marks marks;         /* watermarks, persisted at the crash */
     struct tt_wal_entry *entries;
     size_t entry_count;
     uint64_t entry_base; /* index before entries[0]: a snapshot's, or 0 */
