@@ -4,6 +4,7 @@
 #include "reconciler/engine/admission/reviewed.h"
 
 #include "api/admission/review.h"
+#include "model/patch/three_way.h"
 
 enum {
     DENIALS_MAX = 100, /* per pass; a cheap policy spends too little of the budget to end it */
@@ -205,6 +206,25 @@ int tt_reviewed_delete(struct tt_pass *pass, const struct tt_view *owner,
                                                  : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
+/* Reverts a change to the Stack annotation of a protected object, because a deletion finds the
+ * object's protection through it. A Deployment copies its annotations to the sets it adopts. */
+static int keep_protection(struct tt_pass *pass, const struct tt_view *view,
+                           struct tt_object *object, struct tt_err *err)
+{
+    struct tt_str stack = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(view->root, "metadata.annotations"), TT_STACK_ANNOTATION));
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    if (stack.len == 0 ||
+        tt_str_eq(stack,
+                  tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_STACK_ANNOTATION))) ||
+        tt_pass_check_protection(pass, view, NULL) == TT_OK) {
+        return TT_OK;
+    }
+    return tt_json_put_str(object->doc, annotations, TT_STR(TT_STACK_ANNOTATION), stack)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the annotations");
+}
+
 int tt_reviewed_update(struct tt_pass *pass, const struct tt_view *owner,
                        const struct tt_view *view, struct tt_object *object, bool *ret_is_blocked,
                        struct tt_err *err)
@@ -213,8 +233,12 @@ int tt_reviewed_update(struct tt_pass *pass, const struct tt_view *owner,
     size_t before = pass->write_count;
     TT_ASSERT(round != NULL);
     *ret_is_blocked = false;
+    int r = keep_protection(pass, view, object, err);
+    if (r != TT_OK) {
+        return r;
+    }
     /* An update that changes nothing must not take a turn in the round. */
-    int r = tt_pass_update(pass, view, object, TT_PART_MAIN, err);
+    r = tt_pass_update(pass, view, object, TT_PART_MAIN, err);
     if (r != TT_OK || pass->write_count == before || !needs_review(pass, view, TT_REVIEW_UPDATE)) {
         return r;
     }

@@ -43,7 +43,8 @@ int tt_reviewed_delete(struct tt_pass *pass, const struct tt_view *owner,
                        const struct tt_view *view, bool *ret_is_blocked,
                        struct tt_err *err) TT_MUST_USE;
 /* Adds an update of the object, except its status, unless the update is blocked. An update that a
- * mutation reverts is blocked too. Reports a denial in a FailedUpdate Event about `owner`. */
+ * mutation reverts is blocked too. Reports a denial in a FailedUpdate Event about `owner`. A
+ * protected object keeps its Stack annotation. */
 int tt_reviewed_update(struct tt_pass *pass, const struct tt_view *owner,
                        const struct tt_view *view, struct tt_object *object, bool *ret_is_blocked,
                        struct tt_err *err) TT_MUST_USE;

@@ -6,6 +6,7 @@
 #include "base/rng.h"
 #include "model/stack/inventory.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/engine/deputy.h"
 
 enum { STEPS = 300, REPLICAS = 3 };
 
@@ -138,17 +139,52 @@ static void sets_stay_complete_under_random_relabelling(void **state)
     }
 }
 
-static void a_protected_surplus_pod_is_not_reported_as_deleted(void **state)
+/* Adds the object `p` to the inventory of the Stack `default/s`, with protection. */
+static void protect(struct world *world, const char *kind, const char *group, const char *resource)
 {
-    struct world *world = *state;
     struct tt_pass *pass = world_pass(world);
     TT_AUTO_BUF struct tt_buf row;
     tt_buf_init(&row, 256);
-    tt_buf_c(&row, "{\"kind\":\"Pod\",\"group\":\"\",\"resource\":\"pods\","
-                   "\"namespace\":\"default\",\"name\":\"p\",\"protect\":true}");
+    tt_buf_printf(&row,
+                  "{\"kind\":\"%s\",\"group\":\"%s\",\"resource\":\"%s\","
+                  "\"namespace\":\"default\",\"name\":\"p\",\"protect\":true}",
+                  kind, group, resource);
     assert_int_equal(
         tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), TT_STR("default.s.p"), &row, NULL), TT_OK);
     world_commit(world, pass);
+}
+
+static void a_deployment_cannot_end_the_protection_of_a_set(void **state)
+{
+    static const char spec[] =
+        "\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"red\"}},\"template\":{\"metadata\":{"
+        "\"labels\":{\"app\":\"red\"}},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}"
+        "}}";
+    struct world *world = *state;
+    const struct tt_object_ref ref = world_ref("apps", "replicasets", "default", "p");
+    struct tt_view set;
+    TT_AUTO_FREE char *protected_set =
+        tt_xasprintf("{\"metadata\":{\"name\":\"p\",\"labels\":{\"app\":\"red\"},\"annotations\":{"
+                     "\"" TT_STACK_ANNOTATION "\":\"default/s\"}},%s}",
+                     spec);
+    TT_AUTO_FREE char *deployment =
+        tt_xasprintf("{\"metadata\":{\"name\":\"d\",\"annotations\":{"
+                     "\"" TT_STACK_ANNOTATION "\":\"default/none\"}},%s}",
+                     spec);
+    protect(world, "ReplicaSet", "apps", "replicasets");
+    world_create(world, "apps/v1", "ReplicaSet", "default", protected_set);
+    world_create(world, "apps/v1", "Deployment", "default", deployment);
+    world_settle(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &set, NULL), TT_OK);
+    assert_int_equal(tt_pass_check_protection(pass, &set, NULL), TT_ECONFLICT);
+    assert_int_equal(yyjson_arr_size(tt_json_get(set.root, "metadata.ownerReferences")), 1);
+}
+
+static void a_protected_surplus_pod_is_not_reported_as_deleted(void **state)
+{
+    struct world *world = *state;
+    protect(world, "Pod", "", "pods");
     world_create(world, "v1", "Pod", "default",
                  "{\"metadata\":{\"name\":\"p\",\"labels\":{\"app\":\"red\"},\"annotations\":{"
                  "\"" TT_STACK_ANNOTATION "\":\"default/s\"}},"
@@ -193,6 +229,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(sets_stay_complete_under_random_relabelling, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_protected_surplus_pod_is_not_reported_as_deleted, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_deployment_cannot_end_the_protection_of_a_set, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(pods_of_another_namespace_do_not_count_as_replicas, setup,
                                         teardown),
