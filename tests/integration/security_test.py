@@ -685,7 +685,10 @@ class Undecryptable(unittest.TestCase):
             cluster.call("DELETE", path, codes=[403])
             cluster.call("DELETE", f"{path}?gracePeriodSeconds=0", codes=[200])
         self.assertEqual(listed(f"{infra}/stacks"), {"new": True})
-        cluster.call("GET", "/api/v1/namespaces/default/configmaps/lost", codes=[200])
+        cluster.call("DELETE", "/api/v1/namespaces/default/configmaps/lost", codes=[200])
+        create_stack("lost")
+        wait_for("a revision to which the new Stack can roll back",
+                 lambda: listed(f"{infra}/stackrevisions").get("lost-1"))
 
 
 class Canaries(SecurityTest):

@@ -103,7 +103,7 @@ static bool set_owner(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
 
 /* Saves the spec as a revision. Sets *ret_kept if the revision exists or this pass creates it. A
  * revision of an earlier Stack of the same name does not count: the garbage collector is about to
- * delete it. */
+ * delete it. If it cannot be decrypted, its owner is unknown, so this pass deletes it instead. */
 static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err *err)
 {
     const struct tt_object_ref ref = revision_ref(stack, stack->generation);
@@ -115,6 +115,11 @@ static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err
     struct tt_view old;
     int r = tt_pass_get(stack->pass, &ref, &old, err);
     struct tt_str kind_name, name, uid = TT_STR("");
+    if (r == TT_OK && old.item != NULL && old.root == NULL &&
+        old.item->create_revision < stack->view.item->create_revision) {
+        tt_pass_requeue_after(stack->pass, 1);
+        return tt_pass_remove(stack->pass, &old, err);
+    }
     if (r != TT_OK || old.item != NULL) {
         *ret_kept = r == TT_OK && tt_view_controller(&old, &kind_name, &name, &uid) &&
                     tt_str_eq(uid, tt_view_uid(&stack->view));
