@@ -13,11 +13,10 @@
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/provider/installed.h"
+#include "reconciler/terraform/claim.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/install/installer.h"
 #include "reconciler/terraform/launch.h"
-#include "reconciler/terraform/operation.h"
-#include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/sensitive.h"
 #include "reconciler/terraform/terraform.h"
 #include "reconciler/terraform/throttle.h"
@@ -45,6 +44,7 @@ struct terraform_effector {
     struct tf_installer *installer;           /* valid from open to close */
     struct tf_host *host;                     /* valid from open to close */
     struct tf_throttle throttle;              /* valid from open to close */
+    struct tt_list creates;                   /* of struct tf_claim_check */
 };
 struct work {
     struct terraform_effector *effector;
@@ -56,6 +56,7 @@ struct work {
     struct tf_member member;       /* membership in the session */
     struct tf_secrets secrets;     /* values that no result may show */
     struct tf_operation op;        /* once the session is ready */
+    struct tf_claim_check claim;   /* like op */
     bool is_running;               /* op is in progress */
     bool is_cancelled;             /* the dispatcher cancelled the call */
     bool is_aborted;               /* waiting only for the provider's exit reason */
@@ -84,6 +85,7 @@ static void finish(struct work *work, int code, struct tt_str message, struct tt
                                       .result = result};
     tt_effect_done(work->call, &end);
     tt_list_remove(&work->throttled.link);
+    tt_list_remove(&work->claim.link);
     tf_install_cancel(&work->install);
     if (work->member.session != NULL) {
         tf_session_leave(&work->member);
@@ -280,6 +282,7 @@ static int write_result(struct work *work, bool with_attributes, struct tt_buf *
     tt_json_object(&w, NULL);
     if (encrypted.len > 0) {
         tt_json_str(&w, "state", encrypted);
+        tf_claim_write(&work->claim, op, &w);
     }
     if (exists && with_attributes) {
         write_attributes(work, &w);
@@ -540,6 +543,11 @@ static int load_state(struct work *work, struct tt_err *err)
 
 /* ---- starting ---- */
 
+static int check_read(struct tf_operation *op, yyjson_mut_val *prior, struct tt_err *err)
+{
+    return tf_claim_check(&((struct work *)op->ctx)->claim, op, prior, err);
+}
+
 static int start_operation(struct work *work, struct tt_err *err)
 {
     yyjson_val *request = work->call->request;
@@ -560,11 +568,13 @@ static int start_operation(struct work *work, struct tt_err *err)
         .verifies_identity = resource_needs_verification(work->call),
         .ignores_drift = yyjson_is_true(tt_json_get(request, "verify.ignoreDrift")),
         .done = done,
+        .check_read = check_read,
         .ctx = work};
     for (size_t i = 0; i < sizeof goals / sizeof goals[0]; i++) {
         op->goal = tt_str_eq_c(goal, goals[i]) ? (enum tf_goal)i : op->goal;
     }
     work->secrets.has_user_input = true;
+    tf_claim_begin(&work->claim, &work->effector->creates, work->call);
     int r = load_state(work, err);
     if (r == TT_OK && op->goal == TF_APPLY) { /* create nothing whose state cannot be encrypted */
         struct tt_str unused;
@@ -677,16 +687,6 @@ static int locate(struct work *work, struct tt_err *err)
     return r != TT_OK ? r : join(work, launch, err);
 }
 
-/* Reports whether a previous leader was interrupted during this create, so that the resource may
- * exist. */
-static bool may_exist(const struct tt_effect_call *call)
-{
-    yyjson_val *request = call->request;
-    return call->is_repeated && tt_str_eq_c(tt_json_get_str(request, "do"), "apply") &&
-           tt_json_get_str(request, "state").len == 0 &&
-           !yyjson_is_true(yyjson_obj_get(request, "again"));
-}
-
 /* Reports whether the call must fail because its result, which is stored regardless of the store's
  * limits, would add to an excess. Delaying it instead would block the deletion of its object. */
 static bool lacks_room(const struct work *work)
@@ -727,12 +727,13 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
     work->effector = self;
     work->install.done = on_installed;
     tt_list_init(&work->install.link);
+    tt_list_init(&work->claim.link);
     work->member.ready = ready;
     work->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(work->arena);
     work->doc = tt_json_new(work->arena);
     work->secrets.doc = work->doc;
-    if (may_exist(call)) {
+    if (resource_create_was_interrupted(call)) {
         finish(work, TT_ETIMEOUT, TT_STR("a server stopped while the resource was being created"),
                TT_STR_NONE);
     } else {
@@ -776,6 +777,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
     self->memory_size = env->memory;
     self->data_dir = env->data_dir;
     self->options = env->install;
+    tt_list_init(&self->creates);
     tt_uuid_v4(self->token_file);
     self->base = (struct tt_effector){.class = class,
                                       .running_max = RUNNING_MAX,

@@ -296,7 +296,8 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
 {
     const Tutti__Tfplugin__ReadResponse *reply = (const void *)op->call.reply;
     int r = tf_diagnose(reply->diagnostics, reply->n_diagnostics, err);
-    op->prior = op->verifies_identity ? op->state : NULL;
+    yyjson_mut_val *prior = op->state;
+    op->prior = op->verifies_identity ? prior : NULL;
     if (r == TT_OK) {
         r = read_value(op, reply->new_state, &op->state_bytes, &op->state, err);
     }
@@ -310,6 +311,9 @@ static int handle_read(struct tf_operation *op, enum step *ret_next, struct tt_e
         return TT_FAIL(err, TT_ENOTFOUND, "no resource has the ID %.*s", TT_STR_ARG(op->import));
     }
     *ret_next = after_read(op);
+    if (r == TT_OK && exists(op)) {
+        r = op->check_read(op, prior, err);
+    }
     return r == TT_OK ? verify_identity(op, NULL, err) : r;
 }
 

@@ -39,6 +39,8 @@ struct tf_operation {
     int64_t state_version;       /* schema version of state_json */
     struct tt_str private_bytes; /* the provider's private state */
     void (*done)(struct tf_operation *op, const struct tt_err *err); /* called once */
+    /* Called after a read that finds the resource. An error ends the operation. */
+    int (*check_read)(struct tf_operation *op, yyjson_mut_val *prior, struct tt_err *err);
     void *ctx;
     /* Outputs. private_bytes is updated too. */
     struct tf_schema schema;

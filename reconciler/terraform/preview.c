@@ -2,8 +2,8 @@
  * is a refresh request with the planned arguments and the stored state. */
 #include "lib/json/build.h"
 #include "model/object/renames.h"
+#include "reconciler/terraform/claim.h"
 #include "reconciler/terraform/definition.h"
-#include "reconciler/terraform/resource.h"
 
 /* Returns the stored item of an object, or NULL. */
 static const struct tt_item *find(const struct tt_preview_subject *subject,
@@ -138,7 +138,7 @@ int resource_preview(struct tt_effector *self, const struct tt_preview_subject *
     bool ok = tt_json_set_str(doc, request, "type", type) &&
               tt_json_set_str(doc, request, "do", TT_STR("preview")) &&
               tt_json_set_str(doc, request, "by", resource_provider_name(&res)) &&
-              add_state(&res, state, request) &&
+              add_state(&res, state, request) && resource_carry_ownership(&res, request) &&
               tt_json_set(doc, request, "mayReplace", yyjson_mut_bool(doc, may_replace));
     remove_secret_namespaces(request);
     query->request = request;

@@ -63,6 +63,9 @@ struct tt_str resource_state(const struct tt_effect_row *run);
  * res->scheduled overrides its argument if the spec has arguments. The caller adds `do` (the
  * operation) and the previous `state`. Returns NULL if the arena is full. */
 yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val *provider);
+/* Reports whether a previous leader was interrupted during this create, so that the resource may
+ * exist. */
+bool resource_create_was_interrupted(const struct tt_effect_call *call);
 
 /* Reports whether `run` is a refresh that looks for the original resource after a failed create. */
 bool resource_verifies_lost_state(const struct tt_effect_row *run);
@@ -104,7 +107,8 @@ struct tt_str resource_provider_message(const struct resource_pass *res);
 bool resource_record_origin(struct resource_pass *res) TT_MUST_USE;
 /* Searches the namespace of a deleted object for another object that manages the same resource
  * through an import (ADR 0706). Sets res->state.is_shared if there is one. Otherwise, if an import
- * of the resource is pending, reports that in the status and sets *ret_waits. */
+ * of the resource is pending, reports that in the status and sets *ret_waits. Also sets is_shared
+ * for a superseded object (claim.h). */
 int resource_check_shared(struct resource_pass *res, bool *ret_waits,
                           struct tt_err *err) TT_MUST_USE;
 

@@ -20,6 +20,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effect.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/terraform/claim.h"
 #include "reconciler/terraform/connection_secret.h"
 #include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/resource.h"
@@ -101,9 +102,10 @@ static uint64_t left_ms(const struct resource_pass *res)
 {
     uint64_t now = res->pass->now_ms;
     uint64_t check_ms = (uint64_t)tt_view_i64(&res->provider, "spec.checkSeconds", CHECK_S) * 1000;
-    uint64_t keep_ms = res->run.code == TT_OK || resource_is_mismatched(res)
-                           ? check_ms
-                           : tt_effect_backoff_ms(&res->run, RETRY_MS);
+    uint64_t keep_ms =
+        res->run.code == TT_OK || res->run.code == TF_ECLAIMED || resource_is_mismatched(res)
+            ? check_ms
+            : tt_effect_backoff_ms(&res->run, RETRY_MS);
     uint64_t age_ms = now >= res->run.ended_ms ? now - res->run.ended_ms : keep_ms;
     return res->run.state == TT_EFFECT_DONE && age_ms < keep_ms ? keep_ms - age_ms : 0;
 }
@@ -229,7 +231,8 @@ static bool carry_state(struct resource_pass *res, bool is_refresh)
     yyjson_mut_doc *doc = res->object.doc;
     bool is_creation = res->tf_state.len == 0 && !is_refresh && !res->state.is_deleting;
     struct tt_str state = res->tf_state.len > 0 ? res->tf_state : res->lost_state;
-    return (state.len == 0 ||
+    return resource_carry_ownership(res, res->request) &&
+           (state.len == 0 ||
             tt_json_set_str(doc, res->request, is_creation ? "lostState" : "state", state)) &&
            (res->taint.len == 0 || tt_json_set_str(doc, res->request, "flaw", res->taint)) &&
            (!res->state.is_unconfirmed ||
@@ -310,6 +313,9 @@ static int release(struct resource_pass *res, struct tt_err *err)
         return report_retained(res, err);
     }
     int r = tt_pass_remove_finalizer(res->pass, &res->view, &res->object, FINALIZER, err);
+    if (r == TT_OK) {
+        r = resource_remove_claim(res->pass, &res->view.ref, err);
+    }
     return r == TT_OK ? tt_effect_remove(res->pass, &res->view, TF_RUN, err) : r;
 }
 
@@ -399,6 +405,10 @@ static struct tt_condition ready_condition(const struct resource_pass *res)
                 "the provider did not confirm the creation, so the resource may exist; if it "
                 "does, set spec.import to its ID, otherwise set spec.unconfirmedCreatePolicy to "
                 "Create")};
+    }
+    if (res->run.code == TF_ECLAIMED) {
+        return (struct tt_condition){"Ready", "False", "ManagementConflict",
+                                     resource_conflict_message(res)};
     }
     if (!res->state.has_succeeded && !resource_is_mismatched(res)) {
         return (struct tt_condition){.type = "Ready",
@@ -651,7 +661,8 @@ static int sync_resource(struct resource_pass *res, struct tt_err *err)
         return tt_pass_add_finalizer(res->pass, &res->view, &res->object, FINALIZER, err);
     }
     bool waits = false;
-    int r = res->state.is_deleting ? resource_check_shared(res, &waits, err) : TT_OK;
+    int r = res->state.is_deleting ? resource_check_shared(res, &waits, err)
+                                   : resource_store_claim(res, err);
     if (r != TT_OK || waits) {
         return r;
     }
@@ -680,8 +691,8 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
     }
     ref.name = rest;
     int r = tt_pass_get(pass, &ref, &res.view, err);
-    if (r != TT_OK || res.view.item == NULL) {
-        return r;
+    if (r != TT_OK || res.view.item == NULL) { /* a user may have removed the finalizer */
+        return r != TT_OK ? r : resource_remove_claim(pass, &ref, err);
     }
     tt_crash_set_object(res.view.item->key);
     r = tt_pass_edit(pass, &res.view, &res.object, err);

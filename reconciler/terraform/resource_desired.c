@@ -122,3 +122,11 @@ yyjson_mut_val *resource_request(const struct resource_pass *res, yyjson_mut_val
     tt_renames_convert_spec(TF_GROUP "/v1", "", request, TT_SPELLING_STORED);
     return request;
 }
+
+bool resource_create_was_interrupted(const struct tt_effect_call *call)
+{
+    yyjson_val *request = call->request;
+    return call->is_repeated && tt_str_eq_c(tt_json_get_str(request, "do"), "apply") &&
+           tt_json_get_str(request, "state").len == 0 &&
+           !yyjson_is_true(yyjson_obj_get(request, "again"));
+}

@@ -4,6 +4,8 @@
 #include "reconciler/terraform/resource.h"
 
 #include "reconciler/engine/condition.h"
+#include "reconciler/terraform/claim.h"
+#include "reconciler/terraform/identity.h"
 
 enum { RECHECK_MS = 2000 };
 
@@ -28,19 +30,6 @@ static bool is_comparable(yyjson_val *value)
     return yyjson_is_num(value) || tt_json_str_of(value).len > 0;
 }
 
-/* Reports whether the attribute identifies a resource, or the scope in which its ID is unique. */
-static bool is_identifying(struct tt_str name)
-{
-    static const char *const names[] = {"id",   "arn",      "region",   "project",
-                                        "zone", "location", "namespace"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (tt_str_eq_c(name, names[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Reports whether `other` has the same resource. An ID may be a content hash or relative to a
  * parent, so all common strings and numbers must be equal, unless the resource has an ARN or an
  * import has found it by that ID. */
@@ -60,7 +49,7 @@ static bool has_same_resource(const struct sharing *sharing, const struct tt_vie
     {
         yyjson_val *value = yyjson_obj_get(theirs, yyjson_get_str(key));
         if (!is_comparable(own) || !is_comparable(value) ||
-            (is_unique && !is_identifying(tt_json_str_of(key)))) {
+            (is_unique && !tf_identity_has_attribute(tt_json_str_of(key)))) {
             continue;
         }
         if (!tt_json_iequal(own, value)) {
@@ -163,6 +152,14 @@ int resource_check_shared(struct resource_pass *res, bool *ret_waits, struct tt_
                               .attributes = yyjson_obj_get(res->run.result, "attributes"),
                               .imported = import_of(&res->view)};
     *ret_waits = false;
+    if ((res->state.exists || res->state.existed) && !res->state.is_unconfirmed &&
+        resource_is_superseded(&res->run)) {
+        res->state.is_shared = true;
+        res->state.is_retained = false; /* the resource does not count toward this quota */
+        tt_pass_event(res->pass, &res->view, TT_EVENT_NORMAL, "Retained",
+                      "the resource is not destroyed, because another object has created it");
+        return TT_OK;
+    }
     if (!res->state.exists || res->state.is_retained) {
         return TT_OK;
     }

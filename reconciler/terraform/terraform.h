@@ -19,6 +19,8 @@
  * A result with attributes also has `sensitive`, the encrypted sensitive attributes, if there are
  * any, and their `sensitiveVersion`. The next request repeats both. Stacks read them from the row.
  *
+ * A result with a state also has `checked` and, after a create or a rename, `claim`. See claim.c.
+ *
  * An error with a result means that the change was partly applied. TT_ETIMEOUT means that the
  * outcome is unknown.
  *

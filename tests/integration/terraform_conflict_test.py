@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""Tests that an object does not take over a resource that another object has created later.
+
+Usage: terraform_conflict_test.py [--seed N] [unittest arguments]
+"""
+import os
+import shutil
+
+from cluster import wait_for
+from published import MERGE, PROVIDERS
+from terraform import TOKEN, ProvidersTest, run
+from terraform_conflict import CONFLICT, Conflicts
+
+
+class StaleObjects(Conflicts, ProvidersTest):
+    @classmethod
+    def prepare(cls):
+        cls.add_namespace()
+        os.mkdir(f"{cls.files}/west")
+        os.chmod(f"{cls.files}/west", 0o777)
+        for name, folder in ("fixture", ""), ("moved", ""), ("west", "/west"):
+            cls.provide("fixture", ["fixture_file"], name, secrets=[TOKEN], importNamespaces=["*"],
+                        configuration={"folder": cls.files + folder}, **cls.SPEC)  # fmt: skip
+
+    def file(self, name, file, namespace="default", content="data", **spec):
+        return self.create("FixtureFile", name, namespace, **{"provider": "fixture", **spec},
+                           arguments={"name": file, "content": content})  # fmt: skip
+
+    def stale(self, name, is_observed=False, **spec):
+        """Returns an object whose resource was deleted externally."""
+        path = self.file(name, name, driftPolicy="Report", **spec)
+        os.remove(f"{self.files}/{name}")
+        if is_observed:
+            self.refresh_until("fixture", path, "Drifted")
+        return path
+
+    def test_an_update_spares_the_later_resource(self):
+        stale = self.stale("update")
+        owner = self.file("successor", "update", "other", "private")
+        self.assertEqual(self.edit(stale, arguments={"content": "stale"}), CONFLICT)
+        self.assertNotRegex(str(self.cluster.call("GET", stale)), "private|successor")
+        self.assertNotIn("private", str(self.plan("FixtureFile", "update",
+                                                  {"name": "update", "content": "a"})))
+        self.assertEqual(self.edit(owner, deletionPolicy="Retain"), "Synced")
+        self.delete(owner)  # as in a move to another namespace
+        self.assertEqual(self.edit(stale, arguments={"name": "b"}, replace="WhenNeeded"), CONFLICT)
+        self.assertEqual(self.read("update"), "private")
+        os.remove(f"{self.files}/update")
+        self.assertEqual(self.edit(stale, arguments={"name": "update"}), "Synced")
+        self.delete(stale)
+        self.assertIsNone(self.read("update"))
+
+    def test_a_deletion_spares_the_later_resource(self):
+        for name, namespace, is_observed in ("a", "default", False), ("b", "other", True):
+            with self.subTest(namespace):
+                stale = self.stale(name, is_observed)
+                owner = self.file(f"{name}-owner", name, namespace)
+                self.delete(stale)
+                self.assertEqual(self.read(name), "data")
+                self.delete(owner)
+                self.assertIsNone(self.read(name))
+
+    def test_a_failed_recreation_spares_the_later_resource(self):
+        folder = f"{self.files}/folder"
+        os.mkdir(folder)
+        os.chmod(folder, 0o777)
+        stale = self.file("failing", "folder/a")
+        shutil.rmtree(folder)
+        self.assertEqual(self.edit(stale, arguments={"ratio": 1}), "Failed")
+        os.mkdir(folder)
+        os.chmod(folder, 0o777)
+        self.file("failing", "folder/a", "other")
+        for ratio in 2, 3:
+            self.assertEqual(self.edit(stale, arguments={"ratio": ratio}), CONFLICT)
+        self.delete(stale)
+        self.assertEqual(self.read("folder/a"), "data")
+
+    def test_a_claim_survives_a_restart(self):
+        stale = self.stale("restart")
+        self.file("restart", "restart", "other")
+        server = self.cluster.first[0]
+        server.kill()
+        server.start(wait=True)
+        self.delete(stale)
+        self.assertEqual(self.read("restart"), "data")
+
+    def test_a_missing_resource_is_not_adopted_during_its_creation(self):
+        stale = self.stale("slow", True)
+        owner = self.submit("FixtureFile", "slow", "other", provider="fixture",
+                            arguments={"name": "slow", "content": "slow"})  # fmt: skip
+        wait_for("the create", lambda: self.read("slow.made") == "made\n" * 2)
+        self.write("slow", "slow")  # visible before the create returns
+        os.chmod(f"{self.files}/slow", 0o666)
+        self.assertIn(self.edit(stale, arguments={"content": "stale"}), ("Failed", CONFLICT))
+        self.assertEqual(self.reason(owner), "Synced")
+        self.assertEqual(self.edit(stale, arguments={"content": "again"}), CONFLICT)
+
+    def test_other_accounts_imports_and_failed_creates_claim_nothing(self):
+        path = self.file("victim", "victim")
+        self.file("west", "victim", "other", provider="west")
+        self.file("importer", "victim", "other", driftPolicy="Report", **{"import": "victim"})
+        failed = self.submit("FixtureFile", "failed", "other", provider="fixture",
+                             arguments={"name": "victim", "content": "half"})  # fmt: skip
+        self.assertEqual(self.reason(failed), "Failed")
+        self.assertEqual(self.edit(path, arguments={"content": "edited"}), "Synced")
+        self.delete(path)
+        self.assertEqual((self.read("victim"), self.read("west/victim")), (None, "data"))
+
+    def test_reverting_a_provider_change_ends_a_conflict(self):
+        path = self.file("moved", "moved", provider="moved")
+        self.file("moved", "moved", "other", provider="west")
+        for folder, reason in ("/west", CONFLICT), ("", "Synced"):
+            self.cluster.call("PATCH", f"{PROVIDERS}/moved", {
+                "spec": {"configuration": {"folder": self.files + folder}}}, MERGE)  # fmt: skip
+            wait_for(reason, lambda reason=reason: self.reason(path) == reason)
+        self.delete(path)
+        self.assertEqual((self.read("moved"), self.read("west/moved")), (None, "data"))
+
+
+if __name__ == "__main__":
+    run(__doc__)
