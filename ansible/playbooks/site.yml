@@ -92,3 +92,23 @@
       ansible.builtin.include_role:
         name: agent
         tasks_from: registries
+
+# Runs last, so that a site agent that fails to start cannot interrupt the rollout.
+- name: Update the user of site agents
+  hosts: tutti_servers:tutti_agents
+  gather_facts: false
+  tasks:
+    # The unit changes the owner of the agent's files when it starts, also after a rollback.
+    - name: Restart a site agent that runs as another user than its unit specifies
+      ansible.builtin.shell: # noqa command-instead-of-module
+        cmd: |
+          uid=$(systemctl show --property UID --value tuttid-site)
+          user=$(systemctl show --property User --value tuttid-site)
+          systemctl --quiet is-active tuttid-site && [ "$uid" != "$(id -u "${user:-root}")" ] || exit 0
+          echo restarting
+          systemctl restart tuttid-site && exit 0
+          echo "tuttid-site failed to start as the user $user. Read its log with journalctl -u tuttid-site," \
+            "and move the files that it cannot read to /var/lib/tutti-site." >&2
+          exit 1
+      register: tutti_site_restart
+      changed_when: tutti_site_restart.stdout | length > 0

@@ -47,6 +47,42 @@ mkdir -p /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 touch /srv/kept/file
 mount --bind /srv/kept /var/lib/tutti-agent/pods/1/parts/0
 """
+# Starts a site agent whose hub and site are the host's own cluster. Its credential plugin lists the
+# ways in which it can access the server. The token is invalid, so the plugin runs repeatedly.
+START_SITE_AGENT = """
+set -e
+export KUBECONFIG=/root/admin.kubeconfig
+mkdir -m 700 /var/lib/tutti-site && cd /var/lib/tutti-site
+tuttictl site invite own | tuttictl site join --hub $hub --name own --certificate-only --out hub
+printf '%s\\n' 'name = own' "hub = $hub" "hub-pki = $PWD/hub" "kubeconfig = $PWD/kubeconfig" \\
+    >/etc/tutti/site.conf
+cat >kubeconfig <<END
+current-context: c
+contexts: [{name: c, context: {cluster: c, user: u}}]
+clusters: [{name: c, cluster: {server: "$hub", certificate-authority: hub/ca.crt}}]
+users: [{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1beta1,
+                                command: /bin/sh, args: [$PWD/plugin]}}}]
+END
+cat >plugin <<'END'
+cd /var/lib/tutti-site
+if pid=$(cat /run/server.pid) && [ ! -e access ]; then
+    {
+        id -un
+        (: </var/lib/tutti/pki/ca.key) && echo key
+        (cd /var/lib/tutti/server) && echo data
+        (: </proc/$pid/root/var/lib/tutti/pki/ca.key) && echo root
+        (: </proc/$pid/mem) && echo ptrace
+        kill -0 $pid && echo signal
+        [ -w hub/own.key ] && echo renewal
+    } >access.new 2>/dev/null
+    mv access.new access
+fi
+echo '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCredential",
+       "status": {"token": "invalid"}}'
+END
+systemctl start tuttid-site
+"""
+SHARE_USER = r"sed -i -E 's/(User=|Group=|-R )tutti-site/\1tutti/' usr/lib/systemd/system/*site*"
 PACKAGING = ("Copy the package", "Install the package")
 
 
@@ -180,6 +216,35 @@ def rollback(testbed):
     with Load(testbed.control, "back"):
         kills = testbed.finish()
     assert len(kills) >= 4, kills
+
+
+def site_user(testbed):
+    """A site agent's credential plugin cannot access the server. The agent keeps its own files
+    after a rollback to a package in which both have the same user, and after the next upgrade.
+    """
+    host = testbed.nodes.all["s1"]
+
+    def access():
+        host.ssh("systemctl show -p MainPID --value tuttid-server >/run/server.pid && "
+                 "rm -f /var/lib/tutti-site/access && systemctl kill -s HUP --kill-who=main "
+                 "tuttid-site")  # fmt: skip
+        return wait_for("run of the plugin", lambda: host.ssh(
+            "cat /var/lib/tutti-site/access", check=False).stdout.split())  # fmt: skip
+
+    shutil.copy(testbed.control.kubeconfig, f"{host.root}/root/admin.kubeconfig")
+    host.ssh(f"hub=https://{host.address}:6443{START_SITE_AGENT}")
+    assert (found := access()) == ["tutti-site", "renewal"], found
+    testbed.play("site", "--limit", "s1", tutti_package=testbed.next_package(SHARE_USER))
+    assert (found := access())[0] == "tutti" and {"key", "signal", "renewal"} < set(found), found
+    print(f"   as the server's user: {' '.join(found[1:])}", flush=True)
+    shutil.copy(testbed.control.package, f"{host.root}/root/tutti.deb")
+    assert "restart tuttid-site" in host.ssh("dpkg -i /root/tutti.deb").stderr
+    assert "renewal" in access()
+    testbed.play("site")
+    assert (found := access()) == ["tutti-site", "renewal"], found
+    testbed.assert_unchanged()
+    host.ssh("systemctl stop tuttid-site && rm -r /etc/tutti/site.conf /var/lib/tutti-site "
+             "/root/admin.kubeconfig")  # fmt: skip
 
 
 def broken(testbed):
@@ -517,9 +582,9 @@ def lost_volume(testbed):
 STEPS = {
     step.__name__: step
     for step in (
-        install, again, metrics, upgrade, rollback, broken, degraded, killed, node, preflight,
-        wrong_cluster, lost_disk, quorum_loss, restore, remove, begin, backup_keys, agent_rollout,
-        colocated, lost_volume,
+        install, again, metrics, upgrade, rollback, site_user, broken, degraded, killed, node,
+        preflight, wrong_cluster, lost_disk, quorum_loss, restore, remove, begin, backup_keys,
+        agent_rollout, colocated, lost_volume,
     )  # fmt: skip
 }
 
