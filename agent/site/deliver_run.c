@@ -13,6 +13,7 @@
 
 #include "agent/request.h"
 #include "agent/site/deliver_decide.h"
+#include "agent/site/response.h"
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -58,41 +59,7 @@ struct run {
 
 static yyjson_val *parse(const struct run *run, struct tt_str text)
 {
-    yyjson_doc *doc = NULL;
-    return text.len > 0 && tt_json_read(run->arena, text, &doc, NULL) == TT_OK
-               ? yyjson_doc_get_root(doc)
-               : NULL;
-}
-
-/* Reports whether the Status `response` has the cause ClusterPaused. */
-static bool reports_pause(const struct run *run, struct tt_str response)
-{
-    yyjson_arr_iter causes =
-        yyjson_arr_iter_with(tt_json_get(parse(run, response), "details.causes"));
-    for (yyjson_val *cause; (cause = yyjson_arr_iter_next(&causes)) != NULL;) {
-        if (tt_str_eq_c(tt_json_get_str(cause, "reason"), tt_issue_reason(TT_ISSUE_PAUSED))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns the response, without optional escapes if it is too large to parse with them. Kubernetes
- * encodes each of "<", ">" and "&" in six bytes. The result borrows from an argument. */
-static struct tt_str compact_response(struct tt_str response, struct tt_buf *buf)
-{
-    enum { ESCAPED_SIZE_MAX = 6 * TT_JSON_SIZE_MAX, SCRATCH_MAX = 128 << 20 };
-    if (response.len <= TT_JSON_SIZE_MAX) {
-        return response;
-    }
-    TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, SCRATCH_MAX);
-    yyjson_doc *doc = NULL;
-    tt_arena_hold_secret(scratch);
-    if (tt_json_read_large(scratch, response, ESCAPED_SIZE_MAX, &doc, NULL) != TT_OK) {
-        return response;
-    }
-    tt_json_write(buf, yyjson_doc_get_root(doc));
-    return tt_buf_ok(buf) ? tt_buf_view(buf) : response;
+    return response_parse(run->arena, text);
 }
 
 static void response_received(void *ctx, int status, struct tt_str response,
@@ -102,8 +69,8 @@ static void response_received(void *ctx, int status, struct tt_str response,
     TT_AUTO_BUF struct tt_buf compact;
     tt_buf_init(&compact, TT_JSON_SIZE_MAX);
     run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
-    run->is_paused = status == 503 && reports_pause(run, response);
-    run->pending.done(run, status, compact_response(response, &compact), err);
+    run->is_paused = status == 503 && response_reports_pause(run->arena, response);
+    run->pending.done(run, status, response_compact(response, &compact), err);
 }
 
 static void end(struct run *run, enum deliver_result result)
@@ -299,8 +266,17 @@ static bool check_response(struct run *run, int status, const struct tt_err *err
     return false;
 }
 
+/* Ends the run after a response that may come from a proxy rather than the API server. */
+static void retry_unexpected(struct run *run, int status)
+{
+    TT_LOG(TT_LOG_WARN, "site", "unexpected response from the local cluster or a proxy; will retry",
+           TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name), TT_F_I64("status", status));
+    end(run, DELIVER_RETRY);
+}
+
 /* ---- writing ---- */
 
+static void discover(struct run *run);
 static void read_object(struct run *run);
 static void read_status(struct run *run, struct tt_str live);
 static void delete_object(struct run *run, struct tt_str live);
@@ -381,9 +357,11 @@ static void reject_as_not_served(struct run *run)
 }
 
 /* Handles a 404 for a creation, which means that the namespace or the kind is missing. */
-static void handle_not_found(struct run *run, const struct tt_err *err)
+static void handle_not_found(struct run *run, struct tt_str response, const struct tt_err *err)
 {
-    if (strstr(tt_err_cause(err), "namespaces \"") == NULL) {
+    if (!response_is_not_found(run->arena, 404, response)) {
+        discover(run);
+    } else if (strstr(tt_err_cause(err), "namespaces \"") == NULL) {
         reject_as_not_served(run);
     } else if (run->has_new_namespace) {
         end(run, DELIVER_RETRY);
@@ -453,12 +431,14 @@ static void check_replacement(struct run *run)
 static void written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    if (err == NULL) {
+    if (err == NULL && !response_is_object(run->arena, response)) {
+        retry_unexpected(run, status);
+    } else if (err == NULL) {
         handle_written(run, response);
     } else if (run->is_cached && (status == 404 || status == 409)) {
         read_object(run);
     } else if (status == 404 && run->is_new) {
-        handle_not_found(run, err);
+        handle_not_found(run, response, err);
     } else if (status == 422 && !run->is_new && !run->is_annotating &&
                is_kind(run, "batch", "jobs") && has_new_template(run)) {
         check_replacement(run);
@@ -638,57 +618,82 @@ static void decide(struct run *run, struct tt_str live)
     act(run, action, input.live, body);
 }
 
-/* Reports whether a discovery document lacks the run's resource. */
-static bool lacks_resource(const struct run *run, struct tt_str discovery)
+static void handle_not_served(struct run *run)
 {
-    yyjson_val *resources = yyjson_obj_get(parse(run, discovery), "resources"), *resource;
-    size_t index, count;
-    yyjson_arr_foreach(resources, index, count, resource)
-    {
-        if (tt_str_eq_c(tt_json_get_str(resource, "name"), run->resource.resource)) {
-            return false;
-        }
-    }
-    return yyjson_is_arr(resources);
-}
-
-static void discovered(void *ctx, int status, struct tt_str response, const struct tt_err *err)
-{
-    struct run *run = ctx;
-    if (status == 0) {
-        end(run, DELIVER_RETRY);
-    } else if (status != 404 && (err != NULL || !lacks_resource(run, response))) {
-        reject(run, run->denial);
-    } else if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
         report_status(run, "Removed");
     } else {
         reject_as_not_served(run);
     }
 }
 
-/* Finds out whether a 403 hides a kind that the site does not serve. A server authorizes a request
- * before it routes it, so the 403 alone would suggest a permission that cannot help. */
-static void discover(struct run *run, const struct tt_err *denial)
+static void groups_listed(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
+    struct run *run = ctx;
+    if (err == NULL && response_lacks_version(run->arena, response, &run->resource)) {
+        handle_not_served(run);
+    } else {
+        retry_unexpected(run, status);
+    }
+}
+
+static void discovered(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct run *run = ctx;
+    const struct request groups = {
+        .method = "GET", .path = TT_STR("/apis"), .done = groups_listed, .ctx = run};
+    if (status == 0) {
+        end(run, DELIVER_RETRY);
+    } else if (status == 404) {
+        send_or_end(run, run->order.config->local, &groups);
+    } else if (err == NULL && response_lacks_resource(run->arena, response, &run->resource)) {
+        handle_not_served(run);
+    } else if (run->denial != NULL) {
+        reject(run, run->denial);
+    } else {
+        retry_unexpected(run, 404);
+    }
+}
+
+/* Finds out whether the site serves the kind, after a 403 or a 404 without a Status. */
+static void discover(struct run *run)
+{
+    if (run->resource.group[0] == '\0') { /* every site serves the core group */
+        retry_unexpected(run, 404);
+        return;
+    }
     TT_AUTO_FREE char *path =
         tt_xasprintf("/apis/%s/%s", run->resource.group, run->resource.version);
     const struct request request = {
         .method = "GET", .path = tt_str_c(path), .done = discovered, .ctx = run};
+    send_or_end(run, run->order.config->local, &request);
+}
+
+/* Handles a 403, which may hide a kind that the site does not serve. A server authorizes a request
+ * before it routes it, so the 403 alone would suggest a permission that cannot help. */
+static void handle_denial(struct run *run, const struct tt_err *denial)
+{
     const char *cause = tt_arena_printf(
         run->arena,
         "%s; the site must grant its agent this permission (see tuttictl site join --namespaces)",
         tt_err_cause(denial));
     run->denial = cause != NULL ? cause : "the site agent may not read the object";
-    send_or_end(run, run->order.config->local, &request);
+    discover(run);
 }
 
 static void read_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
-    const struct run *run = ctx;
+    struct run *run = ctx;
     if (status == 403 && run->resource.group[0] != '\0') {
-        discover(ctx, err);
-    } else if (status == 404 || check_response(ctx, status, err)) {
-        decide(ctx, status == 404 ? TT_STR("") : response);
+        handle_denial(run, err);
+    } else if (response_is_not_found(run->arena, status, response)) {
+        decide(run, TT_STR(""));
+    } else if (status == 404) {
+        discover(run);
+    } else if (err == NULL && !response_is_object(run->arena, response)) {
+        retry_unexpected(run, status);
+    } else if (check_response(run, status, err)) {
+        decide(run, response);
     }
 }
 

@@ -14,6 +14,7 @@
 #include "agent/request.h"
 #include "agent/site/deliver.h"
 #include "agent/site/node_sizes.h"
+#include "agent/site/response.h"
 #include "base/elide.h"
 #include "base/intmath.h"
 #include "base/json.h"
@@ -400,6 +401,9 @@ static int add_page(struct report *report, enum step step, struct tt_str text, s
     if (r != TT_OK) {
         return r;
     }
+    if (!yyjson_is_arr(yyjson_obj_get(yyjson_doc_get_root(doc), "items"))) {
+        return TT_FAIL(err, TT_EPROTO, "the response is not a list");
+    }
     if (report->partial.page_count++ == 0 && step == STEP_NODES) {
         report->sizes.count = 0;
         tt_map_free(report->nodes);
@@ -443,11 +447,17 @@ static void page_received(void *ctx, int status, struct tt_str response, const s
     }
 }
 
-/* Returns the root of a response, or NULL if it is not JSON. */
-static yyjson_val *parse(struct tt_arena *arena, struct tt_str response)
+/* Returns the error of a read, or NULL if the response is the object or confirms that it is
+ * missing. The result is `err` or `storage`. */
+static const struct tt_err *read_error(struct tt_arena *arena, int status, struct tt_str response,
+                                       const struct tt_err *err, struct tt_err *storage)
 {
-    yyjson_doc *doc = NULL;
-    return tt_json_read(arena, response, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc) : NULL;
+    if (err != NULL || response_is_object(arena, response)) {
+        return response_is_not_found(arena, status, response) ? NULL : err;
+    }
+    tt_err_init(storage);
+    TT_IGNORE(TT_FAIL(storage, TT_EPROTO, "the response is not an object"));
+    return storage;
 }
 
 /* Marks the cluster as accepted, and continues the survey. */
@@ -470,11 +480,13 @@ static void site_received(void *ctx, int status, struct tt_str response, const s
     if (end_step(report) == STEP_NONE) {
         return;
     }
-    if (err != NULL && status != 404) {
+    struct tt_err storage;
+    err = read_error(arena, status, response, err, &storage);
+    if (err != NULL) {
         TT_LOG(TT_LOG_WARN, "site", "failed to read the Site on the hub", TT_F_ERR(err));
         return;
     }
-    yyjson_val *site = parse(arena, response);
+    yyjson_val *site = response_parse(arena, response);
     struct tt_str recorded = tt_json_get_str(site, "status.clusterId");
     if (tt_str_eq_c(recorded, report->cluster_id) ||
         (recorded.len == 0 && report->acceptance == CLUSTER_UNCHECKED)) {
@@ -503,12 +515,15 @@ static void cluster_id_received(void *ctx, int status, struct tt_str response,
     if (end_step(report) == STEP_NONE) {
         return;
     }
-    struct tt_str id = tt_json_get_str(err == NULL ? parse(arena, response) : NULL, "metadata.uid");
+    struct tt_str id =
+        tt_json_get_str(err == NULL ? response_parse(arena, response) : NULL, "metadata.uid");
     if (format_dns1123_label(id) == NULL) {
         (void)tt_elide(id, report->cluster_id, sizeof report->cluster_id); /* fits */
     }
     bool is_accepted = report->acceptance == CLUSTER_ACCEPTED;
-    if (!is_accepted && err != NULL && status != 403 && status != 404) {
+    struct tt_err storage;
+    err = read_error(arena, status, response, err, &storage);
+    if (!is_accepted && err != NULL && status != 403) {
         survey_failed(report, err);
     } else if (is_accepted || report->cluster_id[0] == '\0') {
         accept_cluster(report);
