@@ -6,7 +6,9 @@ responses (aws.py).
 
 Usage: aws_services_test.py [--seed N] [--long N] [unittest arguments]
 """
+import os
 import re
+import unittest
 from email.message import Message
 from types import SimpleNamespace
 from unittest import mock
@@ -252,6 +254,41 @@ class Services(AwsTest):
             name, kind = (re.search(f"<{tag}>(.*?)<", one)[1] for tag in ("Name", "Type"))
             found[(name, kind)] = re.findall("<Value>(.*?)<", one)
         return found
+
+    @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
+    def test_an_empty_response_does_not_confirm_a_deletion(self):
+        zone, account = self.zone(), {"credentialsSecretRef": {"name": "aws"}}
+        self.create(RECORDS, {"metadata": {"name": "proxied"}, "spec": {
+            "aws": {"hostedZoneId": zone, **account}, "zone": "example.com", "name": "proxied",
+            "type": "A", "values": ["192.0.2.1"]}})  # fmt: skip
+        network = self.aws.ec2("DescribeVpcs").findtext("vpcSet/item/vpcId")
+        arn = self.elb("CreateTargetGroup", Name="proxied", Protocol="HTTP", Port="80",
+                       TargetType="ip", VpcId=network).findtext(".//TargetGroupArn")  # fmt: skip
+        self.create(BALANCERS, {"metadata": {"name": "proxied"}, "spec": {
+            "namespaces": ["default"], "aws": {
+                "region": "eu-central-1", "targetGroupArn": arn,
+                "credentialsSecretRef": {"namespace": "default", "name": "aws"}}}})  # fmt: skip
+        self.create(BACKENDS, {"metadata": {"name": "proxied"}, "spec": {
+            "loadBalancer": "proxied", "address": "172.31.2.1", "port": 80}})  # fmt: skip
+        for path in RECORDS, BACKENDS:
+            self.wait_ready(path, "proxied")
+
+        def outcome(*paths):
+            found = [self.call("GET", f"{path}/proxied", codes=(200, 404)) for path in paths]
+            return re.search("not from AWS|NotFound", str(found))
+
+        empty = SimpleNamespace(status=200, headers=Message(), body=b"")
+        with mock.patch.object(self.aws, "forward", return_value=empty):
+            for path in RECORDS, BACKENDS:
+                self.call("DELETE", f"{path}/proxied")
+            found = [wait_for(f"a result of {paths}", lambda: outcome(*paths))[0]
+                     for paths in ([RECORDS], [BACKENDS, BALANCERS])]  # fmt: skip
+            self.assertEqual(found, ["not from AWS"] * 2)
+        self.change(RECORDS, "proxied", ttl=60)  # ends the backoff
+        for path in RECORDS, BACKENDS, BALANCERS:
+            self.remove(path, "proxied")
+        self.assertNotIn(("proxied.example.com.", "A"), self.records_of(zone))
+        self.assertIsNone(self.elb("DescribeTargetHealth", TargetGroupArn=arn).find(".//Id"))
 
     def test_route53_records_are_synced_and_foreign_ones_unchanged(self):
         zone = self.zone()

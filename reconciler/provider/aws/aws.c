@@ -259,6 +259,14 @@ static bool is_expected(const struct aws_work *work, struct tt_str error)
                   : is_one_of(error, work->expected);
 }
 
+/* Reports whether a successful response has the service's format. A proxy's empty response or
+ * maintenance page would otherwise read as an empty list. Responses of S3 can be empty. */
+static bool is_from_service(const struct aws_work *work, const struct xml_node *root)
+{
+    return strcmp(work->service, "s3") == 0 ||
+           (root != NULL && tt_str_ends(root->name, TT_STR("Response")));
+}
+
 static void handle_response(struct aws_work *work, const struct tt_web_result *end)
 {
     struct aws_response response = {.status = end->status};
@@ -270,6 +278,12 @@ static void handle_response(struct aws_work *work, const struct tt_web_result *e
     if (!is_read && !is_bad) {
         aws_fail(work, TT_EPROTO, "invalid AWS response to %s:%s: %s", work->service, work->action,
                  tt_err_cause(&err));
+        return;
+    }
+    if (!is_bad && !is_from_service(work, response.root)) {
+        aws_fail(work, TT_EUNAVAILABLE,
+                 "the response to %s:%s is not from AWS: check the endpoint and its proxies",
+                 work->service, work->action);
         return;
     }
     if (is_bad) {
