@@ -150,7 +150,10 @@ static int finish(ldns_pkt *packet, const struct dns_record_set *set, const stru
     TT_AUTO_BUF struct tt_buf wire;
     tt_buf_init(&wire, DNS_MESSAGE_SIZE_MAX);
     ldns_pkt_set_random_id(packet);
-    struct dns_message message = {.set = set, .key = key, .id = ldns_pkt_id(packet)};
+    struct dns_message message = {.set = set,
+                                  .key = key,
+                                  .id = ldns_pkt_id(packet),
+                                  .is_update = ldns_pkt_get_opcode(packet) == LDNS_PACKET_UPDATE};
     dns_wire_write(packet, &wire);
     ldns_pkt_free(packet);
     if (!tt_buf_ok(&wire) || wire.len > SIGNED_SIZE_MAX) {
@@ -363,8 +366,12 @@ static void read_code(ldns_pkt_rcode code, const struct dns_message *request,
     const char *hint = "";
     switch (code) {
     case LDNS_RCODE_NOERROR:
-    case LDNS_RCODE_NXDOMAIN:
         return;
+    case LDNS_RCODE_NXDOMAIN:
+        if (!request->is_update) {
+            return;
+        }
+        break; /* the update was not applied */
     case LDNS_RCODE_YXDOMAIN:
     case LDNS_RCODE_YXRRSET:
     case LDNS_RCODE_NXRRSET:
@@ -406,7 +413,9 @@ static int check_response(const struct dns_message *request, struct tt_str bytes
                           struct tt_err *err)
 {
     const struct dns_key *key = request->key;
-    if (ldns_pkt_id(packet) != request->id || !ldns_pkt_qr(packet)) {
+    if (ldns_pkt_id(packet) != request->id || !ldns_pkt_qr(packet) ||
+        (ldns_pkt_get_rcode(packet) == LDNS_RCODE_NOERROR &&
+         (ldns_pkt_get_opcode(packet) == LDNS_PACKET_UPDATE) != request->is_update)) {
         return TT_FAIL(err, TT_EPROTO, "the name server's response does not match the request");
     }
     /* An error response may be unsigned, because the server may have rejected the signature.

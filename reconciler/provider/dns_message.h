@@ -32,6 +32,7 @@ struct dns_message {
     const struct dns_key *key;        /* borrowed; also verifies the response */
     uint8_t *bytes;                   /* owned */
     size_t size;
+    bool is_update;
     uint16_t id; /* the response must match it */
     void *mac;   /* TSIG MAC, covered by the response's; from libldns */
 };

@@ -115,6 +115,27 @@ static void unrelated_response_is_rejected(void **state)
     dns_message_free(&query);
 }
 
+/* A false success would make the object the owner of records that it has not written. */
+static void empty_query_response_does_not_confirm_an_update(void **state)
+{
+    struct fixture *f = *state;
+    struct dns_record_set set = set_of("A", NULL, 0);
+    struct dns_message update;
+    struct dns_response response;
+    assert_int_equal(dns_update(&set, &set, &no_key, &update, &f->err), TT_OK);
+    uint8_t header[LDNS_HEADER_SIZE] = {update.bytes[0], update.bytes[1], update.bytes[2] | 0x80};
+    struct tt_str bytes = tt_str((const char *)header, sizeof header);
+    assert_int_equal(dns_response(&update, bytes, f->arena, &response, &f->err), TT_OK);
+    assert_int_equal(response.outcome, DNS_DONE);
+    header[3] = LDNS_RCODE_NXDOMAIN;
+    assert_int_equal(dns_response(&update, bytes, f->arena, &response, &f->err), TT_OK);
+    assert_int_equal(response.outcome, DNS_REJECTED);
+    header[2] = 0x80; /* the opcode of a query */
+    header[3] = LDNS_RCODE_NOERROR;
+    assert_int_equal(dns_response(&update, bytes, f->arena, &response, &f->err), TT_EPROTO);
+    dns_message_free(&update);
+}
+
 static void unsigned_response_to_a_signed_query_is_rejected(void **state)
 {
     struct fixture *f = *state;
@@ -361,6 +382,7 @@ int main(void)
         TEST(long_txt_value_round_trips),
         TEST(a_value_of_another_type_is_named),
         TEST(unrelated_response_is_rejected),
+        TEST(empty_query_response_does_not_confirm_an_update),
         TEST(unsigned_response_to_a_signed_query_is_rejected),
         TEST(oversized_update_is_not_signed),
         TEST(names_with_many_labels_are_not_compressed),
