@@ -28,6 +28,7 @@ enum {
     RETRY_MS = 5000, /* initial backoff */
     TIMEOUT_MS = 10000,
     CONFLICTS_FREE = 2, /* retried without backoff, to detect wildcards */
+    CONFLICTS_MAX = 6,  /* of a removal of records that the server does not return */
     IN_DOUBT_MAX = 4,   /* tracked writes of unknown outcome */
     RESULT_OVERHEAD_SIZE = 1024,
     VALUE_OVERHEAD_SIZE = 32,
@@ -352,6 +353,7 @@ static void evaluate(struct record_pass *record)
         .exists = yyjson_arr_size(values) > 0 && !is_wildcard(record),
         .is_confirmed =
             conflict_count(record) > 0 && yyjson_arr_size(requested(record, "expected")) == 0,
+        .is_contested = conflict_count(record) >= CONFLICTS_MAX,
         .matches = yyjson_is_true(observed(record, "matches")),
         .is_changed = !tt_drift_is_applied(record->pass, &record->view, NULL),
         .is_deleting = tt_view_is_deleting(&record->view),
@@ -479,7 +481,9 @@ static int execute(struct record_pass *record, enum record_action action, struct
         return report_in_sync(record, err);
     case RECORD_ABANDON:
         tt_pass_event(record->pass, &record->view, TT_EVENT_WARNING, "RecordsOrphaned",
-                      "the records remain in the zone because they were changed externally");
+                      "the records remain in the zone because %s",
+                      record->state.exists ? "they were changed externally"
+                                           : "the name server does not return them");
         return release(record, err);
     case RECORD_RELEASE:
         return release(record, err);

@@ -1,11 +1,15 @@
 #include "reconciler/infrastructure/record_decide.h"
 
 /* Externally added values are removed along with the applied ones only under the Repair policy,
- * which would have removed them anyway. */
+ * which would have removed them anyway. A stale or wrong response can omit the records, so a
+ * removal that expects none confirms their absence. A delegation can hide them permanently. */
 static enum record_action decide_deletion(const struct record_state *state)
 {
-    if (!state->exists || !state->is_owned || state->keeps_records) {
+    if (!state->is_owned || state->keeps_records) {
         return RECORD_RELEASE;
+    }
+    if (!state->exists) {
+        return state->is_contested ? RECORD_ABANDON : RECORD_REMOVE;
     }
     bool is_ours = state->is_intact || (state->has_applied && state->drift == TT_DRIFT_REPAIR);
     return is_ours ? RECORD_REMOVE : RECORD_ABANDON;

@@ -65,7 +65,9 @@ static const struct {
     {"retained records are kept",
      {.exists = true, .is_owned = true, .is_deleting = true, .keeps_records = true},
      RECORD_RELEASE},
-    {"nothing is left to remove", {.is_owned = true, .is_deleting = true}, RECORD_RELEASE},
+    {"a conditional removal confirms that nothing is left",
+     {.is_owned = true, .is_deleting = true},
+     RECORD_REMOVE},
 };
 
 static void each_state_has_its_action(void **state)

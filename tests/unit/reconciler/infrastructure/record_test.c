@@ -251,6 +251,36 @@ static void last_applied_records_are_deleted_after_a_spec_change(void **state)
     assert_true(is_deleted(world));
 }
 
+static void wrong_empty_response_does_not_orphan_records(void **state)
+{
+    struct world *world = *state;
+    create_records(world);
+    delete_www(world);
+    world_end_effect(world, www(), "look", TT_OK, NOTHING);
+    assert_false(is_deleted(world));
+    world_end_effect(world, www(), "write", TT_ECONFLICT, "");
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    world_end_effect(world, www(), "write", TT_OK, "");
+    assert_true(is_deleted(world));
+}
+
+static void hidden_records_are_orphaned_with_an_event(void **state)
+{
+    struct world *world = *state;
+    create_records(world);
+    delete_www(world);
+    for (int seconds = 0; !is_deleted(world); seconds++) {
+        assert_true(seconds < 300);
+        if (is_open(world, "look")) {
+            world_end_effect(world, www(), "look", TT_OK, NOTHING);
+        } else if (is_open(world, "write")) {
+            world_end_effect(world, www(), "write", TT_ECONFLICT, "");
+        }
+        pass_time(world, 1000);
+    }
+    assert_true(world_has_event(world, "does not return them"));
+}
+
 static void never_written_object_is_deleted_without_the_server(void **state)
 {
     struct world *world = *state;
@@ -411,6 +441,8 @@ int main(void)
         TEST(timed_out_write_is_owned_after_a_spec_change),
         TEST(write_that_lands_just_before_its_retry_is_owned),
         TEST(foreign_records_are_not_deleted_with_the_object),
+        TEST(wrong_empty_response_does_not_orphan_records),
+        TEST(hidden_records_are_orphaned_with_an_event),
         TEST(last_applied_records_are_deleted_after_a_spec_change),
         TEST(never_written_object_is_deleted_without_the_server),
         TEST(blocked_deletion_reports_the_remedy),
