@@ -135,7 +135,10 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
     tt_json_begin(&w, json);
     tt_json_object(&w, NULL);
     tt_json_array(&w, "servers");
-    while (cut_csv(&response, '\n', &line) && line.len > 0) {
+    while (!tt_str_starts(response, TT_STR("\n"))) {
+        if (!cut_csv(&response, '\n', &line)) { /* the missing servers would be added again */
+            return TT_FAIL(err, TT_EPROTO, "the response of the load balancer is truncated");
+        }
         struct tt_str cells[COLUMNS + 1] = {TT_STR_NONE};
         for (size_t i = 0; i < table.count && cut_csv(&line, ',', &cell); i++) {
             cells[table.columns[i]] = cell;

@@ -93,6 +93,8 @@ static void unexpected_responses_are_rejected(void **state)
         int code;
     } cases[] = {{"No such proxy.\n", TT_ENOTFOUND},
                  {"", TT_EPROTO},
+                 {TITLES, TT_EPROTO},
+                 {TITLES "web,a,0,0,UP,1,L7OK,,ok,10.0.0.1:80,0,1,\n", TT_EPROTO},
                  {"-ERR unknown command 'show'\r\n", TT_EPROTO},
                  {"# pxname,svname\nweb,a\n", TT_EPROTO},
                  {"Permission denied\n", TT_EPROTO}};
