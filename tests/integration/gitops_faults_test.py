@@ -174,6 +174,19 @@ class FaultTest(Base):
         self.start({"a.json": config("a")})
         self.assertEqual(len(self.slow.requests), 4)
 
+    def test_a_wrong_or_empty_response_deletes_nothing(self):
+        self.start({"a.json": config("a")})
+        self.addCleanup(setattr, self.server, "intercept", None)
+        smart = [("Content-Type", "application/x-git-upload-pack-advertisement")]
+        for response in ((404,), (200,), (200, (), b"<html>Maintenance</html>"),
+                         (200, smart, b"001e# service=git-upload-pack\n00000000")):  # fmt: skip
+            self.server.intercept = lambda handler, response=response: handler.respond(*response)
+            self.assertEqual(self.sync("FetchFailed")["appliedCommit"], self.commit)
+        self.server.intercept = None
+        self.sync()
+        self.assertEqual(self.configs(), {"a": "1"})
+        self.assertEqual(self.get(f"{self.stacks}/git-app")["metadata"]["generation"], 1)
+
     def test_an_edit_of_the_stack_is_reverted(self):
         self.start({"a.json": config("a")})
         resources = json.loads(stack("x", config("b")))["spec"]["resources"]
