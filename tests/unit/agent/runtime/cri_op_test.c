@@ -137,6 +137,29 @@ static void large_specifications_are_shared_among_namespaces(void **state)
     tt_map_free(driver.details);
 }
 
+static void two_namespaces_leave_space_for_a_third(void **state)
+{
+    enum { EXEMPT_SIZE = 64 << 10 };
+    struct cri_driver driver = {.details = tt_map_new(1 << 20, cri_details_free)};
+    struct rt_call call = {.new_id = "0"};
+    const struct pod pod = {.uid = "u", .containers = &(struct pod_container){.name = call.new_id}};
+    call.container = &(struct rt_container_config){.pod = &pod};
+    const struct cri_op op = {.driver = &driver, .call = &call};
+    unsigned count = 0;
+    (void)state;
+    for (size_t turn = 0; turn < 4; turn++) {
+        call.namespace = turn % 2 == 0 ? "a" : "b";
+        for (uint64_t size = (uint64_t)1 << 40; size > 0; size /= 2) {
+            while (cri_admit_spec(&op, EXEMPT_SIZE + size, NULL) == TT_OK) {
+                (void)snprintf(call.new_id, sizeof call.new_id, "%u", ++count);
+            }
+        }
+    }
+    call.namespace = "c";
+    assert_int_equal(cri_admit_spec(&op, 3 << 19, NULL), TT_OK);
+    tt_map_free(driver.details);
+}
+
 /* Returns the parent cgroup of a new sandbox that uses `handler`. */
 static const char *cgroup_parent_of(const char *handler)
 {
@@ -194,6 +217,7 @@ int main(void)
         cmocka_unit_test(check_does_not_wait_for_the_jobs_of_other_namespaces),
         cmocka_unit_test(error_after_the_deadline_is_a_timeout),
         cmocka_unit_test(large_specifications_are_shared_among_namespaces),
+        cmocka_unit_test(two_namespaces_leave_space_for_a_third),
         cmocka_unit_test(handler_with_the_systemd_driver_gets_a_slice),
         cmocka_unit_test(poll_for_a_name_is_delayed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
