@@ -1,5 +1,6 @@
 /* Entry point of tutti-node, the executable that `tuttid agent`, `site` and `dev` exec. */
 #include <malloc.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -39,6 +40,7 @@ static int run_agent(int argc, char **argv)
     struct agent *agent = NULL;
     struct tt_err err;
     tt_err_init(&err);
+    (void)signal(SIGHUP, SIG_IGN); /* until the loop handles it; the start can take minutes */
     files_size_pool();
     (void)tt_raise_descriptor_limit(); /* the shares of namespaces exceed the usual 1,024 */
     int r = agent_options_parse(argc, argv, options, &err);

@@ -67,8 +67,9 @@ class NodeCloneTest(unittest.TestCase):
         self.await_event("DuplicateNode")
         self.assertEqual(self.status()["addresses"][0]["address"], self.node.address)
         self.assertEqual(self.clone.containers(), [])
+        self.clone.agent.process.send_signal(signal.SIGHUP)
         self.clone.agent.process.send_signal(signal.SIGUSR1)  # a graceful node shutdown
-        self.clone.agent.process.wait(HANG_S)
+        self.assertEqual(self.clone.agent.process.wait(HANG_S), -signal.SIGUSR1)
         self.assertEqual(self.status(path)["phase"], "Running")
         self.assertNotIn(STARTED, self.clone.log())
 
