@@ -64,6 +64,7 @@ struct eviction {
     struct differential_scan differential; /* wait_ms is 0 for other scans */
     enum scan_result result;               /* the pool thread's while `work` runs */
     uint64_t frozen_ms;                    /* see consistent_scan_measure; like result */
+    uint64_t purge_warning_due_ms;         /* monotonic; like result */
     uint64_t freeze_due_ms;                /* monotonic; no pod is frozen until then */
     uint64_t layers_ms;     /* wall time of the oldest measurement of a running container's layer */
     bool has_unknown_layer; /* of a running container */
@@ -103,7 +104,7 @@ bool eviction_is_one_fs(const struct eviction *eviction);
 /* Reports whether imagefs may be too full for the runtime's metadata. */
 bool eviction_is_imagefs_full(const struct eviction *eviction);
 /* Kills the scanned pods that are stuck, and deletes their ephemeral storage. Runs in the pool. */
-void eviction_purge_stuck(const struct eviction *eviction);
+void eviction_purge_stuck(struct eviction *eviction);
 /* Starts measuring the baseline if it is due. It runs beside the scans, so it delays none. Without
  * ample space, measures only the images, which may be the reason. */
 void eviction_refresh_baseline(struct eviction *eviction);

@@ -10,6 +10,7 @@
 #include "agent/runtime/pod_cgroup.h"
 #include "agent/volumes/volumes.h"
 #include "base/file.h"
+#include "base/log.h"
 
 enum {
     FULL_BYTES = 1 << 20,
@@ -17,6 +18,7 @@ enum {
     KILL_POLLS = 50,
     KILL_POLL_US = 10000,
     PROCS_SIZE_MAX = 32 << 20,
+    WARNING_MS = 60000,
 };
 
 bool eviction_is_imagefs_full(const struct eviction *eviction)
@@ -67,13 +69,15 @@ static bool kill_pod(const struct counters_host *host, const struct pod_usage *u
     return false;
 }
 
-static void remove_tree(const char *dir, const char *suffix)
+/* Removes a tree, and stores the error in `err` unless that already has one. */
+static void remove_tree(const char *dir, const char *suffix, struct tt_err *err)
 {
     TT_AUTO_FREE char *path = tt_xasprintf("%s%s", dir, suffix);
-    TT_IGNORE(tt_dir_remove_tree(path, NULL)); /* the removal of the pod repeats it */
+    TT_IGNORE(tt_dir_remove_tree(path, err->code == TT_OK ? err : NULL));
 }
 
-static void purge_runtime_files(const struct pod_usage *usage, const char *image_fs)
+static void purge_runtime_files(const struct pod_usage *usage, const char *image_fs,
+                                struct tt_err *err)
 {
     for (size_t i = 0; i < usage->directory_count; i++) {
         const char *name = usage->directories[i].name;
@@ -83,28 +87,28 @@ static void purge_runtime_files(const struct pod_usage *usage, const char *image
             return;
         }
         if (tt_str_starts(tt_str_c(name), TT_STR(USAGE_SNAPSHOTS))) {
-            remove_tree(dir, "/fs");
+            remove_tree(dir, "/fs", err);
         } else if (tt_str_starts(tt_str_c(name), TT_STR(USAGE_CONTAINERS))) {
-            remove_tree(dir, "/volumes");
+            remove_tree(dir, "/volumes", err);
         } else {
-            remove_tree(dir, "/resolv.conf");
-            remove_tree(dir, "/hostname");
+            remove_tree(dir, "/resolv.conf", err);
+            remove_tree(dir, "/hostname", err);
         }
     }
 }
 
-static void purge_pod_files(const struct pod *pod, const char *root)
+static void purge_pod_files(const struct pod *pod, const char *root, struct tt_err *err)
 {
     char dir[VOLUMES_PATH_SIZE];
     yyjson_arr_iter volumes = yyjson_arr_iter_with(yyjson_obj_get(pod->spec, "volumes"));
     for (yyjson_val *volume; (volume = yyjson_arr_iter_next(&volumes)) != NULL;) {
         if (yyjson_is_obj(yyjson_obj_get(volume, "emptyDir")) &&
             volumes_path(root, pod, tt_json_get_str(volume, "name"), dir, NULL) == TT_OK) {
-            remove_tree(dir, "");
+            remove_tree(dir, "", err);
         }
     }
     if (volumes_log_path(root, pod->namespace, pod->name, pod->uid, dir, NULL) == TT_OK) {
-        remove_tree(dir, "");
+        remove_tree(dir, "", err);
     }
     /* The pattern skips the hidden directories, in which a concurrent start mounts subpaths. */
     if (volumes_pod_path(root, pod->uid, dir, NULL) == TT_OK) {
@@ -112,19 +116,36 @@ static void purge_pod_files(const struct pod *pod, const char *root)
         glob_t found = {0};
         (void)glob(pattern, GLOB_NOSORT, NULL, &found); /* no match is fine */
         for (size_t i = 0; i < found.gl_pathc; i++) {
-            remove_tree(found.gl_pathv[i], "");
+            remove_tree(found.gl_pathv[i], "", err);
         }
         globfree(&found);
     }
 }
 
-void eviction_purge_stuck(const struct eviction *eviction)
+/* Kills the pod and deletes as many of its files as possible. Returns the first error. */
+static int purge_pod(const struct eviction *eviction, const struct pod_usage *usage,
+                     struct tt_err *err)
+{
+    if (!kill_pod(&eviction->host, usage)) {
+        return TT_FAIL(err, TT_EBUSY, "cannot confirm that the pod's processes have exited");
+    }
+    purge_runtime_files(usage, eviction->storage.image_fs, err);
+    purge_pod_files(usage->pod, eviction->config.root, err);
+    return err->code;
+}
+
+void eviction_purge_stuck(struct eviction *eviction)
 {
     for (size_t i = 0; i < eviction->scanned.count && !eviction->is_stopped; i++) {
         const struct pod_usage *usage = &eviction->scanned.items[i];
-        if (usage->is_stuck && kill_pod(&eviction->host, usage)) {
-            purge_runtime_files(usage, eviction->storage.image_fs);
-            purge_pod_files(usage->pod, eviction->config.root);
+        struct tt_err err;
+        tt_err_init(&err);
+        if (usage->is_stuck && purge_pod(eviction, usage, &err) != TT_OK &&
+            eviction->scan_began_ms >= eviction->purge_warning_due_ms) {
+            eviction->purge_warning_due_ms = eviction->scan_began_ms + WARNING_MS;
+            TT_LOG(TT_LOG_WARN, "eviction", "failed to delete an evicted pod's files; will retry",
+                   TT_F_C("namespace", usage->pod->namespace), TT_F_C("name", usage->pod->name),
+                   TT_F_ERR(&err));
         }
     }
 }
