@@ -52,6 +52,7 @@ struct memory_monitor {
     uint64_t available;               /* bytes */
     uint64_t now_ms;                  /* monotonic; when the sample began */
     uint64_t weights_due_ms;          /* monotonic */
+    uint64_t weights_warning_due_ms;  /* monotonic */
     uint64_t warning_due_ms;          /* monotonic */
 };
 
@@ -121,8 +122,15 @@ static void update_weights(struct memory_monitor *monitor)
     }
     monitor->weights_due_ms = monitor->now_ms + WEIGHTS_MS;
     for (size_t cursor = 0; (ns = next_value(monitor->namespaces, &cursor)) != NULL;) {
-        pod_cgroup_set_namespace_weight(POD_CGROUP_MOUNT, monitor->host.is_unified, ns->cgroup,
-                                        ns->cpu_milli);
+        struct tt_err err;
+        tt_err_init(&err);
+        int r = pod_cgroup_set_namespace_weight(POD_CGROUP_MOUNT, monitor->host.is_unified,
+                                                ns->cgroup, ns->cpu_milli, &err);
+        if (r != TT_OK && monitor->now_ms >= monitor->weights_warning_due_ms) {
+            monitor->weights_warning_due_ms = monitor->now_ms + WARNING_MS;
+            TT_LOG(TT_LOG_WARN, "agent", "failed to update a namespace's CPU weight; will retry",
+                   TT_F_ERR(&err));
+        }
     }
 }
 

@@ -107,11 +107,11 @@ int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod, 
     return cpu != TT_OK ? cpu : r;
 }
 
-void pod_cgroup_set_namespace_weight(const char *mount, bool is_unified, const char *cgroup,
-                                     int64_t cpu_milli)
+int pod_cgroup_set_namespace_weight(const char *mount, bool is_unified, const char *cgroup,
+                                    int64_t cpu_milli, struct tt_err *err)
 {
     TT_AUTO_FREE char *dir = tt_xasprintf("%s%s%s", mount, is_unified ? "" : "/cpu", cgroup);
-    (void)write_weight(is_unified, dir, cpu_milli, NULL); /* the cgroup may not exist */
+    return access(dir, F_OK) == 0 ? write_weight(is_unified, dir, cpu_milli, err) : TT_OK;
 }
 
 static void thaw(const char *dir)

@@ -20,9 +20,9 @@ void pod_cgroup_path(const struct pod *pod, char out[POD_CGROUP_SIZE]);
 int pod_cgroup_apply(const char *mount, bool is_unified, const struct pod *pod,
                      struct tt_err *err) TT_MUST_USE;
 /* Sets the CPU weight of a namespace's `cgroup` below `mount` from the total requests of its pods
- * (ADR 0825). Ignores failures. Any thread may call this function. */
-void pod_cgroup_set_namespace_weight(const char *mount, bool is_unified, const char *cgroup,
-                                     int64_t cpu_milli);
+ * (ADR 0825). Succeeds if the cgroup does not exist. Any thread may call this function. */
+int pod_cgroup_set_namespace_weight(const char *mount, bool is_unified, const char *cgroup,
+                                    int64_t cpu_milli, struct tt_err *err) TT_MUST_USE;
 /* Freezes or thaws the pod's cgroup below `mount`. Waits up to about a second for a freeze. Ignores
  * failures. Any thread may call this function. */
 void pod_cgroup_freeze(const char *mount, const struct pod *pod, bool is_frozen);

@@ -80,11 +80,20 @@ static void one_container_without_limits_lifts_them(void **state)
               {POD "/memory.max", "max"}, {POD "/cpu.max", "max"}, {POD "/cpu.weight", "20"}});
 }
 
+static void namespace_weight_fails_only_if_the_cgroup_exists(void **state)
+{
+    (void)state;
+    assert_int_equal(pod_cgroup_set_namespace_weight("/proc", true, "/absent", 1, NULL), TT_OK);
+    assert_int_equal(pod_cgroup_set_namespace_weight("/proc", true, "/self", 1, NULL),
+                     TT_ENOTFOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_are_summed),
         cmocka_unit_test(one_container_without_limits_lifts_them),
+        cmocka_unit_test(namespace_weight_fails_only_if_the_cgroup_exists),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
