@@ -13,6 +13,7 @@
 
 #include "base/intmath.h"
 #include "base/log.h"
+#include "raft/storage/fence.h"
 
 enum { OP_DEADLINE_MS = 10000, LEADERLESS_MS = 5000 };
 /* A burst of writes does not compact changes this recent, which a busy thread has yet to read. */
@@ -135,9 +136,19 @@ static void io_removed(void *ctx, uint64_t index)
     }
 }
 
+/* Records a diverged log before the process exits. A restarted server might not detect it again,
+ * and would then discard its entries. */
 static void io_fault(void *ctx, const struct tt_err *err)
 {
     struct replica_core *core = ctx;
+    struct tt_err fenced;
+    if (tt_node_marks(core->node)->diverged_from != 0) {
+        TT_LOG(TT_LOG_ERROR, "raft", "the log has diverged from the leader's", TT_F_ERR(err));
+        tt_err_init(&fenced);
+        TT_IGNORE(tt_fence_diverged(core->env.disk, tt_datadir_member_dir(core->datadir),
+                                    core->identity.cluster_id, &fenced)); /* always fails */
+        err = &fenced;
+    }
     core->env.fault(core->env.ctx, err);
 }
 

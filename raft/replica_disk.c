@@ -133,6 +133,9 @@ static int open_identity(struct replica_core *core, struct tt_err *err)
     }
     const char *dir = tt_datadir_member_dir(core->datadir);
     if (r == TT_OK) {
+        r = tt_fence_check_diverged(core->env.disk, dir, identity->cluster_id, err);
+    }
+    if (r == TT_OK) {
         r = tt_peer_directory_open(core->env.disk, dir, identity->cluster_id, &core->peer_directory,
                                    err);
     }

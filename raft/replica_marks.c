@@ -1,7 +1,7 @@
-/* Persists the watermarks (marks.h) on a pool: one write at a time, at most every
- * MARKS_MS, and only after a change.
- * A failed write is retried. It is not fatal, because watermarks only guard against another
- * member's disk being rolled back. */
+/* Persists the watermarks (marks.h) on a pool: one write at a time, at most every MARKS_MS, and
+ * only after a change.
+ * A failed write is retried. It is not fatal, because watermarks matter only after a member's disk
+ * has been rolled back. */
 #include "base/log.h"
 #include "raft/replica_core.h"
 

@@ -23,6 +23,11 @@ struct tt_mark {
     uint64_t ballot;    /* 2 * term, plus 1 if it voted in that term */
     uint64_t index;     /* committed, and durable in its log or snapshot */
 };
+/* One server's victory in an election. Only a reverted disk allows two for the same term. */
+struct tt_election {
+    uint64_t term;
+    uint64_t id; /* unique; 0: unknown */
+};
 /* The last entry of the local log that is known to be both committed and durable. */
 struct tt_commit_mark {
     uint64_t index;       /* 0: none */
@@ -31,6 +36,8 @@ struct tt_commit_mark {
 struct tt_marks {
     struct tt_mark list[TT_MARKS_MAX]; /* the peers, unordered */
     struct tt_commit_mark committed;
+    uint64_t
+        diverged_from; /* ID of the leader whose log has stopped this server, or 0; not saved */
 };
 
 /* Returns the highest term, vote and committed log position that a member has reported, or NULL if

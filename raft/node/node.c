@@ -309,7 +309,7 @@ void tt_node_receive(struct tt_node *node, uint64_t peer_id, struct tt_bytes *fr
     /* A spare has no log to lose and has received no binding vote or acknowledgement, so its
      * watermarks are ignored. */
     if (r == 0 && member->role != TT_ROLE_SPARE && !node_marks_admit(node, peer_id, message)) {
-        r = TT_FAIL(&err, TT_ECONFLICT, "this server's or the sender's disk was rolled back");
+        r = TT_FAIL(&err, TT_ECONFLICT, "a member's disk was rolled back");
     }
     if (r == 0) {
         peer->last_contact_ms = node->now_ms;

@@ -213,9 +213,9 @@ struct tt_node {
 
     struct tt_marks marks; /* the peers' watermarks and this server's; they only grow */
     uint64_t own_stored;   /* last durable index, as reported to peers */
-    uint64_t election_term, election_id;    /* the latest known leader's term and its election */
-    struct node_peer peers[NODE_PEERS_MAX]; /* unordered; slots of non-members are reused */
-    uint64_t disk_free;                     /* bytes; UINT64_MAX until first reported */
+    struct tt_election own_election, peer_election; /* the latest won by this server, by a peer */
+    struct node_peer peers[NODE_PEERS_MAX];         /* unordered; slots of non-members are reused */
+    uint64_t disk_free;                             /* bytes; UINT64_MAX until first reported */
 
     struct proposals proposals;  /* pending writes */
     struct read_index reads;     /* pending linearizable reads */

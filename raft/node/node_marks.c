@@ -21,6 +21,15 @@ static uint64_t ballot(const struct tt_node *node)
     return 2 * node->hard_term + (node->hard_vote != 0);
 }
 
+/* Returns the ID of the election that began `term`, or 0 if it is unknown. */
+static uint64_t election_id_of(const struct tt_node *node, uint64_t term)
+{
+    if (term == node->own_election.term) {
+        return node->own_election.id;
+    }
+    return term == node->peer_election.term ? node->peer_election.id : 0;
+}
+
 /* Updates the indexes reported to peers. Keeps the old values during a snapshot install, when the
  * core has no log but the disk still has the old one. */
 static void refresh_own_indexes(struct tt_node *node)
@@ -31,8 +40,8 @@ static void refresh_own_indexes(struct tt_node *node)
     node->own_stored = node->raft.last_stored;
     uint64_t index = tt_u64_min(node->commit_index, node->own_stored);
     if (index > node->marks.committed.index) {
-        bool is_known = node_log_term(node, index) == node->election_term;
-        node->marks.committed = (struct tt_commit_mark){index, is_known ? node->election_id : 0};
+        node->marks.committed =
+            (struct tt_commit_mark){index, election_id_of(node, node_log_term(node, index))};
     }
 }
 
@@ -43,12 +52,12 @@ static uint64_t own_election_id(struct tt_node *node)
     if (raft_state(&node->raft) != RAFT_LEADER) {
         return 0;
     }
-    if (node->election_term != node->hard_term) {
+    if (node->own_election.term != node->hard_term) {
         const struct tt_clock *clock = node->config.clock;
-        node->election_term = node->hard_term;
-        node->election_id = (tt_clock_wall_ms(clock) << 20) ^ tt_clock_ns(clock) ^ node->config.id;
+        uint64_t id = (tt_clock_wall_ms(clock) << 20) ^ tt_clock_ns(clock) ^ node->config.id;
+        node->own_election = (struct tt_election){node->hard_term, id};
     }
-    return node->election_id;
+    return node->own_election.id;
 }
 
 void node_marks_attach(struct tt_node *node, uint64_t peer_id, Tt__Peer__Message *message)
@@ -108,45 +117,43 @@ static bool is_repeated_term(const struct tt_node *node, uint64_t term, uint64_t
            election_id != committed->election_id && term == node_log_term(node, committed->index);
 }
 
+/* Reports whether the leader's log lacks a committed entry of the local log. The leader of an
+ * earlier term may have entries that will be replaced, so only its committed ones are compared. */
 static bool entries_conflict(const struct tt_node *node, const Tt__Peer__AppendEntries *append)
 {
-    bool conflicts = entry_conflicts(node, append->prev_log_index, append->prev_log_term);
-    for (size_t i = 0; !conflicts && i < append->n_entries; i++) {
-        conflicts = entry_conflicts(node, append->prev_log_index + 1 + i, append->entries[i]->term);
+    uint64_t last = append->term < node->hard_term ? append->leader_commit : UINT64_MAX;
+    for (size_t i = 0; i <= append->n_entries && append->prev_log_index + i <= last; i++) {
+        uint64_t term = i > 0 ? append->entries[i - 1]->term : append->prev_log_term;
+        if (entry_conflicts(node, append->prev_log_index + i, term)) {
+            return true;
+        }
     }
-    return conflicts;
+    return false;
 }
 
-/* Reports whether `message` comes from a leader that lacks a committed entry of the local log. The
- * leader of an earlier term may lack entries, and the core rejects its messages. */
+/* Reports whether `message` comes from a leader whose history differs from the committed one. */
 static bool is_diverged_leader(const struct tt_node *node, const Tt__Peer__Message *message)
 {
     if (tt_sm_state(&node->sm) != NODE_RUNNING || node->marks.committed.index == 0) {
         return false;
     }
-    if (message->body_case == TT__PEER__MESSAGE__BODY_APPEND_ENTRIES) {
-        const Tt__Peer__AppendEntries *append = message->append_entries;
-        return append->term >= node->hard_term &&
-               (is_repeated_term(node, append->term, message->election_id) ||
-                entries_conflict(node, append));
+    if (is_repeated_term(node, message->ballot / 2, message->election_id)) {
+        return true;
     }
     if (message->body_case == TT__PEER__MESSAGE__BODY_SNAPSHOT_OFFER) {
-        const Tt__Peer__SnapshotOffer *offer = message->snapshot_offer;
-        return offer->term >= node->hard_term &&
-               (is_repeated_term(node, offer->term, message->election_id) ||
-                entry_conflicts(node, offer->snapshot->index, offer->snapshot->term));
+        const Tt__Peer__Snapshot *snapshot = message->snapshot_offer->snapshot;
+        return entry_conflicts(node, snapshot->index, snapshot->term);
     }
-    return false;
+    return message->body_case == TT__PEER__MESSAGE__BODY_APPEND_ENTRIES &&
+           entries_conflict(node, message->append_entries);
 }
 
-static void fail_diverged(struct tt_node *node, uint64_t peer_id)
+static void fail_diverged_log(struct tt_node *node, uint64_t peer_id)
 {
     struct tt_err err;
     tt_err_init(&err);
-    (void)TT_FAIL(&err, TT_ECONFLICT,
-                  "diverged log: the leader %s lacks committed writes of this server, probably "
-                  "after a server was reverted; keep this data directory, which may be their only "
-                  "copy (docs/ops/recovery.md)",
+    node->marks.diverged_from = peer_id;
+    (void)TT_FAIL(&err, TT_ECONFLICT, "the leader %s lacks committed writes of this server",
                   node_member(node, peer_id)->name);
     node_fault(node, &err);
 }
@@ -169,12 +176,11 @@ bool node_marks_admit(struct tt_node *node, uint64_t peer_id, const Tt__Peer__Me
         return false;
     }
     if (!skip_checks && is_diverged_leader(node, message)) {
-        fail_diverged(node, peer_id);
+        fail_diverged_log(node, peer_id);
         return false;
     }
     if (message->election_id != 0 && message->ballot / 2 >= node->hard_term) {
-        node->election_term = message->ballot / 2;
-        node->election_id = message->election_id;
+        node->peer_election = (struct tt_election){message->ballot / 2, message->election_id};
     }
     const struct tt_mark reported = {peer_id, message->ballot, message->kept};
     tt_marks_raise(&node->marks, &reported, is_member, node);

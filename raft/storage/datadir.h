@@ -4,6 +4,7 @@
  *   DIR/member/identity    cluster ID, member ID, name, incarnation
  *   DIR/member/peers       peer_directory.h
  *   DIR/member/marks       marks.h
+ *   DIR/member/fenced      fence.h, like DIR/member/diverged; usually absent
  *   DIR/member/log/        log.h
  *   DIR/member/snapshots/  snapshot_file.h
  *   DIR/quarantine-N/      a corrupt member directory, kept for inspection

@@ -14,8 +14,9 @@ enum {
     COUNT_MAX = 0xfff,
     FILE_SIZE_MAX = 256,
 };
-#define MARKER    "-8000-" /* the ID of a bootstrapped cluster is a hash, with any version digit */
-#define FILE_NAME "fenced"
+#define MARKER        "-8000-" /* the ID of a bootstrapped cluster is a hash, with any version digit */
+#define FILE_NAME     "fenced"
+#define DIVERGED_NAME "diverged"
 
 static unsigned recovery_count(struct tt_str id)
 {
@@ -73,4 +74,32 @@ int tt_fence_check(const struct tt_disk *disk, const char *dir, struct tt_err *e
                    "this server is fenced: a recovery replaced its cluster with %.*s; empty its "
                    "data directory and add it to that cluster (docs/ops/recovery.md)",
                    TT_STR_ARG(tt_buf_view(&successor)));
+}
+
+static int fail_diverged(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ECONFLICT,
+                   "diverged log: this server has committed writes that a leader lacks, probably "
+                   "after another server was reverted; keep this data directory, which may be "
+                   "their only copy (docs/ops/recovery.md)");
+}
+
+int tt_fence_diverged(const struct tt_disk *disk, const char *dir, const char *cluster_id,
+                      struct tt_err *err)
+{
+    int r = tt_disk_replace(disk, dir, DIVERGED_NAME, tt_str_c(cluster_id), err);
+    return r != TT_OK ? TT_WRAP(err, r, "record a diverged log; copy this data directory now")
+                      : fail_diverged(err);
+}
+
+int tt_fence_check_diverged(const struct tt_disk *disk, const char *dir, const char *cluster_id,
+                            struct tt_err *err)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/" DIVERGED_NAME, dir);
+    TT_AUTO_BUF struct tt_buf recorded;
+    int r = tt_disk_load(disk, path, FILE_SIZE_MAX, &recorded, NULL);
+    if (r != TT_OK) {
+        return r == TT_ENOTFOUND ? TT_OK : TT_FAIL(err, r, "cannot read %s", path);
+    }
+    return tt_str_eq_c(tt_buf_view(&recorded), cluster_id) ? fail_diverged(err) : TT_OK;
 }

@@ -463,6 +463,8 @@ class RestoredCopy(FaultTest):
 
             reverted.kill()
             offline.kill()
+            intact.start()  # no leader reveals the divergence now
+            self.assertEqual(intact.wait_exit(), 6, intact.tail())
             cluster.ctl("cluster", "recover", "--data-dir", intact.data_dir)
             intact.start(wait=True)
             names = {item["metadata"]["name"] for item in cluster.call("GET", PATH)["items"]}

@@ -274,6 +274,65 @@ static void second_leader_of_a_term_is_rejected(void **state)
     }
 }
 
+/* A later term must not let the returning server depose the quorum's leader. */
+static void server_with_a_later_term_stops_instead_of_the_quorum(void **state)
+{
+    (void)state;
+    const struct split split = split_new(FORK_LATER_TERM, 10);
+    server_crash(split.intact);
+    split.intact->disk.term = split.offline->disk.term + 1;
+    server_start(split.intact);
+    uint64_t term = split.offline->leading;
+    assert_log_is_kept(&split);
+    assert_int_equal(split.offline->leading, term);
+    cluster_free(split.cluster);
+}
+
+/* Runs the cluster for a millisecond, with servers 1 and 2 partitioned from the others. The frames
+ * in flight to the server `spared_id` still arrive. */
+static void run_partitioned(struct cluster *cluster, uint64_t spared_id)
+{
+    for (struct tt_list *link = cluster->frames.next; link != &cluster->frames; link = link->next) {
+        struct frame *frame = TT_CONTAINER_OF(link, struct frame, link);
+        if (frame->to == spared_id) {
+            frame->due_ms = cluster->now_ms;
+        } else if ((frame->from <= 2) != (frame->to <= 2)) {
+            frame->to = CLUSTER_MAX + 1;
+        }
+    }
+    cluster_run(cluster, 1);
+}
+
+static void leader_keeps_its_election_id_when_it_hears_of_a_successor(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(5, 5);
+    struct server *leader = &cluster->servers[0];
+    elect(leader);
+    cluster_run(cluster, 1000); /* ends the early elections of the start */
+    for (size_t i = 0; i < 5; i++) {
+        cluster->servers[i].latency_ms = 1;
+    }
+    for (size_t i = 2; i < 5; i++) {
+        tt_node_peer_absent(cluster->servers[i].node, leader->id);
+        tt_node_turn(cluster->servers[i].node);
+    }
+    for (int ms = 0; ms < 1000 && cluster_leader(cluster) == leader; ms++) {
+        run_partitioned(cluster, 0);
+    }
+    struct server *successor = cluster_leader(cluster); /* the last of the two leaders */
+    assert_true(leader->leading != 0 && successor->leading > leader->leading);
+    run_partitioned(cluster, 0);
+    tt_node_peer_reachable(successor->node, leader->id);
+    tt_node_turn(successor->node);
+    for (int ms = 0; ms < 100; ms++) {
+        run_partitioned(cluster, ms == 0 ? leader->id : 0);
+    }
+    assert_true(leader->leading != 0);
+    assert_int_equal(cluster->servers[1].fatal_code, 0);
+    cluster_free(cluster);
+}
+
 static void uncommitted_entries_are_replaced_after_a_restart(void **state)
 {
     (void)state;
@@ -348,6 +407,8 @@ int main(void)
         cmocka_unit_test(restarted_server_keeps_writes_that_the_leader_lacks),
         cmocka_unit_test(compacted_writes_are_kept_from_a_leader_with_a_shorter_log),
         cmocka_unit_test(second_leader_of_a_term_is_rejected),
+        cmocka_unit_test(server_with_a_later_term_stops_instead_of_the_quorum),
+        cmocka_unit_test(leader_keeps_its_election_id_when_it_hears_of_a_successor),
         cmocka_unit_test(uncommitted_entries_are_replaced_after_a_restart),
         cmocka_unit_test(watermarks_are_monotonic_and_persistent),
     };

@@ -316,6 +316,7 @@ void server_compact(struct server *server)
 void server_crash(struct server *server)
 {
     server->marks = *tt_node_marks(server->node);
+    server->marks.diverged_from = 0; /* not saved */
     tt_node_free(TT_TAKE(server->node));
     server->log_first = NULL;
     server->leading = 0;
