@@ -7,12 +7,16 @@
  *
  * The hub owns the data of ConfigMaps and Secrets as a whole, so they have no last-applied
  * annotation, which would duplicate the data and expose them to `kubectl apply --prune`. Two other
- * annotations list the keys of the hub's labels and annotations. */
+ * annotations list the keys of the hub's labels and annotations.
+ *
+ * The hub authorizes a Stack by evaluating its expressions, so their inputs must reach the site
+ * exactly (ADR 0846). */
 #include "agent/site/deliver_decide.h"
 
 #include <stdio.h>
 
 #include "base/map.h"
+#include "lib/json/members.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/kinds/site/placed.h"
@@ -41,6 +45,12 @@ enum { SCRATCH_CHUNK = 32 << 10, SCRATCH_MAX = 32 << 20 };
 static bool is_data(const struct tt_kind *kind)
 {
     return kind != NULL && tt_type_field(kind->type, tt_str_c(data_fields[0])) != NULL;
+}
+
+static bool is_stack(const struct deliver_input *input)
+{
+    return input->kind != NULL && tt_str_eq_c(input->kind->group, "infra.tutti.dev") &&
+           tt_str_eq_c(input->kind->kind, "Stack");
 }
 
 static bool mark(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *field, const char *name,
@@ -269,6 +279,21 @@ static bool has_added_fields(const struct deliver_input *input, yyjson_mut_doc *
     return spec == NULL || !tt_json_equal(spec, authorized_spec(input, desired, merged));
 }
 
+/* Rejects the update of a tenant's Stack that would run as the agent with added fields. Their
+ * values can change what the tenant's expressions yield. */
+static int check_stack_inputs(const struct deliver_input *input, yyjson_mut_doc *desired,
+                              yyjson_mut_val *merged, struct tt_err *err)
+{
+    if (input->has_tenants && is_stack(input) &&
+        tt_json_mut_get_text(merged, "spec.serviceAccountName").len == 0 &&
+        has_added_fields(input, desired, merged)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "the hub cannot authorize the spec fields that were added at the site: "
+                       "remove them, or set spec.serviceAccountName");
+    }
+    return TT_OK;
+}
+
 /* Requests a takeover if the update restores the hub's spec of an object that runs as its author.
  * With added fields, the update is an ordinary edit, which the server rejects if they would gain
  * permissions. The server does not check a change of the ServiceAccount (ADR 0677). */
@@ -298,6 +323,53 @@ static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
                                  tt_str_c(token))
                ? TT_OK
                : TT_TOO_LARGE(err, "the object");
+}
+
+/* Returns a copy of `desired` whose objects end with the members that only `merged` has, or NULL if
+ * the arena is full. The depth limit of documents bounds the recursion. */
+static yyjson_mut_val *exact_copy(yyjson_mut_doc *doc, yyjson_mut_val *desired,
+                                  yyjson_mut_val *merged)
+{
+    if (!yyjson_mut_is_obj(desired) || !yyjson_mut_is_obj(merged)) {
+        return tt_json_copy_values(doc, desired);
+    }
+    struct tt_json_members of_hub = tt_json_members_of(desired), all = tt_json_members_of(merged);
+    yyjson_mut_val *copy = yyjson_mut_obj(doc), *key, *value;
+    size_t index, count;
+    bool ok = copy != NULL;
+    yyjson_mut_obj_foreach(desired, index, count, key, value)
+    {
+        yyjson_mut_val *current = tt_json_members_get(&all, tt_json_mut_str_of(key));
+        ok = ok && yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key),
+                                      exact_copy(doc, value, current));
+    }
+    yyjson_mut_obj_foreach(merged, index, count, key, value)
+    {
+        ok = ok && (tt_json_members_key(&of_hub, tt_json_mut_str_of(key)) != NULL ||
+                    yyjson_mut_obj_add(copy, tt_json_copy_values(doc, key),
+                                       tt_json_copy_values(doc, value)));
+    }
+    tt_json_members_fini(&all);
+    tt_json_members_fini(&of_hub);
+    return ok ? copy : NULL;
+}
+
+/* Restores what the merge does not preserve, but a Stack's expressions can observe: nulls, the
+ * order of keys, and the notation of equal numbers. The merge copies spec.resources as a whole. */
+static int restore_stack_inputs(yyjson_mut_doc *doc, yyjson_mut_val *desired,
+                                yyjson_mut_val *merged, struct tt_err *err)
+{
+    static const char *const paths[] = {"spec.parameters", "spec.parameterDefinitions",
+                                        "spec.locals", "spec.outputs"};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        yyjson_mut_val *value = tt_json_mut_get(desired, paths[i]);
+        if (yyjson_mut_is_obj(value) &&
+            !tt_json_set(doc, merged, paths[i],
+                         exact_copy(doc, value, tt_json_mut_get(merged, paths[i])))) {
+            return TT_TOO_LARGE(err, "the object");
+        }
+    }
+    return TT_OK;
 }
 
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
@@ -331,6 +403,9 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     *ret_merged = merged;
     int r = tt_applied_merge(input->kind != NULL ? input->kind->type : NULL, doc, merged, last,
                              desired, err);
+    if (r == TT_OK && is_stack(input)) {
+        r = restore_stack_inputs(doc, desired, merged, err);
+    }
     if (r == TT_OK) {
         r = mark_tenants(input, doc, merged, err);
     }
@@ -419,7 +494,11 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
     }
     *ret_action = update_action(input, live, merged);
     *ret_body = merged;
-    return *ret_action != DELIVER_REPLACE ? TT_OK : take_over(input, desired, merged, object, err);
+    if (*ret_action != DELIVER_REPLACE) {
+        return TT_OK;
+    }
+    r = check_stack_inputs(input, desired, merged, err);
+    return r != TT_OK ? r : take_over(input, desired, merged, object, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

@@ -3,7 +3,7 @@
  * Ownership: everything is allocated in the arena.
  * Thread: any.
  * Errors: TT_EBADREQUEST for an invalid manifest; TT_EFORBIDDEN if fields that the site has added
- * would run as another ServiceAccount; TT_ETOOLARGE if the arena is full. */
+ * would run as another ServiceAccount or in a tenant's Stack; TT_ETOOLARGE if the arena is full. */
 #ifndef AGENT_SITE_DELIVER_DECIDE_H
 #define AGENT_SITE_DELIVER_DECIDE_H
 

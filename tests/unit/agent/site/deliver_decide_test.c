@@ -341,6 +341,61 @@ static void omitted_defaults_cause_no_takeover(void **state)
     tt_kinds_unref(kinds);
 }
 
+/* Decides the update of a Stack whose spec.locals is `live_locals` at the site. Writes the locals of
+ * the update to `ret_locals`. */
+static int update_locals(const char *locals, const char *live_locals, bool has_tenants,
+                         struct tt_buf *ret_locals)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    TT_AUTO(tt_registry) registry = NULL;
+    TT_AUTO_FREE char *manifest =
+        tt_xasprintf("{\"kind\":\"Stack\",\"spec\":{\"attempt\":2,\"locals\":%s}}", locals);
+    TT_AUTO_FREE char *live = tt_xasprintf(
+        "{\"apiVersion\":\"infra.tutti.dev/v1\",\"spec\":{\"locals\":%s},\"metadata\":{" MARKED
+        "}}",
+        live_locals);
+    yyjson_doc *doc = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    assert_int_equal(tt_json_read(arena, tt_str_c(manifest), &doc, NULL), TT_OK);
+    const struct deliver_input input = {
+        .arena = arena,
+        .kind = tt_kinds_kind(kinds, TT_STR("infra.tutti.dev/v1"), TT_STR("Stack")),
+        .owner = TT_STR(OWNER),
+        .desired = yyjson_doc_get_root(doc),
+        .live = tt_str_c(live),
+        .has_tenants = has_tenants};
+    int r = deliver_decide(&input, &action, &body, NULL);
+    tt_buf_reset(ret_locals);
+    tt_json_mut_write(ret_locals, tt_json_mut_get(body, "spec.locals"));
+    tt_kinds_unref(kinds);
+    return r;
+}
+
+/* An expression can observe nulls, the order of keys and the type of a number. */
+static void stack_inputs_reach_the_site_as_the_hub_authorized_them(void **state)
+{
+    static const char locals[] = "{\"m\":{\"k\":null,\"a\":1,\"b\":1.0}}";
+    TT_AUTO_BUF struct tt_buf written;
+    (void)state;
+    tt_buf_init(&written, 256);
+    assert_int_equal(update_locals(locals, "{\"m\":{\"b\":1,\"k\":1}}", true, &written), TT_OK);
+    assert_string_equal(written.ptr, locals);
+}
+
+static void site_inputs_never_reach_the_stack_of_a_tenant(void **state)
+{
+    static const char locals[] = "{\"m\":{\"a\":1}}", added[] = "{\"m\":{\"x\":2},\"y\":3}";
+    TT_AUTO_BUF struct tt_buf written;
+    (void)state;
+    tt_buf_init(&written, 256);
+    assert_int_equal(update_locals(locals, added, false, &written), TT_OK);
+    assert_string_equal(written.ptr, "{\"m\":{\"a\":1,\"x\":2},\"y\":3}");
+    assert_int_equal(update_locals(locals, added, true, &written), TT_EFORBIDDEN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +408,8 @@ int main(void)
         cmocka_unit_test(local_fields_are_limited),
         cmocka_unit_test(changed_spec_is_taken_over),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
+        cmocka_unit_test(stack_inputs_reach_the_site_as_the_hub_authorized_them),
+        cmocka_unit_test(site_inputs_never_reach_the_stack_of_a_tenant),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
