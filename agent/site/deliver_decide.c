@@ -325,6 +325,15 @@ static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
                : TT_TOO_LARGE(err, "the object");
 }
 
+/* Removes what the hub owns of a ConfigMap or Secret. The merge restores what is still desired. */
+static void remove_hub_content(yyjson_mut_val *live, yyjson_mut_val *merged)
+{
+    for (size_t i = 0; i < DATA_FIELDS; i++) {
+        (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
+    }
+    remove_managed_keys(live, merged);
+}
+
 /* Returns a copy of `desired` whose objects end with the members that only `merged` has, or NULL if
  * the arena is full. The depth limit of documents bounds the recursion. */
 static yyjson_mut_val *exact_copy(yyjson_mut_doc *doc, yyjson_mut_val *desired,
@@ -393,11 +402,8 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     if (merged == NULL) {
         return TT_TOO_LARGE(err, "the object");
     }
-    for (size_t i = 0; i < DATA_FIELDS && is_data(input->kind); i++) {
-        (void)tt_json_remove(merged, tt_str_c(data_fields[i])); /* may be absent */
-    }
     if (is_data(input->kind)) {
-        remove_managed_keys(live, merged); /* the merge restores those that are still desired */
+        remove_hub_content(live, merged);
     }
     remove_former_owner(merged);
     *ret_merged = merged;

@@ -1,4 +1,4 @@
-/* Derives and compares the IDs of recovered clusters, and reads and writes the fence file. A fence
+/* Derives and compares the IDs of recovered clusters, and reads and writes the fence files. A fence
  * file that cannot be read also keeps the member from starting. */
 #include "raft/storage/fence.h"
 
@@ -14,7 +14,8 @@ enum {
     COUNT_MAX = 0xfff,
     FILE_SIZE_MAX = 256,
 };
-#define MARKER        "-8000-" /* the ID of a bootstrapped cluster is a hash, with any version digit */
+/* The ID of a bootstrapped cluster is a hash, with any version digit. */
+#define MARKER        "-8000-"
 #define FILE_NAME     "fenced"
 #define DIVERGED_NAME "diverged"
 

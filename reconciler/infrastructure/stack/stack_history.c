@@ -101,9 +101,23 @@ static bool set_owner(const struct stack_pass *stack, yyjson_mut_doc *doc, yyjso
            tt_json_set(doc, root, "metadata.ownerReferences", owners);
 }
 
-/* Saves the spec as a revision. Sets *ret_kept if the revision exists or this pass creates it. A
- * revision of an earlier Stack of the same name does not count: the garbage collector is about to
- * delete it. If it cannot be decrypted, its owner is unknown, so this pass deletes it instead. */
+/* Sets *ret_kept if `revision` belongs to the Stack. The garbage collector deletes that of an
+ * earlier Stack of the same name, unless it cannot decrypt the owner; this pass then does so. */
+static int check_existing(struct stack_pass *stack, const struct tt_view *revision, bool *ret_kept,
+                          struct tt_err *err)
+{
+    struct tt_str kind, name, uid = TT_STR("");
+    *ret_kept = tt_view_controller(revision, &kind, &name, &uid) &&
+                tt_str_eq(uid, tt_view_uid(&stack->view));
+    if (revision->root != NULL ||
+        revision->item->create_revision >= stack->view.item->create_revision) {
+        return TT_OK;
+    }
+    tt_pass_requeue_after(stack->pass, 1);
+    return tt_pass_remove(stack->pass, revision, err);
+}
+
+/* Saves the spec as a revision. Sets *ret_kept if the revision exists or this pass creates it. */
 static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err *err)
 {
     const struct tt_object_ref ref = revision_ref(stack, stack->generation);
@@ -114,16 +128,11 @@ static int save_revision(struct stack_pass *stack, bool *ret_kept, struct tt_err
     yyjson_val *spec = yyjson_obj_get(stack->view.root, "spec");
     struct tt_view old;
     int r = tt_pass_get(stack->pass, &ref, &old, err);
-    struct tt_str kind_name, name, uid = TT_STR("");
-    if (r == TT_OK && old.item != NULL && old.root == NULL &&
-        old.item->create_revision < stack->view.item->create_revision) {
-        tt_pass_requeue_after(stack->pass, 1);
-        return tt_pass_remove(stack->pass, &old, err);
-    }
-    if (r != TT_OK || old.item != NULL) {
-        *ret_kept = r == TT_OK && tt_view_controller(&old, &kind_name, &name, &uid) &&
-                    tt_str_eq(uid, tt_view_uid(&stack->view));
+    if (r != TT_OK) {
         return r;
+    }
+    if (old.item != NULL) {
+        return check_existing(stack, &old, ret_kept, err);
     }
     *ret_kept = true;
     bool ok = root != NULL && tt_json_set_str(doc, root, "metadata.name", ref.name) &&

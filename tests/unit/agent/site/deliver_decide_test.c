@@ -341,8 +341,8 @@ static void omitted_defaults_cause_no_takeover(void **state)
     tt_kinds_unref(kinds);
 }
 
-/* Decides the update of a Stack whose spec.locals is `live_locals` at the site. Writes the locals of
- * the update to `ret_locals`. */
+/* Decides the update of a Stack whose spec.locals is `live_locals` at the site. Writes the locals
+ * of the update to `ret_locals`. */
 static int update_locals(const char *locals, const char *live_locals, bool has_tenants,
                          struct tt_buf *ret_locals)
 {
