@@ -28,11 +28,19 @@ enum {
     ROW_SIZE_MAX = 1024,
     HASH_SIZE = 8,      /* hexadecimal digits in a claim's key */
     REVISION_SIZE = 16, /* likewise */
+    COMPARED_MAX = 16,  /* claims per read; each decrypts a state on the dispatcher's loop */
     ARENA_CHUNK = 16 << 10,
     ARENA_MAX = 64 << 20,
 };
 
 /* ---- the controller ---- */
+
+/* Returns the revision at which a run with a state started. The revision of its row cannot order
+ * claims, because a key rotation rewrites the row. */
+static uint64_t started_at(const struct tt_effect_row *run)
+{
+    return (uint64_t)tt_json_get_i64(run->result, "checked", 0);
+}
 
 /* Reads the ID of the object's row in CLAIMANTS, and that of its claim or "". */
 static int read_claimant(struct tt_pass *pass, const struct tt_object_ref *ref,
@@ -92,7 +100,7 @@ int resource_store_claim(const struct resource_pass *res, struct tt_err *err)
     }
     const char *claim =
         tt_arena_printf(res->pass->arena, "%08" PRIx32 ".%016" PRIx64 ".%.*s", (uint32_t)hash,
-                        res->run.item->mod_revision, TT_STR_ARG(tt_view_uid(&res->view)));
+                        started_at(&res->run), TT_STR_ARG(tt_view_uid(&res->view)));
     if (claim == NULL) {
         return TT_TOO_LARGE(err, "the claim");
     }
@@ -131,7 +139,7 @@ bool resource_carry_ownership(const struct resource_pass *res, yyjson_mut_val *r
     bool is_superseded = resource_is_superseded(run);
     if (has_state(run->result)) {
         bool is_new = !has_state(run->request) || yyjson_obj_get(run->result, "claim") != NULL;
-        acquired = is_new ? (int64_t)run->item->mod_revision : acquired;
+        acquired = is_new ? (int64_t)started_at(run) : acquired;
         checked = tt_json_get_i64(run->result, "checked", 0);
         hash = tt_json_get_i64(run->request, "providerHash", 0);
     }
@@ -192,20 +200,24 @@ void tf_claim_write(const struct tf_claim_check *check, const struct tf_operatio
     }
 }
 
-/* Returns the state of the other object that holds `claim`, or NULL if it has none of the type.
+/* Returns the UID of the object that holds `claim`. */
+static struct tt_str claimant_uid(const struct tt_item *claim)
+{
+    return tt_str_skip(claim->key, strlen("t/" CLAIMS "/..") + HASH_SIZE + REVISION_SIZE);
+}
+
+/* Returns the state of the object that holds `claim`, or NULL if it has none of the type.
  * Changes call->key to that of its row. */
 static yyjson_mut_val *claimant_state(struct tt_effect_call *call, struct tt_version *version,
                                       const struct tt_item *claim)
 {
-    struct tt_str uid =
-        tt_str_skip(claim->key, strlen("t/" CLAIMS "/..") + HASH_SIZE + REVISION_SIZE);
+    struct tt_str uid = claimant_uid(claim);
     const char *key =
         tt_arena_printf(call->arena, "t/" TT_EFFECT_TABLE "/%.*s." TF_RUN, TT_STR_ARG(uid));
     struct tt_effect_row run;
     struct tt_str plain = TT_STR("");
     yyjson_doc *doc = NULL;
-    /* The object's own claim is in range if a leader of an earlier release dropped `ownership`. */
-    if (key == NULL || tt_str_eq_c(call->key, key)) {
+    if (key == NULL) {
         return NULL;
     }
     call->key = tt_str_c(key);
@@ -251,13 +263,19 @@ static int check_claims(const struct tf_claim_check *check, uint32_t hash,
     TT_AUTO(tt_version) version = tt_store_version(check->call->config->store);
     TT_AUTO(tt_scan) scan = NULL;
     const struct tt_item *claim;
+    size_t compared = 0;
+    bool is_claimed = false;
     int r = tt_scan_new(version, tt_str_c(from), tt_str_c(to), 0, &scan, err);
     while (r == TT_OK && (claim = tt_scan_next(scan)) != NULL) {
-        if (claim->mod_revision > checked && matches(check, version, claim, read)) {
-            return TT_FAIL(err, TF_ECLAIMED, CLAIMED);
+        /* The object's own claim, and older ones, are in range if a leader of an earlier release
+         * dropped `ownership`. */
+        if (tt_str_find_str(check->call->key, claimant_uid(claim)) >= 0) {
+            is_claimed = false;
+        } else if (!is_claimed && claim->mod_revision > checked && compared++ < COMPARED_MAX) {
+            is_claimed = matches(check, version, claim, read);
         }
     }
-    return r;
+    return is_claimed ? TT_FAIL(err, TF_ECLAIMED, CLAIMED) : r;
 }
 
 /* Reports whether a running create with the same type and Provider has `id` as an argument. */

@@ -11,6 +11,8 @@ from published import MERGE, PROVIDERS
 from terraform import TOKEN, ProvidersTest, run
 from terraform_conflict import CONFLICT, Conflicts
 
+KEYS = "/tutti/v1/encryption-keys"
+
 
 class StaleObjects(Conflicts, ProvidersTest):
     @classmethod
@@ -83,6 +85,19 @@ class StaleObjects(Conflicts, ProvidersTest):
         server.start(wait=True)
         self.delete(stale)
         self.assertEqual(self.read("restart"), "data")
+
+    def test_reencryption_keeps_the_order_of_claims(self):
+        stale = self.stale("rotated")
+        owner = self.file("rotated", "rotated", "other", "first")
+        self.assertEqual(self.edit(owner, arguments={"content": "data"}), "Synced")
+        for step in "Add", "Activate":
+            self.cluster.call("POST", KEYS, {"step": step, "key": "a" * 64})
+        server = self.cluster.first[0]
+        server.kill()  # ends the wait for writes in flight
+        server.start(wait=True)
+        self.cluster.call("POST", f"{KEYS}/reencrypt", {})
+        self.assertEqual(self.edit(stale, arguments={"content": "stale"}), CONFLICT)
+        self.assertEqual(self.edit(owner, arguments={"content": "edited"}), "Synced")
 
     def test_a_missing_resource_is_not_adopted_during_its_creation(self):
         stale = self.stale("slow", True)
