@@ -141,7 +141,8 @@ static struct comparison compare(const struct tf_read *read, yyjson_mut_val *oth
     return result;
 }
 
-/* An ID can be constant, a content hash or relative to a parent, so it is never sufficient. */
+/* An ID can be constant, a content hash or relative to a parent, so it is never sufficient. A
+ * global ID or an `arn` can be that of a parent or a target, which many resources share. */
 bool tf_identity_matches(const struct tf_read *read, yyjson_mut_val *other, bool is_same_provider)
 {
     struct tt_str id = id_of(read->refreshed), arn = tt_json_mut_get_str(read->refreshed, "arn");
@@ -155,6 +156,6 @@ bool tf_identity_matches(const struct tf_read *read, yyjson_mut_val *other, bool
     if (!is_same_provider) {
         return is_global && (read->was_missing || (result.has_adopted && !result.differs));
     }
-    return is_global || !result.differs ||
-           (!result.is_elsewhere && (read->was_missing || result.has_adopted));
+    return !result.differs ||
+           ((is_global || !result.is_elsewhere) && (read->was_missing || result.has_adopted));
 }

@@ -96,6 +96,23 @@ class PublishedProviders(Conflicts, unittest.TestCase):
                 roles = aws.query("iam", "ListRoles").findall(".//RoleName")
                 self.assertIn(name, [role.text for role in roles])
 
+    def test_targets_with_one_arn_in_two_regions_do_not_conflict(self):
+        url = f"http://localhost:{self.enterContext(Aws()).moto_port}"
+        self.provide("aws", ["aws_cloudwatch_event_rule", "aws_cloudwatch_event_target"], "events",
+                     region="eu-central-1", access_key="a", secret_key="x",
+                     skip_metadata_api_check="true",
+                     endpoints=[{"events": url, "iam": url, "sts": url}])  # fmt: skip
+        targets = []
+        for region in "eu-west-1", "us-east-1":
+            self.create("AwsCloudwatchEventRule", region, provider="events", arguments={
+                "region": region, "name": "forward", "event_pattern": '{"source":["aws.ec2"]}'})
+            targets.append(self.create(
+                "AwsCloudwatchEventTarget", region, provider="events", arguments={
+                    "region": region, "rule": "forward", "target_id": "central",
+                    "arn": "arn:aws:events:eu-central-1:123456789012:event-bus/central"}))
+        role = "arn:aws:iam::123456789012:role/forward"
+        self.assertEqual(self.edit(targets[0], arguments={"role_arn": role}), "Synced")
+
     def test_equal_ids_of_different_resources_do_not_conflict(self):
         self.provide("local", ["local_file"])
         self.provide("random", ["random_integer"])
