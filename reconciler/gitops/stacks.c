@@ -324,16 +324,32 @@ static int compare_part(struct sync *sync, size_t part, struct tt_err *err)
     return TT_OK;
 }
 
+/* Reads objects for the renderer with the permissions of the ServiceAccount. */
+struct lookup {
+    struct sync *sync;
+    struct tt_identity identity;
+    bool has_identity;
+};
+
+/* Returns NULL for an object that the ServiceAccount may not get, so that the rendering does not
+ * reveal whether it exists. */
+static const struct tt_item *readable_item(struct lookup *lookup, const struct tt_object_ref *ref)
+{
+    return lookup->has_identity && admission_allows_verb(&lookup->identity.admission, "get", ref)
+               ? item_of(lookup->sync->pass, ref)
+               : NULL;
+}
+
 static bool object_exists(void *ctx, const struct tt_object_ref *ref)
 {
-    return item_of(((const struct sync *)ctx)->pass, ref) != NULL;
+    return readable_item(ctx, ref) != NULL;
 }
 
 /* Returns false for an unreadable object, because an adoption is permanent. */
 static bool is_unmanaged(void *ctx, const struct tt_object_ref *ref, size_t part)
 {
-    const struct sync *sync = ctx;
-    const struct tt_item *item = item_of(sync->pass, ref);
+    const struct sync *sync = ((struct lookup *)ctx)->sync;
+    const struct tt_item *item = readable_item(ctx, ref);
     if (item == NULL) {
         return false;
     }
@@ -372,6 +388,9 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
     for (size_t part = 0; r == TT_OK && part < repository->stack_count; part++) {
         r = repository->stacks[part].is_owned ? read_part(sync, part, &stored, err) : TT_OK;
     }
+    struct lookup lookup = {.sync = sync};
+    /* The plan reports a missing ServiceAccount. */
+    lookup.has_identity = gitops_identity(sync, &lookup.identity, NULL) == TT_OK;
     struct gitops_render_input input = {.arena = rollout->rendering_arena,
                                         .manifests = repository->owner.fetch->manifests,
                                         .kinds = sync->pass->kinds,
@@ -382,7 +401,7 @@ int gitops_compare(struct sync *sync, struct tt_err *err)
                                         .part_count = stored.part_count,
                                         .exists = object_exists,
                                         .is_unmanaged = is_unmanaged,
-                                        .ctx = sync};
+                                        .ctx = &lookup};
     if (r == TT_OK) {
         r = render_and_compare(sync, &input, err);
     }

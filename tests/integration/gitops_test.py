@@ -146,6 +146,28 @@ class Base(unittest.TestCase):
             return client.call("POST", f"/tutti/v1/hooks/git/{self.ns}/{name}", body, headers).code
 
 
+class AdoptionTest(Base):
+    def test_the_size_limit_does_not_reveal_unreadable_objects(self):
+        other = f"{self.ns}-other"
+        self.post("/api/v1/namespaces", other)
+        self.post(f"/api/v1/namespaces/{other}/secrets", "real")
+
+        def files(name, excess):
+            """Returns a manifest whose entry exceeds a Stack's limit, unless `excess` is 0."""
+            secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"p": ""},
+                      "metadata": {"name": name, "namespace": other}}  # fmt: skip
+            entry = {"name": f"secret-{name}-00000000", "deletionPolicy": "Delete",
+                     "object": secret}  # fmt: skip
+            size = len(json.dumps(entry, separators=(",", ":"))) + 1
+            secret["stringData"]["p"] = "x" * ((896 << 10) - size + excess)
+            return {"a.json": json.dumps(secret, separators=(",", ":"))}
+
+        self.start(files("fake", 1), "InvalidManifest", adopt=True, prune=True)
+        for name in ("fake", "real"):
+            self.assertIn(f'requires permission to get secrets "{name}"',
+                          self.push(files(name, 0), "PlanFailed")["message"])
+
+
 class GitOpsTest(Base):
     def test_commits_are_applied_and_pruned(self):
         wait_for("the audit log",
