@@ -4,7 +4,7 @@
  *
  * Only database users are activated, renewed and revoked. For them, `issue` merely generates the
  * password. The user's name and password are thus committed before the user exists, every later
- * step can be repeated, and the finalizer keeps the lease until the user is gone (ADR 0402).
+ * step can be repeated, and the finalizer keeps the lease until the user is revoked (ADR 0402).
  * After a restore, `verify` reads the expiry time from the database (ADR 0636).
  * A failed step appears in the Ready condition and is retried with backoff. */
 #include "base/intmath.h"
@@ -95,19 +95,27 @@ static int run(struct lease_pass *rec, const char *action, const char *failure, 
     if (tt_json_get(rec->source.root, "spec.awsSts") != NULL && ttl_s < TT_STS_TTL_S_MIN) {
         ttl_s = TT_STS_TTL_S_MIN;
     }
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""),
+                                      rec->view.ref.ns};
+    struct tt_view ns = {.item = NULL};
+    int r = rec->is_database ? tt_pass_get(rec->pass, &ref, &ns, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
     const struct credential_call call = {
         &rec->view, &rec->source, action, rec->object.doc,
-        TT_JSON_BUILD(rec->object.doc,
-                      "{namespace: %, name: %, generation: %, username: %, ttlSeconds: %,"
-                      " maxExpireMs: %?, dnsNames: %?, previousAddress: %?, acceptedCa: %?}",
-                      TT_IN(rec->view.ref.ns), TT_IN(rec->view.ref.name),
-                      TT_IN(tt_view_i64(&rec->view, "metadata.generation", 0)),
-                      TT_IN(username_of(rec)),
-                      TT_IN(ttl_s < max_ttl_s(rec) ? ttl_s : max_ttl_s(rec)),
-                      TT_IN((int64_t)credential_time_ms(&rec->view, "status.maxExpireTime")),
-                      TT_IN(tt_json_get(rec->view.root, "spec.dnsNames")),
-                      TT_IN(previous_address(rec)), TT_IN(ca))};
-    int r = credential_begin(rec->pass, &call, err);
+        TT_JSON_BUILD(
+            rec->object.doc,
+            "{namespace: %, name: %, generation: %, username: %, ttlSeconds: %,"
+            " maxExpireMs: %?, dnsNames: %?, previousAddress: %?, acceptedCa: %?,"
+            " namespaceUid: %?}",
+            TT_IN(rec->view.ref.ns), TT_IN(rec->view.ref.name),
+            TT_IN(tt_view_i64(&rec->view, "metadata.generation", 0)), TT_IN(username_of(rec)),
+            TT_IN(ttl_s < max_ttl_s(rec) ? ttl_s : max_ttl_s(rec)),
+            TT_IN((int64_t)credential_time_ms(&rec->view, "status.maxExpireTime")),
+            TT_IN(tt_json_get(rec->view.root, "spec.dnsNames")), TT_IN(previous_address(rec)),
+            TT_IN(ca), TT_IN(tt_view_str(&ns, "metadata.uid")))};
+    r = credential_begin(rec->pass, &call, err);
     if (r == TT_OK) {
         r = tt_pass_rely(rec->pass, &rec->source, err);
     }
@@ -323,6 +331,11 @@ static int finalize(struct lease_pass *rec, struct tt_err *err)
         tt_pass_event(rec->pass, &rec->view, TT_EVENT_WARNING, "UserNotFound",
                       "%.*s does not exist at the source's address; if the database server was "
                       "replaced, end the user's sessions and drop it on the previous server",
+                      TT_STR_ARG(username_of(rec)));
+    } else if (yyjson_is_true(yyjson_obj_get(rec->row.result, "remains"))) {
+        tt_pass_event(rec->pass, &rec->view, TT_EVENT_WARNING, "UserNotDropped",
+                      "%.*s can no longer log in, but could not be dropped; later revocations "
+                      "retry that, and PostgreSQL's log shows the cause",
                       TT_STR_ARG(username_of(rec)));
     }
     int r = tt_pass_remove_finalizer(rec->pass, &rec->view, &rec->object, TT_LEASE_FINALIZER, err);

@@ -4,10 +4,11 @@ import concurrent.futures
 import datetime
 import subprocess
 import sys
+import threading
 
 from cluster import HANG_S, SKIP, Cluster, Settings, run_tests, wait_for
 from credentials_ca_test import CaBase
-from credentials_test import Base, condition
+from credentials_test import Base, ObstructionBase, condition
 from postgres import Postgres, Proxy, skip_reason
 
 EPOCH = "1970-01-02T00:00:00.000000Z"
@@ -141,6 +142,14 @@ class Databases(Base):
         wait_for("the end of the session", session.poll)
         self.wait_revoked()
 
+    def test_user_is_locked_out_before_its_database_is_used(self):
+        secret, proxy = self.lease("mine"), Proxy(self.db.port)
+        self.patch("credentialsources", self.ns, {"spec": {"postgres": {"port": proxy.port}}})
+        stalled = proxy.trap("SELECT 1 FROM pg_roles", is_delivered=False)
+        self.delete("credentialleases", "mine")
+        self.assertTrue(stalled.wait(HANG_S))
+        self.assertFalse(self.db.accepts(secret))
+
     def test_users_on_a_previous_server_are_reported(self):
         other = self.enterContext(Postgres())
         secret = self.lease("mine")
@@ -156,6 +165,66 @@ class Databases(Base):
         self.patch("credentialsources", self.ns, {"spec": {"postgres": {"port": port}}})
         wait_for("the revocation", lambda: not self.items("credentialleases"))
         self.assertFalse(self.db.accepts(secret))
+
+
+class SlowObstruction(ObstructionBase):
+    def test_other_blockers_remain_and_the_user_loses_its_privileges(self):
+        victim, holder = self.lease(self.a, "victim"), self.lease(self.b, "holder")
+        self.db.sql("CREATE ROLE tutti_manual LOGIN PASSWORD 'x' IN ROLE shop ROLE issuer")
+        self.db.sql("CREATE TABLE orders ()", self.db.login(victim))
+        own = self.session(self.db.login(victim), "SELECT pg_sleep(600)")
+        other = self.hold(holder, victim)
+        manual = self.hold({"username": "tutti_manual", "password": "x"}, victim)
+        self.ns = self.a
+        self.delete("credentialleases", "victim")
+        self.assertNotEqual(own.wait(HANG_S), 0)
+        self.assertIn("denied", self.db.psql(self.db.login(victim), "TABLE orders").stderr)
+        self.assertIn("lock timeout",
+                      self.wait_reason("credentialleases", "victim", "RevocationFailed"))
+        self.assertEqual((other.poll(), manual.poll()), (None, None))
+        self.end_session(list(self.running)[-1])
+        self.revoke(self.b, "holder")
+        self.revoke(self.a, "victim")
+
+    def test_revoked_users_of_two_namespaces_cannot_protect_each_other(self):
+        first, second = self.lease(self.a, "first"), self.lease(self.b, "second")
+        self.hold(first, second)
+        self.hold(second, first)
+        self.delete("credentialleases", "second")
+        self.revoke(self.a, "first")
+        self.revoke(self.b, "second")
+
+    def test_user_that_cannot_be_dropped_does_not_keep_its_lease(self):
+        victim, holder = self.lease(self.a, "kept"), self.lease(self.b, "holder")
+        self.db.sql("CREATE TABLE shared ()", self.db.login(holder))
+        grant = f"BEGIN; GRANT SELECT ON shared TO {victim['username']}; SELECT pg_sleep(600)"
+        blocker = self.session(self.db.login(holder), grant)
+        self.revoke(self.a, "kept")
+        self.wait_event("UserNotDropped", "kept")
+        self.assertFalse(self.db.accepts(victim))
+        self.assertIsNone(blocker.poll())
+        self.revoke(self.b, "holder")
+        self.assertNotIn(victim["username"], self.db.users())
+
+    def test_short_transactions_of_reconnecting_sessions_do_not_block(self):
+        victim, holder = self.lease(self.a, "victim"), self.lease(self.a, "holder")
+        loop = (f"DO $$BEGIN LOOP BEGIN PERFORM {victim['username']}(), pg_sleep(0.005); EXCEPTION "
+                "WHEN internal_error THEN NULL; END; COMMIT; END LOOP; END$$")  # fmt: skip
+        is_done = threading.Event()
+
+        def attack():
+            while not is_done.is_set():
+                self.db.psql(self.db.login(holder), loop)
+
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(8))
+        self.addCleanup(self.delete, "credentialleases", "holder")
+        self.addCleanup(is_done.set)
+        for _ in range(8):
+            pool.submit(attack)
+        wait_for("the sessions", lambda: len(self.db.sql(
+            "SELECT pid FROM pg_stat_activity WHERE query LIKE 'DO %'")) == 8)
+        self.revoke(self.a, "victim")
+        self.assertFalse(self.db.accepts(victim))
 
 
 class HeldCa(CaBase):

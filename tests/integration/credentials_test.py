@@ -187,6 +187,86 @@ class Base(unittest.TestCase):
                  step_s=0.1)  # fmt: skip
 
 
+class ObstructionBase(Base):
+    """Database users obstruct revocations with locks."""
+
+    HOLD = "BEGIN; SELECT {}(); SELECT pg_sleep(600)"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.db = cls.enterClassContext(Postgres())
+        cls.cluster = cls.enterClassContext(Cluster(1))
+
+    def setUp(self):
+        super().setUp()
+        self.database()
+        # The user names of these namespaces have the same prefix.
+        self.a, self.b = (f"{self.ns}-twenty-characters-{suffix}" for suffix in "ab")
+        self.patch("credentialsources", self.ns, {"spec": {"namespaces": [self.a, self.b]}})
+        self.source_name = self.ns
+        for name in (self.a, self.b):
+            self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": name}},
+                              codes=(201,))  # fmt: skip
+
+    def lease(self, namespace, name):
+        """Creates a user, and a function of the same name that locks the user's row."""
+        self.ns = namespace
+        self.request("credentialleases", name, sourceName=self.source_name)
+        self.wait_reason("credentialleases", name, "Issued")
+        secret = self.secret(name)
+        self.db.sql(f"SET ROLE NONE; CREATE FUNCTION {secret['username']}() RETURNS void SECURITY "
+                    "DEFINER LANGUAGE sql AS $$ALTER ROLE CURRENT_USER PASSWORD "
+                    f"'{secret['password']}'$$", self.db.login(secret))  # fmt: skip
+        return secret
+
+    def session(self, login, statement):
+        """Starts a session and returns once it sleeps or waits for a lock."""
+        name = f"s{len(self.running)}{self.source_name}"
+        self.running[name] = session = self.enterContext(subprocess.Popen(
+            self.db.command(f"{login} application_name={name}", statement),
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))  # fmt: skip
+        self.addCleanup(session.kill)
+        self.addCleanup(self.end_session, name)
+        wait_for("the session", lambda: self.db.sql(
+            f"SELECT 1 FROM pg_stat_activity WHERE application_name = '{name}' AND "
+            "wait_event_type IN ('Timeout', 'Lock')"))
+        return session
+
+    def end_session(self, name):
+        self.db.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+                    f"WHERE application_name = '{name}'")  # fmt: skip
+
+    def hold(self, holder, victim):
+        return self.session(self.db.login(holder), self.HOLD.format(victim["username"]))
+
+    def revoke(self, namespace, name):
+        self.ns = namespace
+        self.delete("credentialleases", name)
+        wait_for("the revocation", lambda: not self.get("credentialleases", name))
+
+
+class Obstruction(ObstructionBase):
+    def test_only_the_blocking_sessions_of_the_namespace_are_terminated(self):
+        victim, holder = self.lease(self.a, "victim"), self.lease(self.a, "holder")
+        bystander = self.session(self.db.login(holder), "SELECT pg_sleep(600)")
+        blockers = [self.hold(holder, victim) for _ in range(2)]
+        self.revoke(self.a, "victim")
+        self.assertNotIn(victim["username"], self.db.users())
+        self.assertTrue(all(blocker.wait(HANG_S) for blocker in blockers))
+        self.assertIsNone(bystander.poll())
+
+    def test_prepared_transactions_of_the_namespace_are_rolled_back(self):
+        holder = self.lease(self.a, "holder")
+        self.db.sql("BEGIN; PREPARE TRANSACTION 'unrelated'", self.db.login(holder))
+        for role in ("none", "shop"):
+            victim = self.lease(self.a, role)
+            self.db.sql(f"SET ROLE {role}; BEGIN; SELECT {victim['username']}();"
+                        "PREPARE TRANSACTION 'it''s'", self.db.login(holder))  # fmt: skip
+            self.revoke(self.a, role)
+            self.assertNotIn(victim["username"], self.db.users())
+        self.db.sql("COMMIT PREPARED 'unrelated'", self.db.login(holder))
+
+
 class Credentials(Base):
     @classmethod
     def setUpClass(cls):

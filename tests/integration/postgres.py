@@ -64,7 +64,8 @@ class Postgres:
         with open(f"{self.dir}/log", "ab") as log:
             self.process = subprocess.Popen(
                 [*self.wrapper, f"{BIN}/postgres", "-D", "data", "-p", str(self.port),
-                 "-k", self.dir, "-h", self.listen, "-F", "-l", "-c", "log_statement=ddl"],
+                 "-k", self.dir, "-h", self.listen, "-F", "-l", "-c", "log_statement=ddl",
+                 "-c", "max_prepared_transactions=2"],
                 cwd=self.dir, stdout=log, stderr=log)  # fmt: skip
         wait_for("PostgreSQL", lambda: self.psql(self.superuser(), "SELECT 1").returncode == 0,
                  step_s=0.1)  # fmt: skip

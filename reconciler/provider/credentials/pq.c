@@ -23,7 +23,8 @@
  * functions out of the administrator's statements. */
 #define OPTIONS                                                                                    \
     "-c search_path=pg_catalog,pg_temp -c statement_timeout=10s -c lock_timeout=3s -c role=none "  \
-    "-c default_transaction_read_only=off -c exit_on_error=off"
+    "-c default_transaction_read_only=off -c exit_on_error=off "                                   \
+    "-c idle_in_transaction_session_timeout=0"
 enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64, CONNECT_TIMEOUT_MS = 5000 };
 enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
 
@@ -316,6 +317,20 @@ const char *pq_run(struct pq *pq, const char *fmt, ...)
         }
     }
     return pq->code == TT_OK ? value : "";
+}
+
+bool pq_recover(struct pq *pq)
+{
+    bool has_failed = pq->code != TT_OK;
+    if (has_failed && pq->conn != NULL && pq->status(pq->conn) == CONNECTION_OK &&
+        pq->received_size <= RECEIVED_SIZE_MAX) {
+        pq->code = TT_OK;
+        tt_err_init(pq->err);
+        for (PGresult *result; (result = next_result(pq)) != NULL;) {
+            pq->clear(result);
+        }
+    }
+    return has_failed;
 }
 
 /* Moves a string that libpq allocated into the arena. */

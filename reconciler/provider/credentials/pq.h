@@ -42,6 +42,9 @@ void pq_close(struct pq *pq);
  * pq_identifier and pq_literal. Returns the first column of the first row of the last query, or ""
  * if it has no rows or this or an earlier call has failed (see pq->code). */
 const char *pq_run(struct pq *pq, const char *fmt, ...) TT_PRINTF(2, 3);
+/* Discards the current failure, so that later calls run, unless the connection is broken.
+ * Returns whether there was a failure. */
+bool pq_recover(struct pq *pq);
 /* Return `text` as a quoted identifier or literal, or "" if the connection has failed. */
 const char *pq_identifier(struct pq *pq, struct tt_str text);
 const char *pq_literal(struct pq *pq, struct tt_str text);
