@@ -186,11 +186,11 @@ class SlowObstruction(ObstructionBase):
         self.revoke(self.b, "holder")
         self.revoke(self.a, "victim")
 
-    def test_revoked_users_of_two_namespaces_cannot_protect_each_other(self):
+    def test_user_that_is_being_revoked_cannot_block_for_another_namespace(self):
         first, second = self.lease(self.a, "first"), self.lease(self.b, "second")
-        self.hold(first, second)
+        # This is the state between two attempts to revoke the second user.
+        self.db.sql(f"COMMENT ON ROLE {second['username']} IS 'tutti: being revoked'")
         self.hold(second, first)
-        self.delete("credentialleases", "second")
         self.revoke(self.a, "first")
         self.revoke(self.b, "second")
 
