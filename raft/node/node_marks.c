@@ -39,7 +39,8 @@ static void refresh_own_indexes(struct tt_node *node)
     }
     node->own_stored = node->raft.last_stored;
     uint64_t index = tt_u64_min(node->commit_index, node->own_stored);
-    if (index > node->marks.committed.index) {
+    /* Waits for the term: after a restart in an earlier one, a deposed leader would conflict. */
+    if (index > node->marks.committed.index && node->hold_done == node->hold_seq) {
         node->marks.committed =
             (struct tt_commit_mark){index, election_id_of(node, node_log_term(node, index))};
     }
