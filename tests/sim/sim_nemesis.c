@@ -163,7 +163,9 @@ static void lag(struct sim *sim, struct sim_server *server)
 
 static void restore_space(struct sim *sim, struct sim_event *event)
 {
-    tt_disk_memory_set_free_space(sim->servers[event->a].memory, SIM_SPACE);
+    if (sim->servers[event->a].memory != NULL) { /* the server may have been removed */
+        tt_disk_memory_set_free_space(sim->servers[event->a].memory, SIM_SPACE);
+    }
 }
 
 static void disk_full(struct sim *sim, struct sim_server *server)
