@@ -57,7 +57,7 @@ const char *tt_instance_name(struct tt_arena *arena, struct tt_str name,
 bool tt_is_template(yyjson_val *entry);
 /* Reports whether the set of objects that an item of spec.resources stands for may change with the
  * parameters or locals: the item has forEach or when, its object's name or namespace contains "${",
- * or it is a nested Stack with an expression in spec.parameters. */
+ * or it is a nested Stack with "${" in spec.parameters. */
 bool tt_may_vary(yyjson_val *entry);
 /* Reports whether `val`, which may be NULL, contains a reference or an expression. */
 bool tt_has_references(yyjson_val *val);

@@ -3,6 +3,7 @@
  * objects outside the Stack are not. A nested Stack is replaced by its own objects. */
 #include "reconciler/sites/expand_stack.h"
 
+#include "model/object/renames.h"
 #include "model/stack/interpolate.h"
 #include "reconciler/sites/manifest.h"
 
@@ -71,6 +72,7 @@ static int interpolate(struct expander *expander, struct level *level,
                        "parameter, or remove expandStacks",
                        TT_STR_ARG(resource->name), TT_STR_ARG(interp.unknown));
     }
+    tt_renames_convert_as(resource->kind, object); /* an expression can yield a former name */
     *ret_object = placement_freeze(expander->in->arena, object);
     return *ret_object != NULL ? TT_OK : too_large(expander);
 }

@@ -98,11 +98,28 @@ static int use_source(struct authorizer *authorizer, yyjson_val *source, struct 
                : TT_OK;
 }
 
+/* Reports whether the manifests have the same text. Equality is not sufficient, because a Stack's
+ * expressions can observe the order of keys and the notation of numbers. */
+static bool has_same_text(yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    TT_AUTO_BUF struct tt_buf of_a;
+    TT_AUTO_BUF struct tt_buf of_b;
+    tt_buf_init(&of_a, TT_JSON_SIZE_MAX);
+    tt_buf_init(&of_b, TT_JSON_SIZE_MAX);
+    if (!tt_json_equal(a, b)) {
+        return false;
+    }
+    tt_json_mut_write(&of_a, a);
+    tt_json_mut_write(&of_b, b);
+    return tt_buf_ok(&of_a) && tt_buf_ok(&of_b) &&
+           tt_str_eq(tt_buf_view(&of_a), tt_buf_view(&of_b));
+}
+
 static int authorize_manifest(struct authorizer *authorizer, yyjson_mut_val *manifest,
                               yyjson_val *local, struct tt_err *err)
 {
     if (!authorizer->identity->is_restricted || !visit(authorizer, manifest) ||
-        tt_json_equal(authorizer->last, manifest)) { /* most sites get the same manifest */
+        has_same_text(authorizer->last, manifest)) { /* most sites get the same manifest */
         return TT_OK;
     }
     struct tt_admission admission = begin_check(authorizer);

@@ -428,6 +428,59 @@ class Applications(unittest.TestCase):
         self.wait_condition("Paused", "resource deploy requires permission")
         self.assertNotIn("remove", self.deliveries()["statemachines.deploy"])
 
+    def create_as_tenant(self, *objects):
+        """Creates objects as a user who has only the role `edit` in the test's namespace."""
+        self.hub.issue("user", self.namespace)
+        self.create(manifest("RoleBinding", "edit", roleRef={"kind": "ClusterRole", "name": "edit"},
+                             subjects=[{"kind": "User", "name": self.namespace}]))  # fmt: skip
+        with self.hub.client(user=self.namespace) as client:
+            return [client.call("POST", self.path(one["kind"]), one) for one in objects]
+
+    def escape_if(self, condition):
+        """Returns a resource that is in another namespace if `condition` holds."""
+        metadata = {"namespace": f"${{{condition} ? 'default' : '{self.namespace}'}}"}
+        return {"name": "planted", "object": manifest("ConfigMap", "planted", metadata=metadata)}
+
+    def test_escaped_parameter_is_authorized_as_it_is_applied(self):
+        resource = self.escape_if("size(parameters.p) == 4")
+        nested = stack("inner", resource, parameters={"p": "$${x}"})
+        (response,) = self.create_as_tenant(
+            stack("outer", {"name": "inner", "object": nested}, suspend=True))
+        self.assertEqual(response.code, 403, response.text)
+        self.assertIn('"planted" in default', response.json["message"])
+
+    def test_equal_overrides_are_authorized_for_each_site(self):
+        sites = "/apis/site.tutti.dev/v1/sites"
+        self.hub.call("POST", sites, {"metadata": {"name": "east", "labels": {"plain": "yes"}},
+                                      "spec": {}}, codes=(201,))  # fmt: skip
+        self.addCleanup(self.hub.call, "DELETE", f"{sites}/east", codes=(200, 202))
+        (response,) = self.create_as_tenant(
+            stack("shop", self.escape_if("locals.s == 'v2'"), suspend=True, parameters={"n": 2.0},
+                  locals={"s": "v${parameters.n}"}))  # fmt: skip
+        self.assertEqual(response.code, 201, response.text)
+        others = {"matchExpressions": [{"key": "plain", "operator": "DoesNotExist"}]}
+        override = {"sites": others, "spec": {"parameters": {"n": 2}}}
+        self.create(placement(kinds=["Stack"], overrides=[override]))
+        self.wait_condition("Paused", '"planted" in default')
+
+    def test_former_field_name_in_a_computed_spec_is_authorized(self):
+        pool = {**manifest("ServerPool", "pool", spec="${locals.pool}"),
+                "apiVersion": "infra.tutti.dev/v1"}  # fmt: skip
+        spec = {"replicas": 0, "server": {"provider": "granted"},
+                "elsewhere": [{"provider": "forbidden"}]}  # fmt: skip
+        rule = {"verbs": ["use"], "apiGroups": ["infra.tutti.dev"],
+                "resources": ["serverproviders"], "resourceNames": ["granted"]}  # fmt: skip
+        self.create(manifest("Role", "use", rules=[rule]),
+                    manifest("RoleBinding", "use", roleRef={"kind": "Role", "name": "use"},
+                             subjects=[{"kind": "User", "name": self.namespace}]))  # fmt: skip
+        (response,) = self.create_as_tenant(
+            stack("shop", {"name": "pool", "object": pool}, suspend=True, locals={"pool": spec}))
+        self.assertEqual(response.code, 201, response.text)
+        self.create(placement(kinds=["Stack"]))
+        self.wait_condition("Paused", "forbidden")
+        self.patch("Placement", "all", spec={"expandStacks": True})
+        self.wait_condition("Paused", "forbidden")
+
     def test_service_account_cannot_be_site_local(self):
         """Without its ServiceAccount, the IdlePolicy would run as the site agent's user."""
         edit = {"kind": "ClusterRole", "name": "edit"}

@@ -9,6 +9,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
 #include "model/stack/expand.h"
 #include "model/stack/interpolate.h"
 
@@ -258,6 +259,7 @@ static int authorize_resource(struct tt_admission *admission, const struct tt_gr
     if (r != TT_OK) {
         return r;
     }
+    tt_renames_convert_as(resource->kind, manifest); /* an expression can yield a former name */
     const struct delivered object = {resource->kind, admission_freeze(admission, manifest),
                                      yyjson_obj_get(resource->entry, "ignoreChanges"),
                                      resource->may_adopt, false};
