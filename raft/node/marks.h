@@ -36,8 +36,7 @@ struct tt_commit_mark {
 struct tt_marks {
     struct tt_mark list[TT_MARKS_MAX]; /* the peers, unordered */
     struct tt_commit_mark committed;
-    uint64_t
-        diverged_from; /* ID of the leader whose log has stopped this server, or 0; not saved */
+    uint64_t diverged_from; /* the leader whose log has stopped this server, or 0; not saved */
 };
 
 /* Returns the highest term, vote and committed log position that a member has reported, or NULL if

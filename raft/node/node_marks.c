@@ -132,10 +132,12 @@ static bool entries_conflict(const struct tt_node *node, const Tt__Peer__AppendE
     return false;
 }
 
-/* Reports whether `message` comes from a leader whose history differs from the committed one. */
+/* Reports whether `message` comes from a leader whose history differs from the committed one.
+ * Returns false while a snapshot has replaced the marked entry, whose term is then unknown. */
 static bool is_diverged_leader(const struct tt_node *node, const Tt__Peer__Message *message)
 {
-    if (tt_sm_state(&node->sm) != NODE_RUNNING || node->marks.committed.index == 0) {
+    if (tt_sm_state(&node->sm) != NODE_RUNNING ||
+        node_log_term(node, node->marks.committed.index) == 0) {
         return false;
     }
     if (is_repeated_term(node, message->ballot / 2, message->election_id)) {
