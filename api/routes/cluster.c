@@ -115,14 +115,23 @@ static void write_status(struct tt_buf *buf, const struct tt_cluster_status *sta
     tt_json_object_end(&w);
 }
 
+/* Returns a copy of the cluster's status in the request's arena, or NULL if that is full. */
+static const struct tt_cluster_status *read_status(struct api_request *rq)
+{
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
+    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    if (status) {
+        cluster->status(cluster, status);
+    }
+    return status;
+}
+
 static int handle_status(struct api_request *rq, struct tt_err *err)
 {
-    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    const struct tt_cluster_status *status = read_status(rq);
     if (!status) {
         return api_no_memory(err);
     }
-    struct tt_cluster *cluster = rq->worker->api->config.cluster;
-    cluster->status(cluster, status);
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
@@ -136,12 +145,10 @@ static int handle_status(struct api_request *rq, struct tt_err *err)
  * replaced cluster learns of the recovery without a valid certificate (docs/adr/0843). */
 static int handle_identity(struct api_request *rq, struct tt_err *err)
 {
-    struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
+    const struct tt_cluster_status *status = read_status(rq);
     if (!status) {
         return api_no_memory(err);
     }
-    struct tt_cluster *cluster = rq->worker->api->config.cluster;
-    cluster->status(cluster, status);
     struct tt_buf *buf = &rq->worker->text;
     tt_buf_reset(buf);
     struct tt_json_writer w;
