@@ -4,8 +4,8 @@
 Usage: takeover_test.py [--seed N] [unittest arguments]
 """
 from cluster import Cluster, run_tests, wait_for
-from deputy import (INFRA, RBAC, SITE, DeputyTest, a_map, config_map, machine, named, reauthorize,
-                    rule, stack)  # fmt: skip
+from deputy import (INFRA, MERGE, RBAC, SITE, DeputyTest, a_map, config_map, machine, named,
+                    reauthorize, rule, stack)  # fmt: skip
 from link import Link
 
 ADVICE = "tutti.dev/reauthorize"
@@ -302,7 +302,8 @@ class AtSite(DeputyTest):
         link.start()
         cls.addClassCleanup(link.stop)
 
-    def deliver(self, **spec):
+    def deliver(self, has_tenants=False, **spec):
+        """With `has_tenants`, the ServiceAccount robot also has the role `edit` on the hub."""
         self.web = f"{self.stacks}/web"
         self.grant("stacks", rule(INFRA, "stacks", "patch"),
                    rule("", "configmaps", "get create update delete"))
@@ -312,7 +313,7 @@ class AtSite(DeputyTest):
         for path, body in (
             ("/api/v1/namespaces", named(self.ns)),
             (f"/api/v1/namespaces/{self.ns}/serviceaccounts", named("robot")),
-            (f"{RBAC}/namespaces/{self.ns}/rolebindings", binding),
+            *[(f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)] * has_tenants,
             (self.stacks, stack("web", config_map("a"), parameters={"tag": "1"}, **spec)),
             (self.path(SITE, "placements"),
              named("all", spec={"selector": {}, "sites": {}, "kinds": ["Stack"]})),
@@ -342,7 +343,7 @@ class AtSite(DeputyTest):
         self.assertEqual(self.author(), "site")
 
     def test_restored_account_gains_nothing(self):
-        self.deliver(serviceAccountName="robot")
+        self.deliver(has_tenants=True, serviceAccountName="robot")
         spec = {"serviceAccountName": None, "parameters": {"added": "a"}}
         self.call("PATCH", self.web, {"spec": spec}, "ann")
         self.wait_refused("added at the site")
@@ -350,6 +351,16 @@ class AtSite(DeputyTest):
     def test_administrator_adds_field(self):
         self.deliver()
         self.call("PATCH", self.web, setting(tag="2", added="a"))
+        self.wait_parameters(tag="1", added="a")
+
+    def test_tenant_cannot_read_an_added_field(self):
+        self.deliver(has_tenants=True)
+        wait_for("the tenants are known", lambda: "site.tutti.dev/tenants" in self.call(
+            "GET", self.web)["metadata"]["annotations"])  # fmt: skip
+        self.call("PATCH", self.web, setting(added="a"))
+        self.hub.call("PATCH", self.web, setting(tag="2"), MERGE)
+        wait_for("the rejection", lambda: "the hub cannot authorize" in str(
+            self.hub.call("GET", self.path(SITE, "placements"))))  # fmt: skip
         self.wait_parameters(tag="1", added="a")
 
 
