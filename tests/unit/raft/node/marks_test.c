@@ -333,6 +333,32 @@ static void leader_keeps_its_election_id_when_it_hears_of_a_successor(void **sta
     cluster_free(cluster);
 }
 
+static void commit_mark_waits_until_the_term_is_durable(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(3, 3);
+    struct server *follower = &cluster->servers[2];
+    elect(&cluster->servers[0]);
+    write_one(cluster, "one");
+    server_crash(follower);
+    follower->marks.committed = (struct tt_commit_mark){0};
+    restart(&cluster->servers[0]);
+    restart(&cluster->servers[1]);
+    elect(&cluster->servers[1]);
+    server_start(follower);
+    follower->log_held = true;
+    cluster_run(cluster, 200);
+    struct tt_cluster_status status;
+    tt_node_status(follower->node, &status);
+    assert_true(status.commit_index >= follower->entry_count);
+    /* Every member starts with the first entry committed. */
+    assert_int_equal(tt_node_marks(follower->node)->committed.index, 1);
+    follower->log_held = false;
+    cluster_run(cluster, 200);
+    assert_int_equal(tt_node_marks(follower->node)->committed.index, follower->entry_count);
+    cluster_free(cluster);
+}
+
 static void uncommitted_entries_are_replaced_after_a_restart(void **state)
 {
     (void)state;
@@ -409,6 +435,7 @@ int main(void)
         cmocka_unit_test(second_leader_of_a_term_is_rejected),
         cmocka_unit_test(server_with_a_later_term_stops_instead_of_the_quorum),
         cmocka_unit_test(leader_keeps_its_election_id_when_it_hears_of_a_successor),
+        cmocka_unit_test(commit_mark_waits_until_the_term_is_durable),
         cmocka_unit_test(uncommitted_entries_are_replaced_after_a_restart),
         cmocka_unit_test(watermarks_are_monotonic_and_persistent),
     };
