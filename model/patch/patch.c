@@ -1,6 +1,7 @@
 /* Maps content types to patch types, applies a patch and decodes the result. */
 #include "lib/json/patch.h"
 #include "model/object/object.h"
+#include "model/object/prune.h"
 #include "model/object/renames.h"
 #include "model/patch/strategic.h"
 
@@ -70,6 +71,9 @@ int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct 
                           validation == TT_FIELDS_IGNORE ? &ignored : ret_issues, &doc, err);
     if (r < 0) {
         return r;
+    }
+    if (validation == TT_FIELDS_STRICT) {
+        tt_object_prune(original);
     }
     yyjson_mut_val *body = yyjson_mut_doc_get_root(doc);
     switch (type) {

@@ -3,10 +3,10 @@
  * the object copied and merged. */
 #include "model/stack/change.h"
 
-#include "model/crd/prune.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/storage/stateful.h"
+#include "model/object/prune.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
@@ -520,7 +520,7 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
     if (r != TT_OK) {
         return r;
     }
-    tt_crd_prune(&change->old); /* on both sides, so that pruning alone causes no update */
+    tt_object_prune(&change->old); /* on both sides, so that pruning alone causes no update */
     const struct tt_stack_change unmerged = *change;
     r = compare_merged(world, change, desired.root, true, err);
     if (r != TT_OK || !tt_drift_keeps_applied_fields(&unmerged) ||

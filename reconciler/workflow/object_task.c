@@ -11,7 +11,6 @@
  * rejected write fails the task and is not retried automatically. */
 #include "lib/json/build.h"
 #include "model/crd/conversion.h"
-#include "model/crd/prune.h"
 #include "model/kinds/workflow/resource.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
@@ -123,7 +122,6 @@ static int update(const struct execution_step *step, const struct tt_view *view,
     tt_issues_init(&issues, step->pass->arena);
     int r = tt_pass_edit_as(step->pass, view, kind, &object, err);
     if (r == TT_OK) {
-        tt_crd_prune(&object);
         r = tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch), TT_FIELDS_STRICT,
                             &issues, err);
     }

@@ -179,16 +179,19 @@ class ApiVersions(unittest.TestCase):
 
         def spec(*fields):
             part = {"type": "object", "properties": {name: {"type": "integer"} for name in fields}}
-            schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": part}}}
+            parts = {"spec": part, "status": part}
+            schema = {"openAPIV3Schema": {"type": "object", "properties": parts}}
             version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+            version["subresources"] = {"status": {}}
             names = {"kind": "Gizmo", "plural": "gizmos"}
             return dict(group="example.com", scope="Namespaced", names=names, versions=[version])
 
         crd = {"metadata": {"name": "gizmos.example.com"}, "spec": spec("count", "kept", "old")}
         self.call("POST", CRDS, crd, codes=(201,))
         wait_for("the CRD", lambda: "items" in self.get(collection(gizmo("", 0))))
-        for name in "a", "task":
-            self.create(gizmo(name, 1, kept=1, old=1))
+        for name in "a", "patched", "task":
+            url = path(self.create(gizmo(name, 1, kept=1, old=1)))
+            self.call("PATCH", url + "/status", {"status": {"old": 1}}, MERGE)
         idle = gizmo("idle", 1, kept=None)
         self.apply("idle", idle)
         version = self.call("PATCH", path(idle), {"spec": {"old": 1}}, MERGE)["metadata"]
@@ -196,10 +199,29 @@ class ApiVersions(unittest.TestCase):
         self.check_workflow(gizmo, "spec", "count", "gizmo")
         self.apply("idle", idle, manifest("v1", "ConfigMap", "unrelated"))
         self.assertEqual(self.get(path(idle))["metadata"], version)
+        strict = path(gizmo("patched", 0)) + "?fieldValidation=Strict"
+        self.call("PATCH", strict, {"spec": {"old": 2}}, MERGE, codes=(400, 422))
+        self.call("PATCH", strict, {"spec": {"count": 2}}, MERGE)
         self.apply("gizmo", gizmo("a", 2))
         self.assertEqual(self.get(path(gizmo("a", 2)))["spec"], {"count": 2, "kept": 1})
         with self.assertRaisesRegex(AssertionError, "unknown field"):
             self.write_stack("gizmo", gizmo("a", 3, old=1))
+
+        self.add_mutation("gizmos", "[JSONPatch{op: 'add', path: '/spec/kept', value: 2}]")
+        self.call("PATCH", strict, {"spec": {"count": 3}}, MERGE)
+        self.assertEqual(self.get(path(gizmo("patched", 0)))["spec"], {"count": 3, "kept": 2})
+
+    def add_mutation(self, resource, expression):
+        rule = dict(apiGroups=["*"], apiVersions=["*"], operations=["UPDATE"], resources=[resource])
+        policy = {
+            "matchConstraints": {"resourceRules": [rule]},
+            "reinvocationPolicy": "Never",
+            "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": expression}}],
+        }
+        api = "/apis/admissionregistration.k8s.io/v1/mutatingadmission"
+        for plural, spec in ("policies", policy), ("policybindings", {"policyName": resource}):
+            body = {"metadata": {"name": resource}, "spec": spec}
+            self.call("POST", api + plural, body, codes=(201,))
 
     def test_a_stack_repairs_a_changed_port_number(self):
         def check(name, port, *foreign):

@@ -71,13 +71,29 @@ static int patch_json(struct tt_object *object, yyjson_mut_val *patch, struct tt
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
-/* Type-checks and defaults the patched copy of `object`. */
-static int finish(const struct tt_object *object, struct tt_object *copy, struct tt_err *err)
+/* Type-checks the patched copy of `object`, except for an unchanged status, to which a later release
+ * may have added fields. */
+static int check_types(const struct tt_object *object, struct tt_object *copy, struct tt_err *err)
 {
     struct tt_issues issues;
     tt_issues_init(&issues, object->arena);
+    yyjson_mut_val *status = yyjson_mut_obj_get(copy->root, "status");
+    bool keeps_status = status != NULL &&
+                        tt_json_equal(status, yyjson_mut_obj_get(object->root, "status")) &&
+                        tt_json_remove(copy->root, TT_STR("status"));
+    int r = tt_object_adopt(copy, TT_FIELDS_STRICT, &issues, err);
+    if (r == TT_OK && keeps_status &&
+        !tt_json_put(copy->doc, copy->root, TT_STR("status"), status)) {
+        return TT_TOO_LARGE(err, "the mutated object");
+    }
+    return r;
+}
+
+/* Type-checks and defaults the patched copy of `object`. */
+static int finish(const struct tt_object *object, struct tt_object *copy, struct tt_err *err)
+{
     int r = tt_json_check(copy->root, TT_JSON_PATCH_VALUES_MAX, err);
-    if (r != TT_OK || (r = tt_object_adopt(copy, TT_FIELDS_STRICT, &issues, err)) != TT_OK) {
+    if (r != TT_OK || (r = check_types(object, copy, err)) != TT_OK) {
         return r;
     }
     if (!tt_str_eq(tt_object_name(copy), tt_object_name(object)) ||
