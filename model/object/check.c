@@ -8,6 +8,7 @@
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/object/decode.h"
 #include "model/object/object.h"
+#include "model/object/prune.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 
@@ -236,14 +237,41 @@ static bool is_finalized(const struct tt_object *object, const struct tt_object 
            tt_json_equal(spec, yyjson_mut_obj_get(object->root, "spec"));
 }
 
+/* Sets *ret_copy to a pruned copy of `object`. Returns false if the arena is full. */
+static bool copy_pruned(const struct tt_object *object, struct tt_object *ret_copy)
+{
+    *ret_copy = *object;
+    ret_copy->root = tt_json_copy_values(object->doc, object->root);
+    if (ret_copy->root != NULL) {
+        tt_object_prune(ret_copy);
+    }
+    return ret_copy->root != NULL;
+}
+
+/* Runs the schema validation of an update. A stored custom resource keeps the fields that have left
+ * its schema, and a rule such as `self == oldSelf` must not count their pruning as a change. */
+static void check_schema_update(const struct tt_object *object, const struct tt_object *old,
+                                bool is_status, struct tt_issues *causes)
+{
+    const struct tt_issues before = *causes;
+    struct tt_object pruned, pruned_old;
+    check_schema(object, old->root, is_status, causes);
+    if (object->kind->schema != NULL && tt_issues_total(causes) > tt_issues_total(&before) &&
+        copy_pruned(old, &pruned_old) && !tt_json_equal(pruned_old.root, old->root) &&
+        copy_pruned(object, &pruned)) {
+        *causes = before;
+        check_schema(&pruned, pruned_old.root, is_status, causes);
+    }
+}
+
 int tt_object_validate_update(const struct tt_object *object, const struct tt_object *old,
                               enum tt_object_part part, struct tt_issues *ret_causes,
                               struct tt_err *err)
 {
     check_names(object, tt_object_name(old), ret_causes);
     check_finalizer_names(object, tt_json_mut_get(old->root, "metadata.finalizers"), ret_causes);
-    check_schema(object, old->root, part == TT_PART_STATUS || is_finalized(object, old),
-                 ret_causes);
+    check_schema_update(object, old, part == TT_PART_STATUS || is_finalized(object, old),
+                        ret_causes);
     if (part == TT_PART_MAIN) {
         tt_object_check_immutable(object, old, ret_causes);
         check_finalizers(object, old, ret_causes);

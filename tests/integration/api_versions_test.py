@@ -211,6 +211,33 @@ class ApiVersions(unittest.TestCase):
         self.call("PATCH", strict, {"spec": {"count": 3}}, MERGE)
         self.assertEqual(self.get(path(gizmo("patched", 0)))["spec"], {"count": 3, "kept": 2})
 
+    def test_a_changed_schema_does_not_violate_an_immutability_rule(self):
+        def spec(**fields):
+            part = {"type": "object", "properties": fields}
+            part["x-kubernetes-validations"] = [{"rule": "self == oldSelf"}]
+            schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": part}}}
+            version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+            names = {"kind": "Relic", "plural": "relics"}
+            return dict(group="example.com", scope="Namespaced", names=names, versions=[version])
+
+        number, urls = {"type": "integer"}, []
+        crd = {"metadata": {"name": "relics.example.com"}, "spec": spec(kept=number, old=number)}
+        self.call("POST", CRDS, crd, codes=(201,))
+        for name, fields in ("defaulted", {"kept": 1}), ("pruned", {"kept": 1, "old": 1}):
+            relic = manifest("example.com/v1", "Relic", name, spec=fields)
+            relic["metadata"]["finalizers"] = ["example.com/cleanup"]
+            wait_for("the CRD", lambda: "items" in self.get(collection(relic)))
+            urls.append(path(self.create(relic)))
+        changed = spec(kept=number, new={**number, "default": 4})
+        self.call("PATCH", f"{CRDS}/relics.example.com", {"spec": changed}, MERGE)
+        self.call("PATCH", urls[0], {"metadata": {"labels": {"a": "b"}}}, MERGE)
+        self.assertEqual(self.get(urls[0])["metadata"]["generation"], 1)
+        for url in urls:
+            self.call("PATCH", url, {"spec": {"new": 5}}, MERGE, codes=(422,))
+            self.call("DELETE", url)
+            self.call("PATCH", url, {"metadata": {"finalizers": None}}, MERGE)
+            self.call("GET", url, codes=(404,))
+
     def add_mutation(self, resource, expression):
         rule = dict(apiGroups=["*"], apiVersions=["*"], operations=["UPDATE"], resources=[resource])
         policy = {

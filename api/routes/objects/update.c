@@ -119,17 +119,6 @@ static int encode_unchanged(struct api_request *rq, struct api_write *op,
     return r;
 }
 
-/* Applies the defaults and the generation that `object` received to a copy of the tree of `old`. */
-static int default_old(struct tt_object *old, const struct tt_object *object, struct tt_err *err)
-{
-    int64_t generation = tt_json_mut_get_i64(object->root, "metadata.generation", 0);
-    old->root = tt_json_copy_values(old->doc, old->root);
-    bool ok =
-        old->root != NULL && tt_json_put_i64(old->doc, yyjson_mut_obj_get(old->root, "metadata"),
-                                             TT_STR("generation"), generation);
-    return ok ? tt_object_default(old, err) : api_no_memory(err);
-}
-
 /* Encodes a custom resource and selects the write action. Any update migrates the object to the
  * storage version, as in Kubernetes (ADR 0719). */
 static int encode_custom(struct api_request *rq, struct api_write *op,
@@ -138,23 +127,18 @@ static int encode_custom(struct api_request *rq, struct api_write *op,
 {
     const struct tt_kind *storage = tt_versions_storage(object->kind);
     struct tt_str stored = tt_version_get(op->admission.version, rq->key)->value.bytes;
-    struct tt_object before = *old;
     bool migrates = !tt_str_eq(tt_versions_stored_as(stored), storage->api_version) &&
                     !tt_object_deletion_complete(object);
-    int r = migrates && object->kind == storage ? default_old(&before, object, err) : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
     bool omits_cache = (migrates || !tt_versions_available(object->kind, stored)) &&
-                       tt_versions_equal(object, &before);
-    r = omits_cache ? encode_unchanged(rq, op, object, stored, err)
-                    : api_write_encode(rq, op, object, err);
+                       tt_versions_equal(object, old);
+    int r = omits_cache ? encode_unchanged(rq, op, object, stored, err)
+                        : api_write_encode(rq, op, object, err);
     if (r != TT_OK) {
         return r;
     }
     choose_action(rq, op, object, old);
     if (migrates) {
-        op->is_migration = tt_object_equal(object, &before) && tt_managed_equal(object, &before);
+        op->is_migration = tt_object_equal(object, old) && tt_managed_equal(object, old);
         op->action = API_WRITE_PUT;
     } else if (op->action == API_WRITE_PUT && tt_str_eq(op->text, stored)) {
         op->action = API_WRITE_NOTHING; /* the conversion discards the change */
