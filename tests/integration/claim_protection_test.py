@@ -46,9 +46,9 @@ class ClaimProtection(unittest.TestCase):
         self.call("DELETE", path, None, TENANT, (200, 202))
         return path
 
-    def set_finalizers(self, path, finalizers, user, code=200):
+    def set_finalizers(self, path, finalizers, user):
         patch = {"metadata": {"finalizers": finalizers}}
-        return self.call("PATCH", path, patch, {**user, **MERGE}, (code,))
+        return self.call("PATCH", path, patch, {**user, **MERGE})
 
     def test_an_update_restores_the_finalizer(self):
         path = self.create_claim("replaced")
@@ -62,9 +62,12 @@ class ClaimProtection(unittest.TestCase):
 
     def test_a_tenant_removes_only_its_own_finalizer(self):
         path = self.delete_used_claim("used", OWN)
-        message = self.set_finalizers(path, None, TENANT, 403)["message"]
-        self.assertIn("requires permission to update persistentvolumes \"", message)
-        self.set_finalizers(path, [PROTECTION], TENANT)
+        manifest = {"metadata": {"name": "used", "labels": {"a": "b"}},
+                    "spec": self.call("GET", path)["spec"]}  # fmt: skip
+        self.call("PUT", path, manifest, TENANT)
+        self.set_finalizers(path, None, TENANT)
+        metadata = self.call("GET", path)["metadata"]
+        self.assertEqual((metadata["finalizers"], metadata["labels"]), ([PROTECTION], {"a": "b"}))
         self.call("DELETE", f"{CORE}/pods/used?gracePeriodSeconds=0", None, TENANT)
         wait_for("the removal", lambda: self.call("GET", path, codes=(200, 404)).get("code"))
 

@@ -18,8 +18,7 @@ int admission_keep_finalizer(struct tt_admission *admission, struct tt_object *o
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "%s is forbidden: the finalizer %s %s; removing it requires permission to "
-                   "update %.*s%s%.*s \"%.*s\"",
+                   "update %.*s.%.*s \"%.*s\"",
                    admission_title(object, admission->arena), finalizer->name, finalizer->purpose,
-                   TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
-                   TT_STR_ARG(ref->name));
+                   TT_STR_ARG(ref->resource), TT_STR_ARG(ref->group), TT_STR_ARG(ref->name));
 }

@@ -5,12 +5,13 @@
  * Quotas count claims, so a claim must outlive the pods that use its volume (ADR 0853):
  *
  *   before its deletion   every update, and a client's deletion, restores the finalizer
- *   during its deletion   removing the finalizer requires permission to update the volume, and
+ *   during its deletion   an update restores it unless the writer may update the volume, and
  *                         a new pod cannot use the claim by setting spec.nodeName
  *
  * Failure: 403. */
+#include "api/admission/context.h"
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/infra/finalizer.h"
 #include "model/kinds/storage/claim_name.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/deletion.h"
@@ -76,21 +77,20 @@ static int protection_create(struct tt_admission *admission, struct tt_object *o
                : TT_TOO_LARGE(err, "the request");
 }
 
-/* Restores the finalizer for privileged writers too, because they replace claims for tenants. */
+/* Restores the finalizer instead of rejecting the update, because manifests usually omit it. Before
+ * the deletion, that includes privileged writers, because they replace claims for tenants. */
 static int protection_update(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err)
 {
-    if (!is_claim(object)) {
+    const struct tt_str finalizer = TT_STR(TT_CLAIM_FINALIZER);
+    if (!is_claim(object) || tt_object_has_finalizer(object, finalizer)) {
         return TT_OK;
     }
-    const struct admission_finalizer finalizer = {
-        .name = TT_CLAIM_FINALIZER,
-        .purpose = "keeps the claim until no pod uses it",
-        .resource = {.resource = TT_STR("persistentvolumes"),
-                     .name = tt_json_mut_get_str(old->root, "spec.volumeName")}};
-    return tt_object_is_deleting(old)
-               ? admission_keep_finalizer(admission, object, old, &finalizer, err)
-               : add_finalizer(object, err);
+    const struct tt_object_ref volume = {.resource = TT_STR("persistentvolumes"),
+                                         .name = tt_json_mut_get_str(old->root, "spec.volumeName")};
+    bool may_omit = tt_object_is_deleting(old) && (!tt_object_has_finalizer(old, finalizer) ||
+                                                   admission_writer_may(admission, "update", &volume));
+    return may_omit ? TT_OK : add_finalizer(object, err);
 }
 
 /* Protects a claim that an earlier version stored without the finalizer. */
