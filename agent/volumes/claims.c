@@ -114,7 +114,8 @@ static struct volume *read_volume(const struct claims *claims, struct tt_str nam
 {
     struct volume *volume = TT_NEW(struct volume);
     yyjson_val *spec = yyjson_obj_get(root, "spec");
-    bool is_bound = tt_str_eq_c(tt_json_get_str(root, "status.phase"), "Bound");
+    bool is_bound =
+        tt_str_eq_c(tt_json_get_str(root, "status.phase"), "Bound") && !tt_volume_is_unused(root);
     struct tt_quantity size;
     volume->claim = is_bound ? join(tt_json_get_str(spec, "claimRef.namespace"), "/",
                                     tt_json_get_str(spec, "claimRef.name"))

@@ -27,6 +27,13 @@ bool tt_volume_is_provisioned(yyjson_val *spec, struct tt_str name)
            tt_str_eq(tt_str_skip(path, sizeof TT_VOLUME_DIRECTORY - 1), name);
 }
 
+bool tt_volume_is_unused(yyjson_val *root)
+{
+    yyjson_val *annotations = tt_json_get(root, "metadata.annotations");
+    struct tt_str uid = tt_json_str_of(yyjson_obj_get(annotations, TT_VOLUME_UNUSED_CLAIM));
+    return uid.len > 0 && tt_str_eq(uid, tt_json_get_str(root, "spec.claimRef.uid"));
+}
+
 bool tt_volume_is_reclaimable(yyjson_val *root)
 {
     return tt_json_get(root, "metadata.deletionTimestamp") != NULL &&

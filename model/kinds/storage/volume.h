@@ -19,6 +19,8 @@
 #define TT_VOLUME_FINALIZER "kubernetes.io/pv-protection"
 /* Claim annotation: the node that has, or will provision, the volume. */
 #define TT_VOLUME_SELECTED_NODE "volume.kubernetes.io/selected-node"
+/* Volume annotation: the uid of a deleted claim that no pod uses any longer (ADR 0858). */
+#define TT_VOLUME_UNUSED_CLAIM "tutti.dev/unused-claim-uid"
 /* Values of status.reason that the node reports for a volume's directory. Creation is recorded so
  * that a directory that goes missing is not silently replaced with an empty one. */
 #define TT_VOLUME_CREATED "DirectoryMade"
@@ -33,6 +35,9 @@ struct tt_str tt_volume_node(yyjson_val *spec);
  * followed by `name`, the volume's own name. Returns false if `name` is empty, starts with '.' or
  * contains '/'. */
 bool tt_volume_is_provisioned(yyjson_val *spec, struct tt_str name);
+/* Reports whether TT_VOLUME_UNUSED_CLAIM names the volume's current claim. A pod can then neither
+ * mount the volume nor delay its deletion. */
+bool tt_volume_is_unused(yyjson_val *root);
 /* Reports whether the node may remove the directory: the volume is Released, is being deleted, and
  * has the reclaim policy Delete. */
 bool tt_volume_is_reclaimable(yyjson_val *root);

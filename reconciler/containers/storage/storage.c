@@ -6,6 +6,7 @@
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/storage/volume.h"
 #include "model/object/selector.h"
+#include "reconciler/containers/pods.h"
 #include "reconciler/containers/storage/claim_cache.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -89,4 +90,21 @@ int storage_check_node(struct tt_pass *pass, const struct claim *claim, struct t
                    "node \"%.*s\" %s: remove the annotation " TT_VOLUME_SELECTED_NODE,
                    TT_STR_ARG(tt_utf8_head(ref.name, 253)),
                    node.item == NULL ? "does not exist" : "is not available to this namespace");
+}
+
+int storage_mark_unused(struct tt_pass *pass, const struct tt_item *volume,
+                        const struct claim *claim, struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(pass, volume, &view, err);
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, &view, &object, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    return put_metadata_entry(object.doc, "annotations", TT_VOLUME_UNUSED_CLAIM, claim->uid)
+               ? tt_pass_replace(pass, &view, &object, err)
+               : TT_TOO_LARGE(err, "the volume");
 }

@@ -3,7 +3,7 @@
  *   unbound claim    bind the smallest available volume that fits; if there is none and the
  *                    class is tutti's, provision a directory on the selected node (claims.c)
  *   bound claim      restore its volume's claimRef, or mark it Lost if that names another claim
- *   deleted claim    remove its finalizer when no pod uses it
+ *   deleted claim    when no pod uses it, mark its volume as unused and remove its finalizer
  *   released volume  with reclaim policy Delete, mark it for deletion, and remove its finalizer
  *                    when its node reports that the directory is removed; while the cluster is
  *                    paused after a restore, keep it Pending instead
@@ -59,6 +59,7 @@ struct volume {
     bool deletes_data;   /* reclaim policy Delete */
     bool has_finalizer;  /* it has the protection finalizer */
     bool is_deleting;
+    bool is_unused;  /* see tt_volume_is_unused */
     bool is_removed; /* its node has removed the directory */
     bool needs_ref;  /* `claim` is bound to it, but the stored claimRef is absent or stale */
     bool is_written; /* in this pass; further steps wait for the next */
@@ -150,6 +151,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
             tt_str_eq_c(tt_json_get_str(spec, "persistentVolumeReclaimPolicy"), "Delete"),
         .has_finalizer = tt_view_has_finalizer(view, TT_VOLUME_FINALIZER),
         .is_deleting = tt_view_is_deleting(view),
+        .is_unused = tt_volume_is_unused(view->root),
         .is_removed = tt_str_eq_c(tt_view_str(view, "status.reason"), TT_VOLUME_REMOVED)};
     volume->capacity.node = copy(rec, tt_volume_node(spec));
     struct claim *named = tt_map_get(rec->claims_by_key, volume->claim);
@@ -444,8 +446,15 @@ static int finalize_claim(struct volume_pass *rec, const struct claim *claim, st
         return TT_OK; /* other finalizers hold it */
     }
     int r = find_user(rec, query, &is_used, err);
-    return r != TT_OK || is_used ? r
-                                 : drop_finalizer(rec->pass, claim->item, TT_CLAIM_FINALIZER, err);
+    if (r != TT_OK || is_used) {
+        return r;
+    }
+    const struct volume *volume = tt_map_get(rec->volumes_by_name, claim->volume);
+    if (volume != NULL && volume->is_provisioned && !volume->is_unused &&
+        tt_str_eq(volume->claim_uid, claim->uid)) {
+        r = storage_mark_unused(rec->pass, volume->item, claim, err);
+    }
+    return r == TT_OK ? drop_finalizer(rec->pass, claim->item, TT_CLAIM_FINALIZER, err) : r;
 }
 
 static int mark_lost(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
@@ -612,9 +621,9 @@ static int find_writer(struct volume_pass *rec, const struct volume *volume, boo
     struct user_query query = {.name = volume->claim,
                                .before = next != NULL ? next->item->create_revision : UINT64_MAX};
     *ret_found = false;
-    if (!tt_str_eq_c(volume->phase, is_marked ? "Bound" : "Released") ||
+    if (volume->is_unused || !tt_str_eq_c(volume->phase, is_marked ? "Bound" : "Released") ||
         (is_marked && next != NULL)) {
-        return TT_OK; /* not at that step, or the name is bound again */
+        return TT_OK; /* already checked, not at that step, or the name is bound again */
     }
     return tt_str_cut(&query.name, '/', &query.ns) ? find_user(rec, query, ret_found, err) : TT_OK;
 }

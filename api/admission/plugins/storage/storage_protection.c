@@ -88,8 +88,9 @@ static int protection_update(struct tt_admission *admission, struct tt_object *o
     }
     const struct tt_object_ref volume = {.resource = TT_STR("persistentvolumes"),
                                          .name = tt_json_mut_get_str(old->root, "spec.volumeName")};
-    bool may_omit = tt_object_is_deleting(old) && (!tt_object_has_finalizer(old, finalizer) ||
-                                                   admission_writer_may(admission, "update", &volume));
+    bool may_omit =
+        tt_object_is_deleting(old) && (!tt_object_has_finalizer(old, finalizer) ||
+                                       admission_writer_may(admission, "update", &volume));
     return may_omit ? TT_OK : add_finalizer(object, err);
 }
 

@@ -56,7 +56,8 @@ static void update_volume(struct fixture *f, const char *name, const char *node,
     char json[1024];
     (void)snprintf(json, sizeof json,
                    "{\"metadata\":{\"name\":\"%s\"%s},\"spec\":{\"capacity\":{\"storage\":\"1Mi\"},"
-                   "\"claimRef\":{\"namespace\":\"shop\",\"name\":\"c\"},\"local\":{\"path\":"
+                   "\"claimRef\":{\"namespace\":\"shop\",\"name\":\"c\",\"uid\":\"u1\"},"
+                   "\"local\":{\"path\":"
                    "\"volumes/%s\"},\"persistentVolumeReclaimPolicy\":\"Delete\",\"nodeAffinity\":{"
                    "\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":"
                    "\"kubernetes.io/hostname\",\"operator\":\"In\",\"values\":[\"%s\"]}]}]}}},"
@@ -114,6 +115,8 @@ static void create_directory(const struct fixture *f, const char *name)
     assert_int_equal(tt_dir_create(path, 0700, NULL), TT_OK);
 }
 
+#define UNUSED_BY(uid) ",\"annotations\":{\"tutti.dev/unused-claim-uid\":\"" uid "\"}"
+
 static void pods_find_the_volume_of_their_claim(void **state)
 {
     struct fixture *f = *state;
@@ -141,6 +144,10 @@ static void pods_find_the_volume_of_their_claim(void **state)
     claims_tick(f->claims); /* not resent immediately */
     assert_int_equal(f->sent, 1);
     assert_string_equal(f->body, "v1 status {\"status\":{\"reason\":\"DirectoryMade\"}}");
+    update_volume(f, "v1", "n1", "Bound", UNUSED_BY("u1"));
+    assert_int_equal(find(f, &claimed), TT_EBUSY);
+    update_volume(f, "v1", "n1", "Bound", UNUSED_BY("u0")); /* an earlier claim */
+    assert_int_equal(find(f, &claimed), TT_OK);
     claims_volume_deleted(f->claims, TT_STR("v1"));
     assert_int_equal(find(f, &claimed), TT_EBUSY);
     update_volume(f, "v2", "n2", "Bound", "");

@@ -3,6 +3,7 @@
 
 #include "lib/json/build.h"
 #include "model/kinds/storage/volume.h"
+#include "model/object/deletion.h"
 #include "reconciler/containers/containers.h"
 #include "tests/unit/reconciler/large.h"
 
@@ -253,6 +254,36 @@ static void volume_is_not_deleted_while_a_pod_uses_it(void **state)
     assert_string_equal(text(world, claim("c"), "status.phase"), "-");
     assert_string_equal(text(world, volume(name), "metadata.deletionTimestamp"), "");
     force_delete_pod(world, "a");
+    world_settle(world);
+    assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
+}
+
+static void add_own_finalizer(struct tt_object *object)
+{
+    assert_true(tt_object_add_finalizer(object, TT_STR("example.com/own")));
+}
+
+static void pod_created_after_the_claims_removal_does_not_keep_the_volume(void **state)
+{
+    struct world *world = *state;
+    char name[64];
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    world_edit(world, claim("c"), add_own_finalizer);
+    add_pod(world, "a", "c");
+    world_settle(world);
+    (void)snprintf(name, sizeof name, "%s", text(world, claim("c"), "spec.volumeName"));
+    force_delete_pod(world, "a");
+    world_delete(world, claim("c"));
+    world_settle(world);
+    assert_string_equal(text(world, volume(name), "status.phase"), "Bound");
+    world_edit(world, claim("c"), drop_finalizers);
+    world_delete(world, claim("c"));
+    assert_string_equal(text(world, claim("c"), "status.phase"), "-");
+    world_create(world, "v1", "Pod", NS,
+                 "{\"metadata\":{\"name\":\"late\"},\"spec\":{\"nodeName\":\"n1\",\"containers\":[{"
+                 "\"name\":\"c\",\"image\":\"i\"}],\"volumes\":[{\"name\":\"v\","
+                 "\"persistentVolumeClaim\":{\"claimName\":\"c\"}}]}}");
     world_settle(world);
     assert_true(text(world, volume(name), "metadata.deletionTimestamp")[0] != '\0');
 }
@@ -735,6 +766,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(two_templates_of_one_name_are_one_claim, setup, teardown),
         cmocka_unit_test_setup_teardown(volume_is_not_deleted_while_a_pod_uses_it, setup, teardown),
         cmocka_unit_test_setup_teardown(claim_rejected_by_quota_is_reported, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            pod_created_after_the_claims_removal_does_not_keep_the_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(recreated_claim_gets_a_new_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_claim_does_not_block_others, setup, teardown),
         cmocka_unit_test_setup_teardown(namespace_cannot_fill_the_volume_caches_of_agents, setup,
