@@ -455,5 +455,54 @@ class Faults(unittest.TestCase):
                     self.assertIn("audit record could not be committed", response.text)
 
 
+class Denials(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(count=1, options=("--api-threads", "1")))
+        wait_for_log(cls.cluster)
+
+    def records(self, query):
+        return self.cluster.call("GET", f"/tutti/v1/audit?{query}")["items"]
+
+    def user(self, name):
+        self.cluster.issue("user", name)
+        return self.enterContext(self.cluster.client(user=name))
+
+    def flood(self, client, headers=None):
+        for i in range(34):
+            self.assertEqual(client.call("GET", f"/api/v1/nodes/n{i}", None, headers).code, 403)
+
+    def assert_recorded_despite(self, victim, flood):
+        """Repeats the flood, because the server can commit the counted events in between."""
+        client = self.user(victim)
+        for i in range(5):
+            flood()
+            self.assertEqual(client.call("GET", f"/api/v1/nodes/n{i}").code, 403)
+        wait_for("the denials", lambda: len(self.records(f"user={victim}&verb=get")) == 5)
+
+    def test_the_accounts_of_a_namespace_cannot_displace_the_denials_of_others(self):
+        accounts, bearers = "/api/v1/namespaces/default/serviceaccounts", []
+        for name in "abcdefgh":
+            self.cluster.call("POST", accounts, {"metadata": {"name": name}}, codes=(201,))
+            issued = self.cluster.call("POST", f"{accounts}/{name}/token", {}, codes=(201,))
+            bearers.append({"Authorization": f"Bearer {issued['status']['token']}"})
+        client = self.enterContext(self.cluster.client(user=""))
+        self.assert_recorded_despite("ann", lambda: [self.flood(client, one) for one in bearers])
+        self.assertTrue(self.records("user=system:serviceaccount:default:&verb=various"))
+
+    def test_several_users_cannot_displace_the_denials_of_others(self):
+        clients = [self.user(f"noisy{i}") for i in range(5)]
+        self.assert_recorded_despite("bob", lambda: [self.flood(one) for one in clients])
+
+    def test_denials_cannot_hide_a_certificate_renewal(self):
+        client = self.user("thief")
+        csr = subprocess.run(["openssl", "req", "-new", "-key", f"{self.cluster.pki}/thief.key",
+                              "-subj", "/CN=x"], capture_output=True, check=True, text=True).stdout
+        self.flood(client)
+        path = "/tutti/v1/certificates/renew"
+        self.assertEqual(client.call("POST", path, {"csr": csr}).code, 201)
+        self.assertEqual([one["detail"] for one in self.records("user=thief&verb=post")], [path])
+
+
 if __name__ == "__main__":
     run_tests(__doc__)

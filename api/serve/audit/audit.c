@@ -329,6 +329,11 @@ static bool is_session(struct api_request *rq, struct tt_str *ret_detail)
     return true;
 }
 
+static bool is_route(const struct api_request *rq, const char *path)
+{
+    return rq->path.route != NULL && strcmp(rq->path.route->path, path) == 0;
+}
+
 static bool exists(const struct api_request *rq)
 {
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
@@ -348,6 +353,10 @@ static bool is_json_patch(const struct api_request *rq)
 /* Reports whether a successful response contains a secret or a new credential. */
 static bool returns_secret(const struct api_request *rq)
 {
+    if (is_route(rq, "/tutti/v1/certificates/renew") ||
+        is_route(rq, "/tutti/v1/certificates/reissue")) {
+        return true;
+    }
     return ((rq->verb <= TT_VERB_WATCH || rq->returned_key.len > 0) && is_sealed(rq)) ||
            (rq->verb == TT_VERB_GET && tt_str_eq(rq->path.subresource, TT_STR("content"))) ||
            (rq->verb == TT_VERB_CREATE && tt_str_eq(rq->path.subresource, TT_STR("token")));
@@ -360,7 +369,7 @@ int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err
     if (rq->is_recorded) {
         is_first = false;
     } else if (rq->path.route != NULL) {
-        is_first = tt_str_eq_c(tt_str_c(rq->path.route->path), "/tutti/v1/cluster/backup");
+        is_first = is_route(rq, "/tutti/v1/cluster/backup");
     } else if (rq->verb == TT_VERB_LIST || rq->verb == TT_VERB_WATCH) {
         is_first = is_sealed(rq);
     } else if (rq->path.subresource.len > 0 && is_session(rq, &event.detail)) {
@@ -374,8 +383,9 @@ int api_audit_dispatch(struct api_request *rq, api_handler handle, struct tt_err
     return is_first ? api_audit_commit(rq, &event, handle, err) : handle(rq, err);
 }
 
-/* Reports whether the request changes the cluster or issues a certificate, outside the store. Its
- * response does not wait for the record, because it may be needed to restore the quorum. */
+/* Reports whether the request changes the cluster or concerns certificates, outside the store.
+ * Unless it returns a certificate, its response does not wait for the record, because it may be
+ * needed to restore the quorum. */
 static bool is_administrative(const struct api_request *rq)
 {
     return rq->path.route != NULL && rq->http->method != TT_HTTP_GET &&

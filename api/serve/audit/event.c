@@ -1,19 +1,22 @@
 /* Takes an event's members from what the server has verified or parsed, never from free text.
  *
  * The counter bounds what clients without any permission can write to the log: per second and
- * worker, CALLER_EVENTS_MAX distinct events for each caller, then one without an object, and after
- * EVENTS_MAX one for all other callers. Failure: a batch that does not commit is proposed again,
+ * worker, a share of distinct events for each tenant, then one without an object, and after
+ * EVENTS_MAX one for all other tenants. Failure: a batch that does not commit is proposed again,
  * while new events are counted for the next. */
 #include "api/serve/audit/event.h"
 
 #include "api/serve/dialect.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
+#include "base/intmath.h"
+#include "lib/http/tenant.h"
 #include "store/usage.h"
 
 enum {
     EVENTS_MAX = 128,
-    CALLER_EVENTS_MAX = 32,
+    TENANT_EVENTS_MAX = 32,
+    FREE_DIVISOR = 3, /* a tenant holds at most a third as many events as still fit */
     ANONYMOUS_EVENTS_MAX = 4,
     EVENT_SIZE_MAX = 8 * TT_AUDIT_TEXT_SIZE_MAX,
     FLUSH_MS = 900,
@@ -166,14 +169,29 @@ static void texts_of(struct tt_audit_event *event, struct tt_str *ret[TEXT_COUNT
     memcpy(ret, texts, sizeof texts);
 }
 
-/* Counts the event in an equal one and returns true, or else sets *ret_same_caller to the number of
- * its caller's events. */
+/* Returns the tenant of the event's real caller. */
+static struct tt_str tenant_of(const struct tt_audit_event *event)
+{
+    return tt_http_tenant_of(or_else(event->impersonator, event->user));
+}
+
+/* Returns how many distinct events a tenant may hold. The share shrinks as the counter fills, so
+ * that several flooding tenants still leave space for the others. */
+static size_t share_of(const struct api_audit_counter *counter, struct tt_str tenant)
+{
+    size_t free_count = EVENTS_MAX - tt_u64_min(counter->count, EVENTS_MAX);
+    return tt_u64_min(free_count / FREE_DIVISOR,
+                      tt_str_eq_c(tenant, ANONYMOUS) ? ANONYMOUS_EVENTS_MAX : TENANT_EVENTS_MAX);
+}
+
+/* Counts the event in an equal one and returns true, or else sets *ret_same_tenant to the number of
+ * its tenant's events. */
 static bool count_in_equal(struct api_audit_counter *counter, struct tt_audit_event *event,
-                           size_t *ret_same_caller)
+                           size_t *ret_same_tenant)
 {
     struct tt_str *texts[TEXT_COUNT], *others[TEXT_COUNT];
     texts_of(event, texts);
-    *ret_same_caller = 0;
+    *ret_same_tenant = 0;
     for (size_t i = 0; i < counter->count; i++) {
         struct tt_audit_event *other = &counter->events[i];
         size_t same = 0;
@@ -185,8 +203,7 @@ static bool count_in_equal(struct api_audit_counter *counter, struct tt_audit_ev
             other->count += other->count < UINT32_MAX;
             return true;
         }
-        *ret_same_caller += tt_str_eq(or_else(other->impersonator, other->user),
-                                      or_else(event->impersonator, event->user));
+        *ret_same_tenant += tt_str_eq(tenant_of(other), tenant_of(event));
     }
     return false;
 }
@@ -195,24 +212,22 @@ void api_audit_counter_add(struct api_audit_counter *counter, const struct tt_au
 {
     struct tt_audit_event event = *given;
     struct tt_str *texts[TEXT_COUNT];
-    size_t same_caller;
+    size_t same_tenant;
     texts_of(&event, texts);
     for (size_t i = 0; i < TEXT_COUNT; i++) {
         *texts[i] = tt_utf8_head(*texts[i], API_AUDIT_COUNTED_TEXT_SIZE_MAX);
     }
-    if (count_in_equal(counter, &event, &same_caller)) {
+    if (count_in_equal(counter, &event, &same_tenant)) {
         return;
     }
-    size_t caller_max =
-        tt_str_eq_c(event.user, ANONYMOUS) ? ANONYMOUS_EVENTS_MAX : CALLER_EVENTS_MAX;
-    if (same_caller >= caller_max || counter->count >= EVENTS_MAX) {
-        event = (struct tt_audit_event){.verb = TT_STR("various"),
-                                        .user = counter->count < EVENTS_MAX
-                                                    ? or_else(event.impersonator, event.user)
-                                                    : TT_STR("system:various"),
-                                        .detail = TT_STR("too many different requests to list"),
-                                        .code = 429};
-        if (count_in_equal(counter, &event, &same_caller)) {
+    struct tt_str tenant = tenant_of(&event);
+    if (same_tenant >= share_of(counter, tenant)) {
+        event = (struct tt_audit_event){
+            .verb = TT_STR("various"),
+            .user = counter->count < EVENTS_MAX ? tenant : TT_STR("system:various"),
+            .detail = TT_STR("too many different requests to list"),
+            .code = 429};
+        if (count_in_equal(counter, &event, &same_tenant)) {
             return;
         }
     }
