@@ -189,6 +189,15 @@ int api_throttle_login(struct api_request *rq, struct tt_str ns,
     return run_as(rq, name, handle, err);
 }
 
+bool api_throttle_sign_in(struct api_request *rq, struct tt_str user)
+{
+    if (rq->account != TT_CPU_EXEMPT) {
+        return false;
+    }
+    rq->account = tt_cpu_account(user);
+    return true;
+}
+
 int api_throttle_resume(struct api_request *rq, struct tt_err *err)
 {
     if (rq->has_written) {

@@ -35,6 +35,9 @@ int api_throttle_public(struct api_request *rq, struct tt_str ns,
 int api_throttle_login(struct api_request *rq, struct tt_str ns,
                        int (*handle)(struct api_request *rq, struct tt_err *err),
                        struct tt_err *err) TT_MUST_USE;
+/* Moves an exempt request to the account of the user whose ID token it has presented, and returns
+ * whether it did. The account applies from the next time that the request resumes. */
+bool api_throttle_sign_in(struct api_request *rq, struct tt_str user);
 /* Returns TT_EBUSY if a suspended request must not continue, because its account has exceeded its
  * CPU share or its client has too much unsent or retained data. Without this check, a client could
  * have many requests admitted before the first one is charged for its CPU time or its response. A

@@ -90,10 +90,12 @@ class Documents(http.server.BaseHTTPRequestHandler):
 
 
 class Base(unittest.TestCase):
+    OPTIONS = ()
+
     def setUp(self):
         (self.port,) = free_ports(1)
         self.url = f"http://127.0.0.1:{self.port}"
-        self.cluster = self.enterContext(Cluster(1, options=("--egress", self.url)))
+        self.cluster = self.enterContext(Cluster(1, options=("--egress", self.url, *self.OPTIONS)))
         self.dir = self.cluster.dir
         self.env = dict(os.environ, KUBECONFIG=f"{self.dir}/home/config", BROWSER="true")
         self.tuttictl = f"{self.cluster.build}/tuttictl"
@@ -125,6 +127,7 @@ class Base(unittest.TestCase):
 
 
 class Exchange(Base):
+    OPTIONS = ("--api-threads", "1")
     RULES = [{"expression": "claims.owner == 'acme'", "message": "only acme"}]
 
     def serve(self):
@@ -194,6 +197,17 @@ class Exchange(Base):
         for name, spec in [("tutti", {"clientID": "a"}), ("open", {"audiences": ["a"]}),
                            ("typo", {"clientID": "a", "username": "claim.sub"})]:
             self.create(name, code=422, **spec)
+
+    def test_a_burst_of_sign_ins_does_not_delay_another_user(self):
+        self.serve()
+        self.create_ci()
+        noisy, quiet = (self.key.sign(self.claims(email=name)) for name in ("noisy", "quiet"))
+        self.assertEqual(self.exchange(noisy).code, 201)
+        requests = [("POST", "/tutti/v1/login", {"step": "Token", "token": token, "csr": self.csr})
+                    for token in [noisy] * 200 + [quiet]]
+        self.assertEqual(set(self.cluster.call_together(requests, user="")), {201})
+        logins = self.cluster.call("GET", "/tutti/v1/audit?verb=login")["items"]
+        self.assertLess([one["user"] for one in logins].index("ci:quiet"), 100)
 
     def test_job_signs_in_after_an_outage_of_the_provider(self):
         self.create_ci()

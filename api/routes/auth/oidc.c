@@ -11,6 +11,7 @@
 #include "api/auth/id_token.h"
 #include "api/routes/auth/oidc_provider.h"
 #include "api/serve/names.h"
+#include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "lib/http/uri.h"
 #include "lib/tls/pki.h"
@@ -336,6 +337,11 @@ static int run_step(struct api_request *rq, struct tt_version *version, struct t
     }
     if (r != TT_OK) {
         return TT_WRAP(err, r, "OIDCIssuer %.*s", TT_STR_ARG(op->result.issuer));
+    }
+    /* Issuing the credential costs far more than the verification, so it runs in a time slice. */
+    if (op->result.identity.user.len > 0 && api_throttle_sign_in(rq, op->result.identity.user)) {
+        api_barrier(rq, run_step);
+        return TT_OK;
     }
     rq->cleanup = NULL;
     rq->op = op->caller_op;
