@@ -172,9 +172,10 @@ static int confirm(struct tt_api_worker *worker, struct tt_version *version,
     if (r != TT_OK) {
         return r;
     }
-    uint64_t stamp =
-        tt_u64_max(tt_token_stamp(version, &bearer->token), worker->bearers.keys_revision);
-    if (stamp == bearer->stamp && now_ms - bearer->checked_ms < API_BEARER_RECHECK_MS) {
+    uint64_t objects_stamp = tt_token_stamp(version, &bearer->token); /* 0: one was deleted */
+    uint64_t stamp = tt_u64_max(objects_stamp, worker->bearers.keys_revision);
+    if (objects_stamp != 0 && stamp == bearer->stamp &&
+        now_ms - bearer->checked_ms < API_BEARER_RECHECK_MS) {
         return TT_OK;
     }
     const struct tt_token_key *key = keys ? tt_token_keys_find(keys, bearer->token.key_id) : NULL;

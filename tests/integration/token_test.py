@@ -146,6 +146,15 @@ class Tokens(unittest.TestCase):
         create_account("gone")
         self.assertEqual(401, with_token("GET", "/version", token).code)
 
+    def test_deleting_an_account_that_predates_a_key_rotation_invalidates_a_token(self):
+        create_account("older")
+        token = token_of("older")
+        self.assertEqual(200, server.call("POST", "/tutti/v1/token-keys", {}).code)
+        for _ in range(8):  # each API thread caches the token, and then confirms it
+            self.assertEqual(200, with_token("GET", "/version", token).code)
+        self.assertEqual(200, server.call("DELETE", ACCOUNTS + "/older").code)
+        self.assertEqual(401, with_token("GET", "/version", token).code)
+
     def test_deleting_the_bound_secret_invalidates_a_token(self):
         create_account("sealed")
         secret = server.call("POST", NS + "/secrets", {"metadata": {"name": "holder"}}).json
