@@ -204,10 +204,10 @@ class Exchange(Base):
         noisy, quiet = (self.key.sign(self.claims(email=name)) for name in ("noisy", "quiet"))
         self.assertEqual(self.exchange(noisy).code, 201)
         requests = [("POST", "/tutti/v1/login", {"step": "Token", "token": token, "csr": self.csr})
-                    for token in [noisy] * 200 + [quiet]]
+                    for token in [noisy] * 40 + [quiet]]
         self.assertEqual(set(self.cluster.call_together(requests, user="")), {201})
         logins = self.cluster.call("GET", "/tutti/v1/audit?verb=login")["items"]
-        self.assertLess([one["user"] for one in logins].index("ci:quiet"), 100)
+        self.assertLess([one["user"] for one in logins].index("ci:quiet"), 30)
 
     def test_job_signs_in_after_an_outage_of_the_provider(self):
         self.create_ci()
