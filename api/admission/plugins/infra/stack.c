@@ -661,14 +661,21 @@ static int authorize_withdrawal(struct tt_admission *admission, const struct tt_
     return r ? TT_WRAP(err, r, "this request can delete the stack's objects at its sites") : r;
 }
 
-/* Authorizes an update that lets a controller, which enforces protection, delete the objects later.
- * The update adds an owner, or removes the policy Retain on which the deletion of an outer stack
- * may have relied. */
+static bool is_rolling_back(const struct tt_object *stack)
+{
+    return yyjson_mut_obj_get(tt_json_mut_get(stack->root, "metadata.annotations"),
+                              TT_STACK_ROLLBACK) != NULL;
+}
+
+/* Authorizes an update that changes which objects a controller, which enforces protection, deletes
+ * later. The update adds an owner, adds or removes the rollback annotation, or removes the policy
+ * Retain on which the deletion of an outer stack may have relied. */
 static int authorize_later_deletion(struct tt_admission *admission, const struct tt_object *object,
                                     const struct tt_object *old, struct tt_err *err)
 {
     bool ends_retention = is_retaining(old) && !is_retaining(object);
-    if (admission->subject && (ends_retention || admission_has_new_owners(object, old))) {
+    if (admission->subject && (ends_retention || admission_has_new_owners(object, old) ||
+                               is_rolling_back(object) != is_rolling_back(old))) {
         return admit_deletion(&(struct deletion){admission, old, true}, err);
     }
     const struct tt_object_ref ref = admission_ref(old);
