@@ -129,12 +129,16 @@ bool hold_reaches_outside(const struct tt_kinds *kinds, struct tt_str ns, yyjson
            has_foreign_resource(kinds, ns, manifest);
 }
 
-bool hold_is_retained(yyjson_val *stack)
+bool hold_is_retained(yyjson_val *delivery)
 {
+    yyjson_val *stack = tt_json_get(delivery, "spec.object");
+    bool is_applied = tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Applied") &&
+                      tt_json_get_i64(delivery, "status.observedGeneration", 0) ==
+                          tt_json_get_i64(delivery, "metadata.generation", 0);
     yyjson_val *policy =
         yyjson_obj_get(tt_json_get(stack, "metadata.annotations"), TT_PLACED_DELETION_POLICY);
     return yyjson_equals_str(policy, "Retain") ||
-           tt_str_eq_c(tt_json_get_str(stack, "spec.deletionPolicy"), "Retain");
+           (is_applied && tt_str_eq_c(tt_json_get_str(stack, "spec.deletionPolicy"), "Retain"));
 }
 
 /* The differences between the inputs of two versions of a Stack's spec. */

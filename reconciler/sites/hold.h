@@ -44,8 +44,9 @@ bool hold_deletes_data(const struct tt_kinds *kinds, yyjson_val *manifest);
 /* Reports whether the Delivery has a Stack that may use the site agent's permissions outside the
  * namespace `ns`, such as for a cluster-scoped resource. */
 bool hold_reaches_outside(const struct tt_kinds *kinds, struct tt_str ns, yyjson_val *delivery);
-/* Reports whether a site keeps the objects of this Stack when it is withdrawn. */
-bool hold_is_retained(yyjson_val *stack);
+/* Reports whether a site keeps the objects of the Delivery's Stack when it is withdrawn. The
+ * Stack's spec.deletionPolicy counts only after the site has applied it. */
+bool hold_is_retained(yyjson_val *delivery);
 /* Reports whether updating a manifest from `before` to `now` may delete data by scaling down or
  * replacing something. In a Stack, it may if a stateful resource differs, or anything that the
  * resource references does. */

@@ -42,11 +42,6 @@ bool indirect_has_origin(const struct placement_binding *binding, yyjson_val *de
     return tt_str_eq(format_origin(binding, text), stored_origin(delivery));
 }
 
-bool indirect_is_overridden(yyjson_val *delivery)
-{
-    return tt_str_starts(stored_origin(delivery), TT_STR("/"));
-}
-
 /* Returns a key of indirect->expansions, which the caller frees. */
 static char *expansion_key(struct tt_str site, struct tt_str origin)
 {

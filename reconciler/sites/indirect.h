@@ -15,8 +15,6 @@ bool indirect_set_origin(const struct placement_binding *binding, yyjson_mut_doc
 /* Reports whether the Delivery came from the same expanded Stack as the binding, if any, and
  * through the same selection of overrides and division of replicas. */
 bool indirect_has_origin(const struct placement_binding *binding, yyjson_val *delivery);
-/* Reports whether the Delivery has a whole Stack that overrides have changed. */
-bool indirect_is_overridden(yyjson_val *delivery);
 
 /* The caches of one pass. Initialize only `run`. */
 struct indirect {

@@ -167,13 +167,14 @@ static void observe_revocation(const struct placement_controller *self, struct t
     }
 }
 
-/* Handles a site's Namespace, or one with Placements, whose tenants may have changed. */
+/* Handles a site's Namespace, or one with Placements or a hold, whose tenants may have changed. */
 static void observe_namespace(const struct placement_controller *self, struct tt_str name,
                               struct tt_observer *observer)
 {
     if (tt_str_starts(name, TT_STR(TT_SITE_NAMESPACE))) {
         tt_observe_each(observer, self->placements, ALL, enqueue_namespace, 0);
-    } else if (tt_index_count(self->placements, name) > 0) {
+    } else if (tt_index_count(self->placements, name) > 0 ||
+               tt_map_get(self->cache.held, name) != NULL) {
         tt_observe_namespace(observer, name, BATCH_MS);
     }
 }

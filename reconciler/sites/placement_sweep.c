@@ -147,6 +147,13 @@ static bool has_lost_labels(const struct placement_pass *run, const struct hold 
            yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0;
 }
 
+/* Reports whether withdrawing the Delivery can delete objects that the namespace's tenants may not
+ * delete. */
+static bool deletes_outside(const struct placement_pass *run, yyjson_val *delivery)
+{
+    return reaches_outside(run, delivery) && !hold_is_retained(delivery);
+}
+
 /* Sets hold->indirect if the orphan's withdrawal needs confirmation, and exempts a workload that a
  * user has deleted. Invalidates `view`, the orphan's Delivery. */
 static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
@@ -157,17 +164,16 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     struct tt_str name = view->ref.name; /* points into the store key */
     bool is_dependency = !is_workload(run, view);
     yyjson_val *manifest = tt_json_get(view->root, "spec.object");
-    bool is_outside = reaches_outside(run, view->root) && !hold_is_retained(manifest);
+    bool is_outside = deletes_outside(run, view->root);
     bool is_guarded = is_outside || (hold->indirect == NULL &&
                                      ((!is_dependency && has_lost_labels(run, hold, view->item)) ||
                                       hold_deletes_data(run->pass->kinds, manifest)));
     if (is_dependency && !is_guarded) {
         return TT_OK;
     }
-    /* The hub authorizes the deletion of a Stack for its spec without the overrides. */
-    bool is_unauthorized = is_outside && indirect_is_overridden(view->root);
     int r = indirect_find_source(indirect, hold->site, view->root, &source, err);
-    bool is_deleted = source == NULL && !is_unauthorized;
+    /* A deletion on the hub is not authorized for the objects at the site (ADR 0860). */
+    bool is_deleted = source == NULL && !is_outside;
     orphan->is_exempt = is_deleted && !is_dependency;
     if (r != TT_OK || is_deleted || !is_guarded) {
         return r;
@@ -187,7 +193,7 @@ static int check_stateless_failback(struct placement_pass *run, const struct tt_
                                     const struct hold *hold, bool *ret_is, struct tt_err *err)
 {
     const struct placement_binding *returned = tt_map_get(run->returned, view->ref.name);
-    if (returned == NULL ||
+    if (returned == NULL || deletes_outside(run, view->root) ||
         hold_deletes_data(run->pass->kinds, tt_json_get(view->root, "spec.object"))) {
         *ret_is = false;
         return TT_OK;

@@ -8,6 +8,7 @@ from placement_applications_test import (CRDS, MERGE, RBAC, WIDGETS, PlacementTe
                                          placement, stack)  # fmt: skip
 
 POLICY = "site.tutti.dev/deletion-policy"
+ROLLING_BACK = "infra.tutti.dev/rolling-back"
 
 
 class WholeStacks(PlacementTest):
@@ -98,25 +99,40 @@ class WholeStacks(PlacementTest):
         path = f"/api/v1/namespaces/default/secrets/{self.namespace}"
         return self.site.call("GET", path, codes=(200, 404))["kind"] == "Secret"
 
+    def confirm(self):
+        """Confirms the held change, which must not have deleted the Secret yet."""
+        held = self.wait_condition("Held", "objects of other namespaces")
+        self.assertTrue(self.has_foreign_secret())
+        self.hub.ctl(*held["status"]["conditions"][0]["message"].split("tuttictl")[1].split())
+        wait_for("the confirmed change is delivered", lambda: not self.has_foreign_secret())
+
+    def test_rollback_annotation_needs_permission(self):
+        call, path = self.place_foreign_secret(), self.path("Stack", "shop")
+
+        def annotate(key, value):
+            return call("PATCH", path, {"metadata": {"annotations": {key: value}}}, MERGE).code
+
+        for key in (ROLLING_BACK, "infra.tutti.dev/on-the-way-back"):
+            self.assertEqual(annotate(key, "true"), 403)
+        self.patch("Stack", "shop", metadata={"annotations": {ROLLING_BACK: "true"}})
+        wait_for("the annotation is delivered",
+                 lambda: ROLLING_BACK in self.placed("Stack", "shop")["metadata"]["annotations"])
+        self.assertEqual(annotate(ROLLING_BACK, None), 403)
+        self.assertEqual(annotate("example.com/note", "text"), 200)
+
     def test_tenant_cannot_withdraw_foreign_objects(self):
         call, path = self.place_foreign_secret(), self.path("Stack", "shop")
         for metadata in ({"labels": None}, {"annotations": {POLICY: "Retain"}}):
             self.assertEqual(call("PATCH", path, {"metadata": metadata}, MERGE).code, 403)
         self.assertEqual(call("DELETE", path, {"propagationPolicy": "Orphan"}).code, 403)
         self.patch("Placement", "all", spec={"selector": {"matchLabels": {"placed": "no"}}})
-        self.wait_condition("Held", "objects of other namespaces")
-        self.assertTrue(self.has_foreign_secret())
-        self.hub.call("DELETE", path, codes=(200, 202))
-        wait_for("an authorized deletion is delivered", lambda: not self.has_foreign_secret())
+        self.confirm()
 
     def test_other_overrides_need_confirmation(self):
         self.place_foreign_secret()
         override = {"sites": {}, "spec": {"resources": []}}
         self.patch("Placement", "all", spec={"overrides": [override]})
-        held = self.wait_condition("Held", "objects of other namespaces")
-        self.assertTrue(self.has_foreign_secret())
-        self.hub.ctl(*held["status"]["conditions"][0]["message"].split("tuttictl")[1].split())
-        wait_for("the confirmed change is delivered", lambda: not self.has_foreign_secret())
+        self.confirm()
 
     def test_deleting_an_overridden_stack_is_held(self):
         call = self.place_foreign_secret(
@@ -124,6 +140,38 @@ class WholeStacks(PlacementTest):
         self.assertLess(call("DELETE", self.path("Stack", "shop")).code, 300)
         self.wait_condition("Held", "objects of other namespaces")
         self.assertTrue(self.has_foreign_secret())
+
+    def test_deleting_an_undelivered_version_is_held(self):
+        """The tenant pauses the Placement, so the site does not receive the policy Retain."""
+        call = self.place_foreign_secret()
+        adopted = {"name": "adopted", "adopt": True, "object": manifest("Secret", "adopted")}
+        blocker = stack("blocker", adopted, suspend=True)
+        blocker["metadata"]["labels"] = {"placed": "yes"}
+        self.assertEqual(call("POST", self.path("Stack"), blocker).code, 201)
+        self.wait_condition("Paused")
+        self.patch("Stack", "shop", spec={"deletionPolicy": "Retain"})
+        for name in ("shop", "blocker"):
+            self.assertLess(call("DELETE", self.path("Stack", name)).code, 300)
+        self.confirm()
+
+    def test_namespace_deletion_needs_no_confirmation(self):
+        self.place_foreign_secret()
+        self.hub.call("DELETE", f"/api/v1/namespaces/{self.namespace}", codes=(200, 202))
+        wait_for("the Stack is withdrawn", lambda: not self.has_foreign_secret())
+
+    def test_too_many_namespaces_pause_the_placement(self):
+        binding = manifest("ClusterRoleBinding", self.namespace, apiVersion=RBAC,
+                           roleRef={"kind": "ClusterRole", "name": "edit"},
+                           subjects=[{"kind": "User", "name": self.namespace}])  # fmt: skip
+        self.hub.call("POST", f"/apis/{RBAC}/clusterrolebindings", binding, codes=(201,))
+        resources = [{"name": f"r{i}", "object": manifest(
+            "ConfigMap", "", metadata={"namespace": f"n{i:062}"})} for i in range(64)]  # fmt: skip
+        (response,) = self.create_as_tenant(stack("shop", *resources, suspend=True))
+        self.assertEqual(response.code, 201, response.text)
+        self.wait_tenants()
+        self.create(placement(kinds=["Stack"]))
+        self.wait_condition("Paused", "too many namespaces")
+        self.assertEqual(self.deliveries(), {})
 
     def test_new_author_prunes_where_it_may_delete(self):
         call = self.place_foreign_secret()

@@ -170,6 +170,108 @@ static void held_withdrawal_allows_deliveries_and_deletion(void **state)
     check(world, delivery("shop.stacks.db"), "spec.remove", "true");
 }
 
+/* ---- Stacks that have objects in other namespaces ---- */
+
+#define FOREIGN       world_ref("infra.tutti.dev", "stacks", "shop", "foreign")
+#define FOREIGN_NORTH delivery("shop.stacks.foreign")
+
+static void add_tenants(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "metadata.annotations",
+                            yyjson_mut_obj(object->doc)));
+    assert_true(tt_json_put_str(object->doc, tt_json_mut_get(object->root, "metadata.annotations"),
+                                TT_STR("tutti.dev/tenants"), TT_STR("true")));
+}
+
+static void report_applied(struct tt_object *object)
+{
+    report_state(object, "Applied", 0);
+    assert_true(
+        tt_json_set(object->doc, object->root, "status.settled", yyjson_mut_true(object->doc)));
+}
+
+static void report_refused(struct tt_object *object)
+{
+    report_state(object, "Refused", 0);
+    (void)tt_json_remove_path(object->root, "status.settled"); /* may be absent */
+}
+
+static void add_foreign_stack(struct world *world)
+{
+    world_edit(world, world_ref("", "namespaces", "", "shop"), add_tenants);
+    world_edit(world, ALL, include_stacks);
+    world_create(world, "infra.tutti.dev/v1", "Stack", "shop",
+                 "{\"metadata\":{\"name\":\"foreign\"},\"spec\":{\"resources\":[{\"name\":\"a\","
+                 "\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\","
+                 "\"metadata\":{\"namespace\":\"default\"}}}]}}");
+    settle(world);
+    world_edit(world, FOREIGN_NORTH, report_applied);
+}
+
+static void deletion_of_a_foreign_stack_is_held(void **state)
+{
+    struct world *world = *state;
+    add_foreign_stack(world);
+    world_delete(world, FOREIGN);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "");
+    read_token(world);
+    world_edit(world, NORTH, confirm);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "true");
+}
+
+static void set_retain(struct tt_object *stack)
+{
+    set_in_spec(stack, "spec.deletionPolicy", yyjson_mut_str(stack->doc, "Retain"));
+}
+
+static void retention_counts_once_the_site_has_applied_it(void **state)
+{
+    struct world *world = *state;
+    add_foreign_stack(world);
+    world_edit(world, FOREIGN, set_retain);
+    settle(world);
+    world_delete(world, FOREIGN);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "");
+    world_edit(world, FOREIGN_NORTH, report_refused);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "");
+    world_edit(world, FOREIGN_NORTH, report_applied);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "true");
+}
+
+static void fail_over_to_one_site(struct tt_object *placement)
+{
+    set_in_spec(placement, "spec.count", yyjson_mut_sint(placement->doc, 1));
+    set_in_spec(placement, "spec.failover.afterSeconds", yyjson_mut_sint(placement->doc, 30));
+}
+
+/* The second site had the Stack before the failover, so it is not just a substitute. */
+static void failback_of_a_foreign_stack_is_held(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref west =
+        world_ref("site.tutti.dev", "deliveries", "site-west", "shop.stacks.foreign");
+    world_create(world, SITES, "Site", "",
+                 "{\"metadata\":{\"name\":\"west\",\"labels\":{\"kind\":\"shop\"}}}");
+    settle(world);
+    world_edit(world, NORTH, beat);
+    world_edit(world, world_ref("site.tutti.dev", "sites", "", "west"), beat);
+    add_foreign_stack(world);
+    world_edit(world, west, report_applied);
+    world_edit(world, FOREIGN_NORTH, report_refused);
+    world_edit(world, ALL, fail_over_to_one_site);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.moved", "true");
+    world_edit(world, FOREIGN_NORTH, report_applied);
+    settle(world);
+    check(world, FOREIGN_NORTH, "spec.remove", "");
+    check(world, west, "spec.remove", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +281,9 @@ int main(void)
         TEST(repeated_removal_needs_a_new_confirmation),
         TEST(stateless_workloads_follow_the_labels),
         TEST(held_withdrawal_allows_deliveries_and_deletion),
+        TEST(deletion_of_a_foreign_stack_is_held),
+        TEST(retention_counts_once_the_site_has_applied_it),
+        TEST(failback_of_a_foreign_stack_is_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
