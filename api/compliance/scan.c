@@ -58,7 +58,8 @@ struct scan {
     uint32_t first_binding;                      /* the first scanned one that names the kind */
     struct tt_str ns;                            /* of the latest object */
     const struct tt_item *ns_item;               /* NULL if there is none */
-    struct tt_str param_name;                    /* being hashed; empty: all objects */
+    bool has_same_params;                        /* for `ns`, as in `reusable` */
+    yyjson_val *param_ref;                       /* being hashed */
     struct tt_map *spent;                        /* namespace → struct spent */
     struct spent *ns_spent;                      /* of `ns` */
     uint64_t steps;                              /* of the object being evaluated */
@@ -92,6 +93,7 @@ void tt_compliance_report_free(struct tt_compliance_report *report)
         }
     }
     tt_free(report->findings);
+    tt_map_free(report->param_hashes);
     tt_arena_free(report->arena);
     tt_free(report);
 }
@@ -192,20 +194,39 @@ static struct tt_admission admission_of(struct scan *scan)
                                  .now_ms = scan->input->now_ms};
 }
 
-static void hash_number(struct scan *scan, uint64_t number)
+static void hash_number(uint64_t *hash, uint64_t number)
 {
-    scan->report->rules_hash =
-        tt_fnv1a_str(scan->report->rules_hash, tt_str((const char *)&number, sizeof number));
+    *hash = tt_fnv1a_str(*hash, tt_str((const char *)&number, sizeof number));
 }
 
+static uint64_t param_hash_of(const struct tt_compliance_report *report, struct tt_str ns)
+{
+    const uint64_t *hash = tt_map_get(report->param_hashes, ns);
+    return hash != NULL ? *hash : 0;
+}
+
+/* Hashes an object if it is the binding's parameter. If the binding names no namespace, the object
+ * affects only its own, so that a tenant cannot invalidate the results of other namespaces. */
 static int hash_param(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct scan *scan = ctx;
-    (void)err;
-    if (tt_str_ends(item->key, scan->param_name)) {
-        hash_number(scan, item->mod_revision);
+    struct tt_object_ref ref;
+    if (!tt_key_parse(item->key, &ref) ||
+        !tt_str_eq(ref.name, tt_json_get_str(scan->param_ref, "name"))) {
+        return TT_OK;
     }
-    return TT_OK;
+    if (ref.ns.len == 0 || tt_json_get_str(scan->param_ref, "namespace").len > 0) {
+        hash_number(&scan->report->rules_hash, item->mod_revision);
+        return TT_OK;
+    }
+    uint64_t *hash = TT_NEW(uint64_t);
+    *hash = param_hash_of(scan->report, ref.ns) ^ TT_FNV_OFFSET_BASIS;
+    hash_number(hash, item->mod_revision);
+    int r = tt_map_set(scan->report->param_hashes, ref.ns, hash, err);
+    if (r != TT_OK) {
+        tt_free(hash);
+    }
+    return r;
 }
 
 static int hash_exception(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -216,7 +237,7 @@ static int hash_exception(void *ctx, const struct tt_item *item, struct tt_err *
     int r = tt_json_read(scan->arena, item->value.bytes, &doc, err);
     uint64_t expiry_ms = tt_exception_expiry_ms(yyjson_doc_get_root(doc));
     if (expiry_ms > scan->input->now_ms) {
-        hash_number(scan, item->mod_revision);
+        hash_number(&scan->report->rules_hash, item->mod_revision);
         scan->report->valid_until_ms = tt_u64_min(scan->report->valid_until_ms, expiry_ms);
     }
     return r;
@@ -255,8 +276,10 @@ static int add_binding(struct scan *scan, const struct tt_policy_binding *bindin
     if (r != TT_OK || kind == NULL) {
         return r;
     }
-    ref = (struct tt_object_ref){kind->group, kind->plural, TT_STR(""), TT_STR("")};
-    scan->param_name = tt_json_get_str(binding->spec, "paramRef.name");
+    scan->param_ref = yyjson_obj_get(binding->spec, "paramRef");
+    ref = (struct tt_object_ref){
+        kind->group, kind->plural,
+        kind->namespaced ? tt_json_get_str(scan->param_ref, "namespace") : TT_STR(""), TT_STR("")};
     return admission_each(&admission, &ref, hash_param, scan, err);
 }
 
@@ -269,8 +292,8 @@ static int read_rules(struct scan *scan, struct tt_err *err)
     report->bindings =
         tt_arena_alloc(report->arena, (policies->binding_count + 1) * sizeof *report->bindings);
     int r = report->bindings != NULL ? TT_OK : TT_TOO_LARGE(err, "the list of policies");
-    hash_number(scan, tt_version_marked(scan->input->version, TT_MARK_WEBHOOKS));
-    hash_number(scan, report->kinds_generation);
+    hash_number(&report->rules_hash, tt_version_marked(scan->input->version, TT_MARK_WEBHOOKS));
+    hash_number(&report->rules_hash, report->kinds_generation);
     for (const struct tt_policy_binding *each = policies->bindings; r == TT_OK && each != NULL;
          each = each->next) {
         r = add_binding(scan, each, err);
@@ -522,6 +545,8 @@ static void find_namespace(struct scan *scan, struct tt_str ns)
     int size = snprintf(key, sizeof key, "o/core/namespaces//%.*s", TT_STR_ARG(ns));
     scan->ns = ns;
     scan->ns_item = tt_version_get(scan->input->version, tt_str(key, (size_t)size));
+    scan->has_same_params = scan->reusable != NULL &&
+                            param_hash_of(scan->reusable, ns) == param_hash_of(scan->report, ns);
     scan->ns_spent = tt_map_get(scan->spent, ns);
     if (scan->ns_spent == NULL) {
         scan->ns_spent = tt_xcalloc(1, sizeof *scan->ns_spent);
@@ -553,7 +578,7 @@ static int visit(void *ctx, const struct tt_item *item, struct tt_err *err)
         find_namespace(scan, ref.ns);
     }
     scan->report->object_count++;
-    bool is_current = old != NULL && item->mod_revision <= old->revision &&
+    bool is_current = scan->has_same_params && item->mod_revision <= old->revision &&
                       (scan->ns_item == NULL || scan->ns_item->mod_revision <= old->revision);
     struct tt_compliance_finding *found = is_current ? find_finding(old, item->key) : NULL;
     if (!is_current || (found != NULL && found->is_deferred)) {
@@ -594,6 +619,7 @@ int tt_compliance_scan(const struct tt_compliance_input *input,
     TT_AUTO(tt_compliance_report) report = TT_NEW(struct tt_compliance_report);
     *report = (struct tt_compliance_report){.refs = 1,
                                             .arena = tt_arena_new(4 << 10, ARENA_MAX),
+                                            .param_hashes = tt_map_new(UINT32_MAX, tt_free),
                                             .revision = tt_version_revision(input->version),
                                             .kinds_generation = tt_kinds_generation(input->kinds),
                                             .time_ms = input->now_ms,

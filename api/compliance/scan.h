@@ -50,7 +50,8 @@ struct tt_compliance_finding {
 };
 struct tt_compliance_report {
     atomic_size_t refs;
-    struct tt_arena *arena; /* holds the bindings */
+    struct tt_arena *arena;      /* holds the bindings */
+    struct tt_map *param_hashes; /* namespace → uint64_t; of parameters that apply only there */
     struct tt_compliance_binding *bindings;
     size_t binding_count;
     struct tt_compliance_finding **findings; /* in key order */
@@ -58,7 +59,7 @@ struct tt_compliance_report {
     uint64_t revision, kinds_generation; /* of the input */
     uint64_t time_ms;                    /* wall clock */
     uint64_t valid_until_ms;             /* the next expiry of a PolicyException, or UINT64_MAX */
-    uint64_t rules_hash;                 /* of the policies, parameters and exceptions */
+    uint64_t rules_hash;                 /* of the policies, shared parameters and exceptions */
     uint64_t object_count;               /* of the kinds that the policies name */
     uint64_t deferred_count;             /* objects that are left to the next scan */
     uint64_t evaluated_count;            /* objects whose result was not reused */
@@ -92,9 +93,10 @@ struct tt_compliance_input {
     const struct tt_compliance_guard *guard;
 };
 /* Scans a store version and sets *ret_report to a new report. Evaluates only the objects that were
- * deferred or changed, or whose Namespace changed, since the previous report, unless the rules have
- * changed. Skips encrypted kinds and the bindings that get a skip_reason. Defers the remaining
- * objects of a namespace that exceeds its cost limit, and quarantined objects. */
+ * deferred or changed, or whose Namespace or its parameters changed, since the previous report,
+ * unless the rules have changed. Skips encrypted kinds and the bindings that get a skip_reason.
+ * Defers the remaining objects of a namespace that exceeds its cost limit, and quarantined
+ * objects. */
 int tt_compliance_scan(const struct tt_compliance_input *input,
                        struct tt_compliance_report **ret_report, struct tt_err *err) TT_MUST_USE;
 

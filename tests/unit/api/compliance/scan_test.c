@@ -43,8 +43,9 @@ static void put_event(struct store_fixture *fixture, const char *ns, int number)
     (void)store_fixture_put(fixture, key, event);
 }
 
-/* Scans the fixture's store, frees it, and returns the report. */
-static struct tt_compliance_report *scan(struct store_fixture *fixture)
+/* Scans the fixture's store and returns the report. `previous` may be NULL. */
+static struct tt_compliance_report *rescan(struct store_fixture *fixture,
+                                           const struct tt_compliance_report *previous)
 {
     TT_AUTO(tt_registry) registry = NULL;
     assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
@@ -55,12 +56,20 @@ static struct tt_compliance_report *scan(struct store_fixture *fixture)
     const struct tt_compliance_input input = {.version = tt_store_version(fixture->store),
                                               .kinds = kinds,
                                               .policies = &policies,
+                                              .previous = previous,
                                               .is_cancelled = &is_cancelled,
                                               .guard = &guard};
     struct tt_compliance_report *report = NULL;
     assert_int_equal(tt_compliance_scan(&input, &report, NULL), TT_OK);
     tt_webhooks_fini(&policies);
     tt_version_unref(input.version);
+    return report;
+}
+
+/* Scans the fixture's store, frees it, and returns the report. */
+static struct tt_compliance_report *scan(struct store_fixture *fixture)
+{
+    struct tt_compliance_report *report = rescan(fixture, NULL);
     store_fixture_fini(fixture);
     return report;
 }
@@ -111,11 +120,51 @@ static void one_namespace_does_not_displace_the_messages_of_others(void **state)
     assert_int_equal(report->findings[520]->violations[0].message.len, 1024);
 }
 
+/* Returns how many of three Events, one in "noisy" and two in "shop", are evaluated again after the
+ * ConfigMap `name`, as NAMESPACE/NAME, is created. The binding's parameter is named "rules". */
+static uint64_t count_rescanned(const char *param_namespace, const char *name)
+{
+    struct store_fixture fixture;
+    store_fixture_init(&fixture);
+    TT_AUTO_FREE char *key = tt_xasprintf("o/core/configmaps/%s", name);
+    TT_AUTO_FREE char *binding = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\",\"validationActions\":"
+        "[\"Deny\"],\"paramRef\":{\"name\":\"rules\",\"namespace\":\"%s\"}}}",
+        param_namespace);
+    (void)store_fixture_put(
+        &fixture, POLICIES "ies//p",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"paramKind\":{\"apiVersion\":\"v1\",\"kind\":"
+        "\"ConfigMap\"},\"matchConstraints\":{\"resourceRules\":[{\"apiGroups\":[\"\"],"
+        "\"apiVersions\":[\"v1\"],\"operations\":[\"CREATE\"],\"resources\":[\"events\"]}]},"
+        "\"validations\":[{\"expression\":\"false\"}]}}");
+    (void)store_fixture_put(&fixture, POLICIES "ybindings//p", binding);
+    put_event(&fixture, "noisy", 0);
+    put_event(&fixture, "shop", 0);
+    put_event(&fixture, "shop", 1);
+    TT_AUTO(tt_compliance_report) first = rescan(&fixture, NULL);
+    (void)store_fixture_put(&fixture, key, "{\"metadata\":{\"name\":\"rules\"}}");
+    TT_AUTO(tt_compliance_report) second = rescan(&fixture, first);
+    TT_AUTO(tt_compliance_report) third = rescan(&fixture, second);
+    store_fixture_fini(&fixture);
+    assert_int_equal(third->evaluated_count, 0);
+    return second->evaluated_count;
+}
+
+static void parameter_invalidates_only_the_results_that_depend_on_it(void **state)
+{
+    (void)state;
+    assert_int_equal(count_rescanned("policy", "policy/rules"), 3);
+    assert_int_equal(count_rescanned("policy", "noisy/rules"), 0);
+    assert_int_equal(count_rescanned("", "noisy/rules"), 1);
+    assert_int_equal(count_rescanned("", "noisy/my-rules"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(events_match_a_rule_for_either_group),
         cmocka_unit_test(one_namespace_does_not_displace_the_messages_of_others),
+        cmocka_unit_test(parameter_invalidates_only_the_results_that_depend_on_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
