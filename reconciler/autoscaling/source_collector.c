@@ -5,13 +5,14 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/siphash.h"
+#include "reconciler/autoscaling/source_pacer.h"
 
 enum {
     ARENA_MAX = 8 << 20,
     RESPONSE_SIZE_MAX = 2 << 20,
     TIMEOUT_MS = 3000,   /* of one request */
     DEADLINE_MS = 10000, /* after which a collection starts no further request */
-    PODS_AT_ONCE = 4,
+    RETRY_MS = 100,      /* of a call that a shared limit has rejected */
     HTTP_OK = 200,
 };
 
@@ -22,8 +23,10 @@ struct collector {
     struct tt_loop *loop; /* owned; NULL: not started */
     /* These belong to the loop. */
     struct tt_web_client *client;
-    struct tt_list calling; /* collections with a web call */
-    struct tt_timer closer;
+    struct source_pacer *pacer; /* NULL once stopping */
+    struct tt_list calling;     /* collections with a web call */
+    struct tt_list retrying;    /* collections with rejected calls */
+    struct tt_timer retrier, closer;
     bool is_stopping;
 };
 
@@ -67,12 +70,12 @@ struct collection *collection_copy_counters(const struct collection *done)
 }
 
 static void record_failure(struct collection *collection, struct tt_str pod, int code,
-                           const char *why)
+                           struct tt_str why)
 {
     if (!collection->has_failed) {
         collection->has_failed = true;
-        TT_IGNORE(TT_FAIL(&collection->failure, code, "%s%.*s%s%s", pod.len > 0 ? "pod " : "",
-                          TT_STR_ARG(pod), pod.len > 0 ? ": " : "", why));
+        TT_IGNORE(TT_FAIL(&collection->failure, code, "%s%.*s%s%.*s", pod.len > 0 ? "pod " : "",
+                          TT_STR_ARG(pod), pod.len > 0 ? ": " : "", TT_STR_ARG(why)));
     }
 }
 
@@ -116,7 +119,7 @@ static void finish(struct collection *collection)
                 ? TT_OK
                 : tt_metric_store_put_series(collection->collector->store, &batch, &err);
     if (r != TT_OK) {
-        record_failure(collection, TT_STR(""), r, tt_err_cause(&err));
+        record_failure(collection, TT_STR(""), r, tt_str_c(tt_err_cause(&err)));
     }
     collection->published_count = r == TT_OK ? count : 0;
     collection_unref(TT_TAKE(collection->previous));
@@ -124,25 +127,24 @@ static void finish(struct collection *collection)
     collection_unref(collection);
 }
 
-/* Adds the series of one response, or records the failure `why` unless `code` is TT_OK. */
-static void receive(struct collection *collection, struct tt_str pod, int code, struct tt_str body,
-                    const char *why)
+/* Adds the series of one response, or records the failure `text` unless `code` is TT_OK. */
+static void receive(struct collection *collection, struct tt_str pod, int code, struct tt_str text)
 {
     struct series_list *series = &collection->series;
     size_t before = series->count;
     struct tt_err err;
     tt_err_init(&err);
     if (code == TT_OK) {
-        code = collection->is_query ? series_parse_query(series, body, &err)
+        code = collection->is_query ? series_parse_query(series, text, &err)
                : collection->value_path
-                   ? series_parse_json(series, body, collection->value_path, &err)
-                   : series_parse_text(series, body, collection->family, pod, &err);
-        why = tt_err_cause(&err);
+                   ? series_parse_json(series, text, collection->value_path, &err)
+                   : series_parse_text(series, text, collection->family, pod, &err);
+        text = tt_str_c(tt_err_cause(&err));
     }
     if (code == TT_OK) {
         return;
     }
-    record_failure(collection, pod, code, why);
+    record_failure(collection, pod, code, text);
     series->count = before;
     TT_AUTO_FREE char *labels = tt_xasprintf("{\"pod\":\"%.*s\"}", TT_STR_ARG(pod));
     if (pod.len > 0 && series_add(series, tt_str_c(labels), SOURCE_VALUE_FAILED, NULL) != TT_OK &&
@@ -151,17 +153,36 @@ static void receive(struct collection *collection, struct tt_str pod, int code, 
     }
 }
 
+/* Handles a response within the share of the collection's namespace. */
+static void submit(const struct source_response *response)
+{
+    const struct collection *collection = response->ctx;
+    if (collection->collector->pacer != NULL) {
+        source_pacer_submit(collection->collector->pacer, collection->ns, response);
+    } else {
+        response->handle(response);
+    }
+}
+
 /* ---- URLs ---- */
+
+static void handle_web(const struct source_response *response)
+{
+    struct collection *collection = response->ctx;
+    TT_CRASH_SCOPE(collection->crash_context);
+    receive(collection, response->pod, response->code, response->text);
+    finish(collection);
+}
 
 static void web_done(void *ctx, const struct tt_web_result *end)
 {
     struct collection *collection = ctx;
     TT_AUTO_FREE char *status = tt_xasprintf("the response has the status %u", end->status);
     tt_list_remove(&collection->link);
-    receive(collection, TT_STR(""),
-            end->code != TT_OK || end->status == HTTP_OK ? end->code : TT_EPROTO, end->body,
-            end->code != TT_OK ? end->message : status);
-    finish(collection);
+    int code = end->code != TT_OK || end->status == HTTP_OK ? end->code : TT_EPROTO;
+    struct tt_str why = tt_str_c(end->code != TT_OK ? end->message : status);
+    submit(&(struct source_response){handle_web, collection, TT_STR(""), code,
+                                     code == TT_OK ? end->body : why});
 }
 
 static void call_url(struct collection *collection)
@@ -185,7 +206,7 @@ static void call_url(struct collection *collection)
     if (r == TT_OK) {
         tt_list_push_back(&collector->calling, &collection->link);
     } else {
-        record_failure(collection, TT_STR(""), r, tt_err_cause(&err));
+        record_failure(collection, TT_STR(""), r, tt_str_c(tt_err_cause(&err)));
         finish(collection);
     }
 }
@@ -199,7 +220,7 @@ static void call_pod(struct collection *collection, struct tt_str pod,
     if (collector->pods == NULL || collector->is_stopping ||
         atomic_load(&collection->is_abandoned) ||
         tt_loop_now_ms(collector->loop) - collection->started_ms > DEADLINE_MS) {
-        receive(collection, pod, TT_ETIMEOUT, TT_STR(""), "the collection has timed out");
+        receive(collection, pod, TT_ETIMEOUT, TT_STR("the collection has timed out"));
         return;
     }
     struct tt_webhook_call *call = tt_webhook_call_new();
@@ -221,14 +242,14 @@ static void call_pod(struct collection *collection, struct tt_str pod,
         collection->in_flight++;
     } else {
         tt_webhook_call_free(call);
-        receive(collection, pod, r, TT_STR(""), "too many requests are in flight");
+        receive(collection, pod, r, TT_STR("too many requests are in flight"));
     }
 }
 
 static void call_more_pods(struct collection *collection,
                            void (*done)(struct tt_webhook_call *call))
 {
-    while (collection->pods != NULL && collection->in_flight < PODS_AT_ONCE) {
+    while (collection->pods != NULL && collection->in_flight < SOURCE_PODS_AT_ONCE) {
         struct tt_str name = collection->pods->name;
         collection->pods = collection->pods->next;
         call_pod(collection, name, done);
@@ -238,14 +259,58 @@ static void call_more_pods(struct collection *collection,
     }
 }
 
+static void pod_done(struct tt_webhook_call *call);
+
+static void handle_pod(const struct source_response *response)
+{
+    struct collection *collection = response->ctx;
+    TT_CRASH_SCOPE(collection->crash_context);
+    receive(collection, response->pod, response->code, response->text);
+    collection->in_flight--;
+    call_more_pods(collection, pod_done);
+}
+
+/* Schedules another call of a pod. The collection must not fail, because the slow pods of another
+ * namespace can hold most of the concurrent calls. */
+static void retry_later(struct collection *collection, struct tt_str pod)
+{
+    struct collector *collector = collection->collector;
+    if (tt_list_empty(&collector->retrying)) {
+        tt_timer_start(&collector->retrier, RETRY_MS, 0);
+    }
+    if (collection->rejected_count == 0) {
+        tt_list_push_back(&collector->retrying, &collection->link);
+    }
+    collection->rejected[collection->rejected_count++] = pod;
+}
+
+static void retry_calls(struct tt_timer *timer)
+{
+    struct collector *collector = TT_CONTAINER_OF(timer, struct collector, retrier);
+    while (!tt_list_empty(&collector->retrying)) {
+        struct collection *collection =
+            TT_CONTAINER_OF(tt_list_pop_front(&collector->retrying), struct collection, link);
+        TT_CRASH_SCOPE(collection->crash_context);
+        while (collection->rejected_count > 0) {
+            collection->in_flight--;
+            call_pod(collection, collection->rejected[--collection->rejected_count], pod_done);
+        }
+        call_more_pods(collection, pod_done);
+    }
+}
+
 static void pod_done(struct tt_webhook_call *call)
 {
     struct collection *collection = call->ctx;
-    receive(collection, call->endpoint.pod, call->code, call->response,
-            call->message[0] != '\0' ? call->message : "too many requests are in flight");
+    bool is_rejected = call->code == TT_EBUSY && call->message[0] == '\0';
+    const char *why = is_rejected ? "too many requests are in flight" : call->message;
+    if (is_rejected && !collection->collector->is_stopping) {
+        retry_later(collection, call->endpoint.pod);
+    } else {
+        submit(&(struct source_response){handle_pod, collection, call->endpoint.pod, call->code,
+                                         call->code == TT_OK ? call->response : tt_str_c(why)});
+    }
     tt_webhook_call_free(call);
-    collection->in_flight--;
-    call_more_pods(collection, pod_done);
 }
 
 /* ---- the thread ---- */
@@ -274,10 +339,20 @@ static void close_when_idle(struct tt_timer *timer)
     }
 }
 
+static void starting(void *ctx)
+{
+    struct collector *collector = ctx;
+    collector->pacer = source_pacer_new(collector->loop, collector->responses_size_max);
+    tt_timer_init(&collector->retrier, collector->loop, retry_calls);
+}
+
 static void stopping(void *ctx)
 {
     struct collector *collector = ctx;
     collector->is_stopping = true;
+    source_pacer_close(TT_TAKE(collector->pacer));
+    retry_calls(&collector->retrier);
+    tt_timer_close(&collector->retrier, NULL);
     for (struct tt_list *at = collector->calling.next; at != &collector->calling; at = at->next) {
         tt_web_cancel(TT_CONTAINER_OF(at, struct collection, link)->call);
     }
@@ -293,6 +368,7 @@ struct collector *collector_new(const struct tt_domain_env *env)
     collector->responses_size_max =
         tt_domain_budget(env, (size_t)SOURCE_COLLECTIONS_MAX * RESPONSE_SIZE_MAX);
     tt_list_init(&collector->calling);
+    tt_list_init(&collector->retrying);
     return collector;
 }
 
@@ -306,6 +382,7 @@ int collector_start(struct collector *collector, struct collection *collection, 
 {
     const struct tt_loop_config config = {.name = "metric-sources",
                                           .mailbox_max = 4096,
+                                          .on_start = starting,
                                           .on_stop = stopping,
                                           .ctx = collector,
                                           .stall_ms_max = 200};

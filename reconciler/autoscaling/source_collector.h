@@ -17,6 +17,7 @@
 #include "reconciler/engine/domain.h"
 
 enum { SOURCE_COLLECTIONS_MAX = 64 }; /* at a time */
+enum { SOURCE_PODS_AT_ONCE = 4 };     /* of one collection */
 
 struct source_pod {
     struct source_pod *next;
@@ -52,7 +53,9 @@ struct collection {
     struct tt_msg msg;
     struct tt_list link;
     struct tt_web_call *call;
-    unsigned in_flight;
+    unsigned in_flight;                          /* includes the rejected calls */
+    struct tt_str rejected[SOURCE_PODS_AT_ONCE]; /* pods to call again */
+    unsigned rejected_count;
     uint64_t started_ms;
 };
 struct collection *collection_new(void);
