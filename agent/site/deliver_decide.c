@@ -20,6 +20,7 @@
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/kinds/site/placed.h"
+#include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
@@ -464,11 +465,65 @@ static enum deliver_action update_action(const struct deliver_input *input, yyjs
     return changes_only_tenants(input, live, merged) ? DELIVER_ANNOTATE : DELIVER_REPLACE;
 }
 
+bool deliver_removal_needs_spec(struct tt_arena *arena, yyjson_val *desired)
+{
+    yyjson_mut_doc *doc = NULL;
+    if (tt_json_mutable(arena, desired, &doc, NULL) != TT_OK) {
+        return true;
+    }
+    yyjson_mut_val *object = yyjson_mut_doc_get_root(doc);
+    (void)tt_json_remove(object, TT_STR("metadata")); /* the annotation counts in the manifest */
+    return tt_placed_has_retention(object);
+}
+
+/* Chooses the action for a withdrawn object of the hub. Returns DELIVER_REPLACE if the object lacks
+ * a retention setting of the manifest, which the site has to apply before the deletion. */
+static int removal_action(const struct deliver_input *input, yyjson_mut_val *live,
+                          enum deliver_action *ret_action, struct tt_err *err)
+{
+    yyjson_mut_doc *doc = NULL;
+    *ret_action = is_retained(input, live) ? DELIVER_REMOVED : DELIVER_DELETE;
+    if (*ret_action == DELIVER_REMOVED || yyjson_mut_obj_get(live, "spec") == NULL) {
+        return TT_OK;
+    }
+    int r = tt_json_mutable(input->arena, input->desired, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    strip_local_fields(input, yyjson_mut_doc_get_root(doc));
+    if (tt_placed_adds_retention(yyjson_mut_doc_get_root(doc), live)) {
+        *ret_action = DELIVER_REPLACE;
+    }
+    return TT_OK;
+}
+
+/* Chooses the action for an object of the hub that has to match the manifest. */
+static int decide_update(const struct deliver_input *input, yyjson_mut_doc *live,
+                         enum deliver_action *ret_action, yyjson_mut_val **ret_body,
+                         struct tt_err *err)
+{
+    yyjson_mut_doc *desired = NULL;
+    yyjson_mut_val *merged = NULL;
+    int r = prepare(input, &desired, err);
+    if (r == TT_OK) {
+        r = merge(input, live, desired, &merged, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    *ret_action = update_action(input, live, merged);
+    *ret_body = merged;
+    if (*ret_action != DELIVER_REPLACE) {
+        return TT_OK;
+    }
+    r = check_stack_inputs(input, desired, merged, err);
+    return r != TT_OK ? r : take_over(input, desired, merged, yyjson_mut_doc_get_root(live), err);
+}
+
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err)
 {
     yyjson_mut_doc *desired = NULL, *live = NULL;
-    yyjson_mut_val *merged = NULL;
     if (input->live.len == 0) {
         int r = input->is_removal ? TT_OK : build_new(input, &desired, err);
         if (r == TT_OK) {
@@ -488,23 +543,12 @@ int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_a
         return TT_OK;
     }
     if (input->is_removal) {
-        *ret_action = is_retained(input, object) ? DELIVER_REMOVED : DELIVER_DELETE;
-        return TT_OK;
+        r = removal_action(input, object, ret_action, err);
+        if (r != TT_OK || *ret_action != DELIVER_REPLACE) {
+            return r;
+        }
     }
-    r = prepare(input, &desired, err);
-    if (r == TT_OK) {
-        r = merge(input, live, desired, &merged, err);
-    }
-    if (r != TT_OK) {
-        return r;
-    }
-    *ret_action = update_action(input, live, merged);
-    *ret_body = merged;
-    if (*ret_action != DELIVER_REPLACE) {
-        return TT_OK;
-    }
-    r = check_stack_inputs(input, desired, merged, err);
-    return r != TT_OK ? r : take_over(input, desired, merged, object, err);
+    return decide_update(input, live, ret_action, ret_body, err);
 }
 
 /* Returns why the object is not ready by the conventions of kstatus, which Flux and kpt use, or

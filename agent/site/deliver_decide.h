@@ -38,9 +38,12 @@ struct deliver_input {
  * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the
  * object to send. An existing object is replaced or deleted only if its TT_PLACED_BY annotation
  * equals input->owner. A removal keeps an object whose deletion policy annotation is Retain, which
- * is the default for a PersistentVolumeClaim. */
+ * is the default for a PersistentVolumeClaim. It first replaces an object whose spec lacks a
+ * retention setting of the manifest. */
 int deliver_decide(const struct deliver_input *input, enum deliver_action *ret_action,
                    yyjson_mut_val **ret_body, struct tt_err *err) TT_MUST_USE;
+/* Reports whether deliver_decide needs more than the local object's metadata for its removal. */
+bool deliver_removal_needs_spec(struct tt_arena *arena, yyjson_val *desired);
 /* Reports whether an object at the site is ready, and sets ret_missing to the reason if it is not,
  * or to "". A Pod must have succeeded or have the Ready condition. Any other object must pass
  * tt_object_is_ready, have no outdated observedGeneration, and not be terminating, Stalled or

@@ -381,6 +381,10 @@ static void handle_written(struct run *run, struct tt_str response)
                                   tt_json_get_str(parse(run, run->live), version))) {
         tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
     }
+    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+        end(run, DELIVER_RETRY); /* the next run deletes the object */
+        return;
+    }
     read_status(run, response);
     report_status(run, "Applied");
 }
@@ -702,7 +706,8 @@ static void read_done(void *ctx, int status, struct tt_str response, const struc
 static void read_object(struct run *run)
 {
     struct request request = request_of(run, "GET");
-    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove")) &&
+        !deliver_removal_needs_spec(run->arena, tt_json_get(run->delivery, "spec.object"))) {
         /* The size of an object must not prevent its removal. */
         request.accept = REQUEST_ACCEPT_METADATA ",application/json";
     }

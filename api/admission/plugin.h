@@ -106,7 +106,8 @@ struct tt_admission_plugin {
     X(admission_subscription_plugin)                                                               \
     X(admission_site_plugin)                                                                       \
     X(admission_placement_plugin)                                                                  \
-    X(admission_delivery_plugin)
+    X(admission_delivery_plugin)                                                                   \
+    X(admission_placed_retention_plugin)
 
 #define ADMISSION_PLUGIN_DECLARE(symbol) extern const struct tt_admission_plugin symbol;
 ADMISSION_PLUGINS(ADMISSION_PLUGIN_DECLARE)

@@ -8,6 +8,7 @@
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/waves.h"
 
+#define STACK_UID   "site.tutti.dev/stack-uid"
 #define REPLICAS    "spec.object.spec.replicas"
 #define WHEN_SCALED "spec.object.spec.persistentVolumeClaimRetentionPolicy.whenScaled"
 
@@ -19,11 +20,35 @@ static bool has_scope(const struct placement_binding *binding, yyjson_val *deliv
            (stored.len == own.len || (own.len > 0 && stored.ptr[own.len] == ','));
 }
 
+/* Returns the UID of a whole Stack in a namespace with tenants, and otherwise "". */
+static struct tt_str stack_uid(const struct placement_pass *run,
+                               const struct placement_binding *binding)
+{
+    return run->has_tenants && strcmp(binding->resource, "stacks") == 0
+               ? tt_json_get_str(binding->source, "metadata.uid")
+               : TT_STR("");
+}
+
+static struct tt_str stored_stack_uid(yyjson_val *delivery)
+{
+    return tt_json_str_of(yyjson_obj_get(tt_json_get(delivery, "metadata.annotations"), STACK_UID));
+}
+
+bool delivery_holds_predecessor(const struct placement_pass *run,
+                                const struct placement_binding *binding, yyjson_val *delivery)
+{
+    struct tt_str stored = stored_stack_uid(delivery);
+    return binding->scope.len > 0 && !has_scope(binding, delivery) && stored.len > 0 &&
+           !tt_str_eq(stored, stack_uid(run, binding)) &&
+           hold_reaches_outside(run->pass->kinds, run->ns, delivery);
+}
+
 bool delivery_is_annotated(const struct placement_pass *run,
                            const struct placement_binding *binding, yyjson_val *delivery)
 {
     return indirect_has_origin(binding, delivery) && waves_has_variant(binding, delivery) &&
-           tt_delivery_has_tenants(delivery) == run->has_tenants && has_scope(binding, delivery);
+           tt_delivery_has_tenants(delivery) == run->has_tenants && has_scope(binding, delivery) &&
+           tt_str_eq(stored_stack_uid(delivery), stack_uid(run, binding));
 }
 
 static bool annotate(const struct placement_pass *run, const struct placement_binding *binding,
@@ -38,6 +63,7 @@ static bool annotate(const struct placement_pass *run, const struct placement_bi
     }
     return tt_buf_ok(&scope) && indirect_set_origin(binding, doc, root) &&
            tt_hub_tenants_set(doc, root, run->has_tenants) &&
+           tt_delivery_annotate(doc, root, STACK_UID, stack_uid(run, binding)) &&
            tt_delivery_annotate(doc, root, TT_DELIVERY_SCOPE_ANNOTATION, tt_buf_view(&scope));
 }
 

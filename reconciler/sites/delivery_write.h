@@ -16,6 +16,10 @@ struct delivery {
     struct tt_str copied_scope; /* set by delivery_copy; otherwise ptr is NULL */
     bool is_missing;            /* the hub lacks the object */
 };
+/* Reports whether the Delivery has a deleted Stack with objects in other namespaces, whose name the
+ * binding's Stack reuses with a different scope. An update would cancel that deletion. */
+bool delivery_holds_predecessor(const struct placement_pass *run,
+                                const struct placement_binding *binding, yyjson_val *delivery);
 /* Reports whether the Delivery's annotations match the binding. */
 bool delivery_is_annotated(const struct placement_pass *run,
                            const struct placement_binding *binding, yyjson_val *delivery);

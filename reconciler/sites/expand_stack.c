@@ -3,6 +3,7 @@
  * objects outside the Stack are not. A nested Stack is replaced by its own objects. */
 #include "reconciler/sites/expand_stack.h"
 
+#include "model/kinds/site/retention.h"
 #include "model/object/renames.h"
 #include "model/stack/interpolate.h"
 #include "reconciler/sites/manifest.h"
@@ -94,15 +95,6 @@ static bool add_needs(const struct expander *expander, const struct level *level
     return true;
 }
 
-static bool retain(yyjson_mut_doc *doc, yyjson_mut_val *manifest)
-{
-    static const char path[] = "metadata.annotations";
-    return (tt_json_mut_get(manifest, path) != NULL ||
-            tt_json_set(doc, manifest, path, yyjson_mut_obj(doc))) &&
-           tt_json_put_str(doc, tt_json_mut_get(manifest, path), TT_STR(TT_PLACED_DELETION_POLICY),
-                           TT_STR("Retain"));
-}
-
 static int expand_resource(struct expander *expander, struct level *level,
                            const struct tt_stack_resource *resource, yyjson_val *object)
 {
@@ -132,7 +124,7 @@ static int expand_resource(struct expander *expander, struct level *level,
                               .ignored = yyjson_obj_get(resource->entry, "ignoreChanges"),
                               .needs = nested.needs};
     if (item->type == NULL || item->manifest == NULL ||
-        (nested.is_retained && !retain(in->doc, item->manifest))) {
+        (nested.is_retained && !tt_placed_retain(in->doc, item->manifest))) {
         return too_large(expander);
     }
     *expander->tail = item;

@@ -65,25 +65,30 @@ static int init_caches(struct indirect *indirect, struct tt_err *err)
     return r;
 }
 
-/* Returns the stored object from which the Delivery was derived, or NULL. */
-static const struct tt_item *source_of(const struct placement_pass *run, yyjson_val *delivery)
+struct tt_str indirect_expanded_stack(yyjson_val *delivery)
+{
+    struct tt_str origin = stored_origin(delivery), stack;
+    return tt_str_cut(&origin, '/', &stack) ? stack : TT_STR("");
+}
+
+const struct tt_item *indirect_source_of(const struct tt_pass *pass, yyjson_val *delivery)
 {
     yyjson_val *object = tt_json_get(delivery, "spec.object");
-    struct tt_str version = tt_json_get_str(object, "apiVersion"), origin = stored_origin(delivery),
-                  stack;
+    struct tt_str version = tt_json_get_str(object, "apiVersion");
+    struct tt_str stack = indirect_expanded_stack(delivery);
     const struct tt_placed *placed = tt_placed_kind(version, tt_json_get_str(object, "kind"));
     struct tt_object_ref ref = {tt_placed_group(version),
                                 placed != NULL ? tt_str_c(placed->plural)
                                                : tt_json_get_str(delivery, "spec.resource"),
-                                run->ns, tt_json_get_str(object, "metadata.name")};
+                                pass->ns, tt_json_get_str(object, "metadata.name")};
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    if (tt_str_cut(&origin, '/', &stack) && stack.len > 0) {
-        ref =
-            (struct tt_object_ref){TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), run->ns, stack};
+    if (stack.len > 0) {
+        ref = (struct tt_object_ref){TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL), pass->ns,
+                                     stack};
     }
     return ref.resource.len > 0 && ref.name.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
-               ? tt_version_get(run->pass->version, tt_buf_view(&key))
+               ? tt_version_get(pass->version, tt_buf_view(&key))
                : NULL;
 }
 
@@ -91,7 +96,7 @@ int indirect_find_source(struct indirect *indirect, struct tt_str site, yyjson_v
                          const struct tt_item **ret_source, struct tt_err *err)
 {
     struct tt_pass *pass = indirect->run->pass;
-    const struct tt_item *source = source_of(indirect->run, delivery);
+    const struct tt_item *source = indirect_source_of(pass, delivery);
     TT_AUTO_FREE char *key = expansion_key(site, stored_origin(delivery));
     int r = indirect->sources == NULL ? init_caches(indirect, err) : TT_OK;
     *ret_source = NULL;

@@ -15,6 +15,10 @@ bool indirect_set_origin(const struct placement_binding *binding, yyjson_mut_doc
 /* Reports whether the Delivery came from the same expanded Stack as the binding, if any, and
  * through the same selection of overrides and division of replicas. */
 bool indirect_has_origin(const struct placement_binding *binding, yyjson_val *delivery);
+/* Returns the name of the expanded Stack that contains the Delivery's object, or "". */
+struct tt_str indirect_expanded_stack(yyjson_val *delivery);
+/* Returns the stored object in pass->ns from which the Delivery was derived, or NULL. */
+const struct tt_item *indirect_source_of(const struct tt_pass *pass, yyjson_val *delivery);
 
 /* The caches of one pass. Initialize only `run`. */
 struct indirect {

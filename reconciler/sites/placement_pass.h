@@ -14,8 +14,9 @@
 /* A Delivery that is no longer desired and not yet withdrawn. */
 struct orphan {
     struct orphan *next;
-    const struct hold *hold;    /* of its site */
-    const struct tt_item *item; /* the Delivery */
+    const struct hold *hold;      /* of its site */
+    const struct tt_item *item;   /* the Delivery */
+    const struct tt_item *source; /* its indirect_source_of; may be NULL */
     bool is_exempt; /* only a mass change holds it: a permission or a deleted workload */
 };
 /* Identifies a binding's Delivery. */
@@ -72,7 +73,7 @@ void placement_record_update(struct placement_pass *run, size_t at, const struct
  * removed, and withdraws stateless substitutes whose original site is back. Keeps those of paused
  * Placements, and dependencies at a site where an update waits for its wave. Adds the others to
  * run->orphans. Then decides whether each site's change is held for confirmation (hold.h), and
- * removes the held ones from run->orphans. */
+ * removes from run->orphans the held ones and those that await retention settings. */
 int placement_sweep(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 /* Sets spec.remove in the Deliveries of run->orphans. */
 int placement_withdraw_all(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;

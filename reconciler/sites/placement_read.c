@@ -120,22 +120,27 @@ static int read_functions(struct tt_pass *pass, struct tt_str ns, struct tt_aren
                : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
+int placement_read_sites(struct tt_pass *pass, struct tt_arena *lists,
+                         struct placement_objects *ret_sites, struct tt_err *err)
+{
+    const struct tt_object_ref sites = {.group = TT_STR(GROUP), .resource = TT_STR("sites")};
+    int r = begin(ret_sites, lists, PLACEMENT_ROWS_MAX)
+                ? read_more(pass, ret_sites, &sites, err)
+                : TT_TOO_LARGE(err, "the namespace's placement data");
+    return r == TT_OK ? drop_without_namespace(pass, ret_sites, err) : r;
+}
+
 int placement_read_placements(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                               struct placement_rows *ret_rows, struct tt_err *err)
 {
-    const struct tt_object_ref sites = {.group = TT_STR(GROUP), .resource = TT_STR("sites")};
     const struct tt_object_ref placements = {
         .group = TT_STR(GROUP), .resource = TT_STR("placements"), .ns = ns};
     struct placement_rows *rows = ret_rows;
-    bool ok = begin(&rows->sites, lists, PLACEMENT_ROWS_MAX) &&
-              begin(&rows->placements, lists, PLACEMENT_ROWS_MAX) &&
+    bool ok = begin(&rows->placements, lists, PLACEMENT_ROWS_MAX) &&
               begin(&rows->workloads, lists, PLACEMENT_ROWS_MAX) &&
               begin(&rows->companions, lists, PLACEMENT_COMPANIONS_MAX);
-    int r = ok ? read_more(pass, &rows->sites, &sites, err)
+    int r = ok ? placement_read_sites(pass, lists, &rows->sites, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
-    if (r == TT_OK) {
-        r = drop_without_namespace(pass, &rows->sites, err);
-    }
     return r == TT_OK ? read_more(pass, &rows->placements, &placements, err) : r;
 }
 

@@ -31,6 +31,9 @@ struct placement_rows {
  * exceeds its limit. */
 int placement_read(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                    struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;
+/* Reads only the Sites, as placement_read does. */
+int placement_read_sites(struct tt_pass *pass, struct tt_arena *lists,
+                         struct placement_objects *ret_sites, struct tt_err *err) TT_MUST_USE;
 /* Reads only the Sites and Placements, as placement_read does. */
 int placement_read_placements(struct tt_pass *pass, struct tt_str ns, struct tt_arena *lists,
                               struct placement_rows *ret_rows, struct tt_err *err) TT_MUST_USE;

@@ -24,6 +24,7 @@
 #include "reconciler/sites/waves.h"
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20, KIND_POLL_MS = 10000 };
+enum { HELD_REPORT_MS = 600000 }; /* well below the lifetime of an Event */
 
 /* ---- reading ---- */
 
@@ -263,13 +264,16 @@ static int find_collisions(struct placement_pass *run, struct tt_err *err)
         struct placement_binding *binding = &run->bindings.items[i];
         struct location *location = &run->locations[i];
         struct tt_view view;
-        if (tt_str_find_str(location->ref.name, TT_STR(TT_DELIVERY_CHECKSUM)) < 0) {
+        if (tt_str_find_str(location->ref.name, TT_STR(TT_DELIVERY_CHECKSUM)) < 0 &&
+            binding->scope.len == 0) {
             continue;
         }
         const struct placement_binding *owner = tt_map_get(owners, location->key);
         r = peek_key(run, location->key, &view, err);
-        location->is_taken = owner != NULL ? !tt_str_eq(owner->name, binding->name)
-                                           : r == TT_OK && holds_other_object(&view, binding->name);
+        location->is_taken =
+            owner != NULL ? !tt_str_eq(owner->name, binding->name)
+                          : r == TT_OK && (holds_other_object(&view, binding->name) ||
+                                           delivery_holds_predecessor(run, binding, view.root));
         if (r == TT_OK && !location->is_taken) {
             r = tt_map_set(owners, location->key, binding, err);
         }
@@ -722,6 +726,9 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     run.stacks = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL);
     int r = tt_pass_check_memory(pass, reconcile_all(&run, err), err);
     watch_kinds(cache, &run);
+    if (run.held != NULL) { /* without a Placement, only the Event reports the hold */
+        tt_pass_requeue_after(pass, HELD_REPORT_MS);
+    }
     if (run.held == NULL && r == TT_OK) {
         (void)tt_map_remove(cache->held, key); /* may be absent */
     } else if (run.held != NULL && tt_map_set(cache->held, key, cache, NULL) != TT_OK) {

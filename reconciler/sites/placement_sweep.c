@@ -1,8 +1,11 @@
 /* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
+#include "model/kinds/site/retention.h"
 #include "model/object/strategy.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
+
+enum { RETENTION_POLL_MS = 500 };
 
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name)
@@ -235,6 +238,7 @@ static int handle_obsolete(struct placement_pass *run, const struct tt_view *vie
         (struct orphan){.next = run->orphans,
                         .hold = hold,
                         .item = view->item,
+                        .source = indirect_source_of(run->pass, view->root),
                         .is_exempt = !is_workload(run, view) && !may_be_dependency(run, view)};
     run->orphans = orphan;
     hold->disrupted += is_workload(run, view);
@@ -408,6 +412,33 @@ int placement_remove_confirmations(struct placement_pass *run, struct tt_err *er
     return r;
 }
 
+/* Removes the orphans whose Delivery may still lack the retention settings of its source. */
+static int postpone_for_retention(struct placement_pass *run, struct tt_err *err)
+{
+    struct tt_map *settled = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL); /* the other sources */
+    struct tt_view view = {.item = NULL};
+    int r = TT_OK;
+    for (struct orphan **link = &run->orphans, *orphan; r == TT_OK && (orphan = *link) != NULL;) {
+        const struct tt_item *source = orphan->source;
+        bool is_settled = source == NULL || tt_map_get(settled, source->key) != NULL;
+        if (!is_settled && view.item != source) {
+            r = tt_pass_peek(run->pass, source, &view, err);
+        }
+        if (r == TT_OK && !is_settled &&
+            tt_view_has_finalizer(&view, TT_PLACED_RETENTION_FINALIZER)) {
+            *link = orphan->next;
+            tt_pass_requeue_after(run->pass, RETENTION_POLL_MS); /* no Placement may be left */
+            continue;
+        }
+        if (!is_settled) {
+            TT_IGNORE(tt_map_set(settled, source->key, run, NULL)); /* only a cache */
+        }
+        link = &orphan->next;
+    }
+    tt_map_free(settled);
+    return r;
+}
+
 int placement_sweep(struct placement_pass *run, struct tt_err *err)
 {
     int r = sweep(run, err);
@@ -421,5 +452,5 @@ int placement_sweep(struct placement_pass *run, struct tt_err *err)
             link = &orphan->next;
         }
     }
-    return r;
+    return r == TT_OK ? postpone_for_retention(run, err) : r;
 }

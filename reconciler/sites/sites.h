@@ -16,5 +16,7 @@ extern const struct tt_domain tt_sites_domain; /* defined in domain.c */
 struct tt_controller *tt_site_controller_new(void);
 /* Creates the controller that turns Placements into Deliveries of workloads to sites. */
 struct tt_controller *tt_placement_controller_new(void);
+/* Creates the controller that copies an object's new retention settings into its Deliveries. */
+struct tt_controller *tt_placed_retention_controller_new(void);
 
 #endif

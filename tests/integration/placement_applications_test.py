@@ -20,6 +20,7 @@ VERSIONS = {
     "NetworkPolicy": "networking.k8s.io/v1", "HorizontalPodAutoscaler": "autoscaling/v2",
     "Stack": "infra.tutti.dev/v1", "Placement": "site.tutti.dev/v1", "Widget": "example.com/v1",
     "StateMachine": "workflow.tutti.dev/v1", "IdlePolicy": "cost.tutti.dev/v1",
+    "StatefulSet": "apps/v1",
 }  # fmt: skip
 PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies",
            "IdlePolicy": "idlepolicies"}  # fmt: skip
@@ -131,6 +132,11 @@ class PlacementTest(unittest.TestCase):
         return {one["metadata"]["name"].partition(".")[2]: one["spec"]
                 for one in self.hub.call("GET", path)["items"]
                 if one["metadata"]["name"].startswith(f"{self.namespace}.")}  # fmt: skip
+
+    def wait_tenants(self):
+        path = f"/api/v1/namespaces/{self.namespace}"
+        wait_for("the namespace has tenants", lambda: "tutti.dev/tenants" in self.hub.call(
+            "GET", path)["metadata"].get("annotations", {}))  # fmt: skip
 
     def create_as_tenant(self, *objects):
         """Creates objects as a user who has only the role `edit` in the test's namespace."""

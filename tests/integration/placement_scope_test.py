@@ -12,11 +12,6 @@ ROLLING_BACK = "infra.tutti.dev/rolling-back"
 
 
 class WholeStacks(PlacementTest):
-    def wait_tenants(self):
-        path = f"/api/v1/namespaces/{self.namespace}"
-        wait_for("the namespace has tenants", lambda: "tutti.dev/tenants" in self.hub.call(
-            "GET", path)["metadata"].get("annotations", {}))  # fmt: skip
-
     def test_site_restricts_a_stack_to_what_the_hub_authorized(self):
         """The kind is namespaced on the hub, but cluster-scoped at the site."""
         plural = "gadgets.example.org"
@@ -142,17 +137,29 @@ class WholeStacks(PlacementTest):
         self.assertTrue(self.has_foreign_secret())
 
     def test_deleting_an_undelivered_version_is_held(self):
-        """The tenant pauses the Placement, so the site does not receive the policy Retain."""
+        """The tenant pauses the Placement, so the site keeps the Secret in its Stack."""
         call = self.place_foreign_secret()
         adopted = {"name": "adopted", "adopt": True, "object": manifest("Secret", "adopted")}
         blocker = stack("blocker", adopted, suspend=True)
         blocker["metadata"]["labels"] = {"placed": "yes"}
         self.assertEqual(call("POST", self.path("Stack"), blocker).code, 201)
         self.wait_condition("Paused")
-        self.patch("Stack", "shop", spec={"deletionPolicy": "Retain"})
+        self.patch("Stack", "shop", spec={"resources": []})
         for name in ("shop", "blocker"):
             self.assertLess(call("DELETE", self.path("Stack", name)).code, 300)
         self.confirm()
+
+    def test_tenant_cannot_cancel_a_held_deletion(self):
+        """The tenant reuses the name of the deleted Stack for a retained one."""
+        call = self.place_foreign_secret()
+        self.hub.call("DELETE", self.path("Stack", "shop"), codes=(200, 202))
+        held = self.wait_condition("Held", "objects of other namespaces")
+        own = stack("shop", {"name": "own", "object": manifest("ConfigMap", "own")}, suspend=True)
+        own["metadata"] |= {"labels": {"placed": "yes"}, "annotations": {POLICY: "Retain"}}
+        wait_for("the name is free", lambda: call("POST", self.path("Stack"), own).code == 201)
+        self.hub.ctl(*held["status"]["conditions"][0]["message"].split("tuttictl")[1].split())
+        wait_for("the tenant's Stack is placed", lambda: self.placed("ConfigMap", "own"))
+        self.assertFalse(self.has_foreign_secret())
 
     def test_namespace_deletion_needs_no_confirmation(self):
         self.place_foreign_secret()

@@ -651,14 +651,12 @@ static bool is_retaining(const struct tt_object *stack)
     return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
 }
 
-/* Authorizes a user's request that can make the sites of a delivered stack delete its objects. */
+/* Authorizes a request that can make the sites of a placed stack delete or retain its objects. */
 static int authorize_withdrawal(struct tt_admission *admission, const struct tt_object *stack,
                                 struct tt_err *err)
 {
-    int r = admission->subject != NULL && admission_is_delivered(admission, stack)
-                ? admit_deletion(&(struct deletion){admission, stack, true}, err)
-                : TT_OK;
-    return r ? TT_WRAP(err, r, "this request can delete the stack's objects at its sites") : r;
+    int r = admit_deletion(&(struct deletion){admission, stack, true}, err);
+    return r ? TT_WRAP(err, r, "this request affects the stack's objects at its sites") : r;
 }
 
 static bool is_rolling_back(const struct tt_object *stack)
@@ -680,7 +678,8 @@ static int authorize_later_deletion(struct tt_admission *admission, const struct
     }
     const struct tt_object_ref ref = admission_ref(old);
     int r = ends_retention ? tt_authorize_inventory(admission, ref.ns, ref.name, err) : TT_OK;
-    return r == TT_OK && admission_changes_placement(object, old)
+    return r == TT_OK && admission->subject && admission_changes_placement(object, old) &&
+                   admission_is_stack_placed(admission, old)
                ? authorize_withdrawal(admission, old, err)
                : r;
 }
@@ -756,10 +755,12 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
                                                 : record_removals(&now, &before, object, old, err);
 }
 
-/* Admits an orphan deletion, which retains the stack's objects, but not those at its sites. */
+/* Admits an orphan deletion, which retains the stack's objects, including those at its sites. */
 static int retain(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
-    int r = is_retaining(object) ? TT_OK : authorize_withdrawal(admission, object, err);
+    bool affects_sites = admission->subject && !is_retaining(object) &&
+                         admission_has_deliveries(admission, tt_object_namespace(object));
+    int r = affects_sites ? authorize_withdrawal(admission, object, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }

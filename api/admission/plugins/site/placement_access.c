@@ -12,12 +12,16 @@
  */
 #include "api/admission/plugins/site/placement_access.h"
 
+#include <stdio.h>
+
 #include "api/admission/deputy.h"
 #include "api/admission/plugins/owners.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
 
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 enum { LISTED_MAX = 3 }; /* sites named in a rejection */
 enum {
     UNVALIDATED_KINDS_MAX = 64, /* validation has a lower limit, but runs later */
@@ -268,7 +272,7 @@ int admission_placement_write(struct tt_admission *admission, struct tt_object *
 }
 
 struct delivery_search {
-    const struct tt_version *version;
+    struct tt_version *version;
     char name[TT_PLACED_NAME_SIZE]; /* of the Delivery */
 };
 
@@ -299,6 +303,60 @@ bool admission_is_delivered(const struct tt_admission *admission, const struct t
     tt_placed_type(object->kind->group, object->kind->plural, type);
     tt_delivery_name(tt_object_namespace(object), type, tt_object_name(object), search.name);
     return admission_each(admission, &sites, find_delivery, &search, NULL) != TT_OK;
+}
+
+/* Returns TT_EEXISTS if the Site `item` has a Delivery whose name starts with search->name. */
+static int find_prefix(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct delivery_search *search = ctx;
+    struct tt_object_ref ref;
+    if (!tt_key_parse(item->key, &ref)) {
+        return TT_OK;
+    }
+    TT_AUTO_FREE char *ns = tt_xasprintf(TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(ref.name));
+    TT_AUTO_BUF struct tt_buf from;
+    TT_AUTO_BUF struct tt_buf to;
+    TT_AUTO(tt_scan) scan = NULL;
+    tt_buf_init(&from, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    tt_buf_init(&to, 2 * TT_OBJECT_KEY_SIZE_MAX);
+    ref = (struct tt_object_ref){ref.group, TT_STR("deliveries"), tt_str_c(ns), TT_STR("")};
+    int r = tt_key_list_prefix(&from, &ref, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_buf_c(&from, search->name);
+    tt_key_prefix_end(tt_buf_view(&from), &to);
+    r = tt_scan_new(search->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan, err);
+    return r == TT_OK && tt_scan_next(scan) != NULL ? TT_EEXISTS : r;
+}
+
+bool admission_has_deliveries(const struct tt_admission *admission, struct tt_str ns)
+{
+    const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
+                                        TT_STR("")};
+    struct delivery_search search = {.version = admission->version};
+    (void)snprintf(search.name, sizeof search.name, "%.*s.", TT_STR_ARG(ns)); /* fits */
+    return admission_each(admission, &sites, find_prefix, &search, NULL) != TT_OK;
+}
+
+/* Returns TT_EEXISTS if the Placement `item` expands Stacks. */
+static int find_expansion(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    tt_arena_reset(ctx);
+    int r = tt_renames_read(ctx, item->value.bytes, &doc, err);
+    return r == TT_OK && yyjson_is_true(tt_json_get(yyjson_doc_get_root(doc), "spec.expandStacks"))
+               ? TT_EEXISTS
+               : r;
+}
+
+bool admission_is_stack_placed(const struct tt_admission *admission, const struct tt_object *stack)
+{
+    const struct tt_object_ref placements = {TT_STR("site.tutti.dev"), TT_STR("placements"),
+                                             tt_object_namespace(stack), TT_STR("")};
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    return admission_is_delivered(admission, stack) ||
+           admission_each(admission, &placements, find_expansion, scratch, NULL) != TT_OK;
 }
 
 static yyjson_mut_val *deletion_policy_of(const struct tt_object *object)

@@ -37,13 +37,15 @@ static void plugins_of_a_resource_run_in_order(void **state)
                  "HubTenants "
                  "ServiceAccount RuntimeClass PodNodeSelector Priority CrossNamespacePodAffinity "
                  "LimitRanger VerticalPodAutoscalerPods PodResize NodeReservation MirrorPod "
-                 "PodSecurity StorageObjectInUseProtection");
-    assert_chain("", "persistentvolumeclaims",
-                 "HubTenants LimitRanger StorageObjectInUseProtection DefaultStorageClass");
-    assert_chain("rbac.authorization.k8s.io", "clusterrolebindings", "HubTenants RoleEscalation");
-    assert_chain("terraform.tutti.dev", "awsvpcs", "HubTenants Infrastructure");
-    assert_chain("", "configmaps", "HubTenants");
-    assert_chain("example.com", "pods", "HubTenants");
+                 "PodSecurity StorageObjectInUseProtection PlacedRetention");
+    assert_chain(
+        "", "persistentvolumeclaims",
+        "HubTenants LimitRanger StorageObjectInUseProtection DefaultStorageClass PlacedRetention");
+    assert_chain("rbac.authorization.k8s.io", "clusterrolebindings",
+                 "HubTenants RoleEscalation PlacedRetention");
+    assert_chain("terraform.tutti.dev", "awsvpcs", "HubTenants Infrastructure PlacedRetention");
+    assert_chain("", "configmaps", "HubTenants PlacedRetention");
+    assert_chain("example.com", "pods", "HubTenants PlacedRetention");
 }
 
 /* A misspelled resource would silently disable a plugin. */

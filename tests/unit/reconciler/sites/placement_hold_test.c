@@ -1,5 +1,6 @@
 /* Tests which changes need confirmation, and that a confirmation approves no other change. */
 #include "lib/json/build.h"
+#include "model/kinds/site/retention.h"
 #include "tests/unit/reconciler/sites/hub.h"
 
 #define NORTH world_ref("site.tutti.dev", "sites", "", "north")
@@ -221,6 +222,43 @@ static void deletion_of_a_foreign_stack_is_held(void **state)
     check(world, FOREIGN_NORTH, "spec.remove", "true");
 }
 
+/* Events expire after an hour. */
+static void hold_without_a_placement_is_reported_again(void **state)
+{
+    struct world *world = *state;
+    add_foreign_stack(world);
+    world_delete(world, FOREIGN);
+    world_delete(world, ALL);
+    for (int i = 0; i < 3; i++) { /* the first round also reports that the site is unreachable */
+        tt_buf_reset(&world->events);
+        world->now_ms += 1800000;
+        settle(world);
+        assert_true(world_has_event(world, "tuttictl site confirm"));
+    }
+}
+
+static void annotate_retain(struct tt_object *object)
+{
+    assert_true(tt_placed_retain(object->doc, object->root));
+    assert_true(tt_object_add_finalizer(object, TT_STR(TT_PLACED_RETENTION_FINALIZER)));
+}
+
+static void withdrawal_waits_for_retention_settings(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref web = delivery("shop.deployments.web");
+    world_edit(world, world_ref("apps", "deployments", "shop", "web"), annotate_retain);
+    world_delete(world, ALL);
+    settle(world);
+    check(world, web, "spec.remove", "");
+    world_add(world, tt_placed_retention_controller_new());
+    world_edit(world, world_ref("apps", "deployments", "shop", "web"), annotate_retain);
+    settle(world);
+    check(world, web, "spec.remove", "true");
+    check(world, web, "spec.object.metadata.annotations",
+          "{\"site.tutti.dev/deletion-policy\":\"Retain\"}");
+}
+
 static void set_retain(struct tt_object *stack)
 {
     set_in_spec(stack, "spec.deletionPolicy", yyjson_mut_str(stack->doc, "Retain"));
@@ -282,6 +320,8 @@ int main(void)
         TEST(stateless_workloads_follow_the_labels),
         TEST(held_withdrawal_allows_deliveries_and_deletion),
         TEST(deletion_of_a_foreign_stack_is_held),
+        TEST(hold_without_a_placement_is_reported_again),
+        TEST(withdrawal_waits_for_retention_settings),
         TEST(retention_counts_once_the_site_has_applied_it),
         TEST(failback_of_a_foreign_stack_is_held),
     };

@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Tests that a site keeps what the hub's last version of a deleted object retains (ADR 0864).
+
+Usage: placement_retention_test.py [unittest arguments]
+"""
+from cluster import Cluster, run_tests, wait_for
+from link import Link
+from placement_applications_test import (MERGE, RBAC, PlacementTest, manifest, placement,
+                                         stack)  # fmt: skip
+
+ANNOTATED = {"annotations": {"site.tutti.dev/deletion-policy": "Retain"}}
+ORPHAN = {"propagationPolicy": "Orphan"}
+FINALIZER = "site.tutti.dev/retention"
+SITES = "/apis/site.tutti.dev/v1"
+
+
+def resource(name, **fields):
+    return {"name": name, "object": manifest("ConfigMap", name), **fields}
+
+
+class Retention(PlacementTest):
+    @classmethod
+    def start_site(cls):
+        site = cls.enterClassContext(Cluster(count=1))
+        cls.link = Link("north", cls.hub, site)
+        cls.link.join()
+        cls.link.start()
+        cls.addClassCleanup(cls.link.stop)
+        return site
+
+    def at_site(self, kind="ConfigMap"):
+        names = {one["metadata"]["name"] for one in self.site.call("GET", self.path(kind))["items"]}
+        return names - {"kube-root-ca.crt"}
+
+    def delete(self, kind, name, options=None):
+        self.hub.call("DELETE", self.path(kind, name), options, codes=(200, 202))
+
+    def wait_withdrawn(self):
+        wait_for("the Deliveries are deleted", lambda: not self.deliveries())
+
+    def place(self, **spec):
+        """Places ConfigMaps that are named after how `retain_and_delete` keeps them."""
+        names = ("policy", "orphan", "annotated", "unretained")
+        self.create(*(stack(name, resource(name), suspend=True) for name in names),
+                    stack("parts", resource("part"), resource("other-part"), suspend=True),
+                    manifest("Secret", "plain"), placement(kinds=["Stack", "Secret"], **spec))
+        wait_for("the objects are placed", lambda: len(self.at_site()) == 6 and
+                 self.placed("Secret", "plain"))  # fmt: skip
+        self.wait_condition("Placed")
+
+    def retain_and_delete(self):
+        parts = [resource("part", deletionPolicy="Retain"), resource("other-part")]
+        for kind, name, patch in (("Stack", "policy", {"spec": {"deletionPolicy": "Retain"}}),
+                                  ("Stack", "parts", {"spec": {"resources": parts}}),
+                                  ("Stack", "annotated", {"metadata": ANNOTATED}),
+                                  ("Secret", "plain", {"metadata": ANNOTATED})):  # fmt: skip
+            self.patch(kind, name, **patch)
+            self.delete(kind, name)
+        self.delete("Stack", "orphan", ORPHAN)
+        self.delete("Stack", "unretained")
+        wait_for("the hub has deleted the Stacks",
+                 lambda: not self.hub.call("GET", self.path("Stack"))["items"])
+
+    def check_retained(self, is_expanded=False):
+        """The annotation of a Stack has no effect if the Stack is expanded."""
+        self.wait_withdrawn()
+        whole = set() if is_expanded else {"annotated"}
+        self.assertEqual((self.at_site() | self.at_site("Secret"), self.at_site("Stack")),
+                         ({"policy", "orphan", "part", "plain"} | whole, whole))  # fmt: skip
+
+    def test_offline_site(self):
+        self.place()
+        self.link.stop()
+        try:
+            self.retain_and_delete()
+            wait_for("the objects are withdrawn",
+                     lambda: all(one.get("remove") for one in self.deliveries().values()))
+        finally:
+            self.link.start()
+        self.check_retained()
+
+    def place_and_pause(self, **spec):
+        """Returns a function that resumes the Placement."""
+        name = self.namespace
+        binding = manifest("ClusterRoleBinding", name, apiVersion=RBAC,
+                           roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                           subjects=[{"kind": "ServiceAccount", "name": "placer",
+                                      "namespace": name}])  # fmt: skip
+        path = f"/apis/{RBAC}/clusterrolebindings"
+        self.create(manifest("ServiceAccount", "placer"))
+        self.hub.call("POST", path, binding, codes=(201,))
+        self.place(serviceAccountName="placer", **spec)
+        self.hub.call("DELETE", f"{path}/{name}")
+        self.wait_condition("Paused")
+        return lambda: self.hub.call("POST", path, binding, codes=(201,))
+
+    def test_paused_placement(self):
+        resume = self.place_and_pause()
+        self.retain_and_delete()
+        resume()
+        self.check_retained()
+
+    def test_paused_placement_of_expanded_stacks(self):
+        resume = self.place_and_pause(expandStacks=True)
+        self.retain_and_delete()
+        resume()
+        self.check_retained(is_expanded=True)
+
+    def test_namespace_deletion_during_a_pause(self):
+        self.place_and_pause()
+        self.patch("Stack", "policy", spec={"deletionPolicy": "Retain"})
+        self.hub.call("DELETE", f"/api/v1/namespaces/{self.namespace}", codes=(200, 202))
+        self.wait_withdrawn()
+        self.assertEqual(self.at_site(), {"policy"})
+
+    def test_later_wave(self):
+        """The site of the first wave has no agent, so it never applies a change."""
+        self.place()
+        labels = {"wave": "first"}
+        self.hub.call("POST", f"{SITES}/sites", {"metadata": {"name": "first", "labels": labels}},
+                      codes=(201,))  # fmt: skip
+        self.addCleanup(self.hub.call, "DELETE", f"{SITES}/sites/first", codes=(200, 202))
+        self.patch("Placement", "all", spec={"waves": [{"sites": {"matchLabels": labels}}]})
+        wait_for("the first wave has Deliveries", lambda: len(self.hub.call(
+            "GET", f"{SITES}/namespaces/site-first/deliveries")["items"]) >= 6)  # fmt: skip
+        self.retain_and_delete()
+        self.check_retained()
+
+    def test_orphan_deletion_of_a_stateful_object(self):
+        pods = {"metadata": {"labels": {"app": "db"}},
+                "spec": {"containers": [{"name": "db", "image": "db:1"}]}}  # fmt: skip
+        spec = {"replicas": 0, "selector": {"matchLabels": {"app": "db"}}, "template": pods,
+                "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}  # fmt: skip
+        self.create(manifest("StatefulSet", "db", spec=spec), placement(kinds=["StatefulSet"]))
+        self.wait_objects(1)
+        self.delete("StatefulSet", "db", ORPHAN)
+        self.wait_withdrawn()
+        self.assertEqual(self.at_site("StatefulSet"), {"db"})
+
+    def tenant(self):
+        self.create_as_tenant()
+        self.wait_tenants()
+        return self.enterContext(self.hub.client(user=self.namespace)).call
+
+    def test_tenant_cannot_retain_an_administrators_objects(self):
+        call, path = self.tenant(), self.path("Stack", "shop")
+        grant = {"name": "grant", "object": manifest(
+            "RoleBinding", "grant", roleRef={"kind": "ClusterRole", "name": "admin"})}  # fmt: skip
+        self.create(stack("shop", grant, suspend=True))
+        self.create(placement(kinds=["Stack"], expandStacks=True))
+        self.wait_objects(1)
+        for patch in ({"spec": {"deletionPolicy": "Retain"}}, {"metadata": {"labels": {"a": "b"}}}):
+            self.assertEqual(call("PATCH", path, patch, MERGE).code, 403)
+        self.assertEqual(call("DELETE", path, ORPHAN).code, 403)
+        response = call("PATCH", path, {"metadata": {"finalizers": [FINALIZER]}}, MERGE)
+        self.assertNotIn(FINALIZER, response.json["metadata"].get("finalizers", []))
+
+    def test_tenant_cannot_retain_an_undelivered_revocation(self):
+        """The tenant recreates the administrator's Stacks while it blocks the Placements."""
+        call = self.tenant()
+        for name in ("whole", "expanded"):
+            grant = manifest("RoleBinding", name, roleRef={"kind": "ClusterRole", "name": "admin"})
+            shop = stack(name, {"name": name, "object": grant}, suspend=True)
+            shop["metadata"]["labels"] = {"as": name}
+            self.create(shop, placement(name, kinds=["Stack"], expandStacks=name == "expanded",
+                                        selector={"matchLabels": {"as": name}}))  # fmt: skip
+            self.wait_condition("Placed", name=name)
+        wait_for("the grants are placed", lambda: len(self.at_site("RoleBinding")) == 2)
+        unknown = manifest("Secret", "last", stringData={"a": "${first.metadata.uid}"})
+        blocker = stack("blocker", resource("first"), {"name": "last", "object": unknown},
+                        suspend=True)  # fmt: skip
+        blocker["metadata"]["labels"] = {"as": "expanded"}
+        self.assertEqual(call("POST", self.path("Stack"), blocker).code, 201)
+        self.wait_condition("PlacementFailed", name="whole")
+        for name in ("whole", "expanded"):
+            path = self.path("Stack", name)
+            self.delete("Stack", name)
+            wait_for("the Stack is recreated", lambda n=name: call(
+                "POST", self.path("Stack"), stack(n, resource("own"), suspend=True)).code == 201)
+            self.assertEqual(call("PATCH", path, {"metadata": ANNOTATED}, MERGE).code, 200)
+            self.assertLess(call("DELETE", path, ORPHAN).code, 300)
+            wait_for("the Stack is deleted", lambda p=path: call("GET", p).code == 404)
+        self.delete("Stack", "blocker")
+        self.wait_withdrawn()
+        self.assertEqual(self.at_site("RoleBinding"), set())
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
