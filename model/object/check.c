@@ -8,7 +8,7 @@
 #include "model/kinds/autoscaling/pod_size.h"
 #include "model/object/decode.h"
 #include "model/object/object.h"
-#include "model/object/prune.h"
+#include "model/patch/prune.h"
 #include "model/schema/format.h"
 #include "model/schema/validation.h"
 

@@ -1,8 +1,8 @@
 /* Maps content types to patch types, applies a patch and decodes the result. */
 #include "lib/json/patch.h"
 #include "model/object/object.h"
-#include "model/object/prune.h"
 #include "model/object/renames.h"
+#include "model/patch/prune.h"
 #include "model/patch/strategic.h"
 
 enum { PATCHED_VALUES_MAX = 400000 };

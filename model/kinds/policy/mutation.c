@@ -71,8 +71,8 @@ static int patch_json(struct tt_object *object, yyjson_mut_val *patch, struct tt
     return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
-/* Type-checks the patched copy of `object`, except for an unchanged status, to which a later release
- * may have added fields. */
+/* Type-checks the patched copy of `object`, except for an unchanged status, which can have stored
+ * fields that the kind does not define. */
 static int check_types(const struct tt_object *object, struct tt_object *copy, struct tt_err *err)
 {
     struct tt_issues issues;

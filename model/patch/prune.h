@@ -3,8 +3,8 @@
  * Ownership: modifies the object in place.
  * Thread: the arena's.
  * Errors: none. */
-#ifndef MODEL_OBJECT_PRUNE_H
-#define MODEL_OBJECT_PRUNE_H
+#ifndef MODEL_PATCH_PRUNE_H
+#define MODEL_PATCH_PRUNE_H
 
 #include "model/object/object.h"
 

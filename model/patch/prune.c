@@ -2,7 +2,7 @@
  * release can write a status field to any object, which must stay editable after a rollback.
  *
  * Type errors are ignored: the merge can correct the value, and its result is checked again. */
-#include "model/object/prune.h"
+#include "model/patch/prune.h"
 
 #include "model/object/decode.h"
 
