@@ -17,9 +17,11 @@ import threading
 import time
 import unittest
 
+from audit_api_test import wait_for_log
 from cluster import HANG_S, PROBE_S, Cluster, Settings, Unknown, run_tests, wait_for
 from ctl_test import reissue
 from peers_test import change_membership
+from security_test import openssl
 from workload import PATH, Workload, configmap
 
 CLEAN = 0
@@ -330,6 +332,26 @@ class FullDisk(FaultTest):
                 cluster, "POST", PATH, configmap("again", "1")).code == 201)  # fmt: skip
             cluster.call("DELETE", f"{PATH}/other")
             cluster.wait_equal()
+
+    def test_certificates_are_renewed_while_the_disk_is_full(self):
+        cluster = Cluster(1)
+        cluster.first[0].data_dir = f"{self.small_disk()}/s1"
+        with cluster:
+            wait_for_log(cluster)
+            cluster.issue("agent", "n1")
+            cluster.call("POST", "/api/v1/nodes", {"metadata": {"name": "n1"}}, codes=(201,))
+            csr = openssl("req", "-new", "-subj", "/CN=x", "-key", f"{cluster.pki}/n1.key")
+            body = {"csr": csr, "certificate": openssl("x509", "-in", f"{cluster.pki}/n1.crt")}
+            self.leave_free(50)
+            self.wait_noticed(cluster, 64)
+            for user, action in (("n1", "renew"), ("admin", "renew"), ("", "reissue")):
+                with cluster.client(user=user) as client:
+                    response = client.call("POST", f"/tutti/v1/certificates/{action}", body)
+                self.assertEqual(response.code, 201, response.text)
+            os.unlink(f"{self.mount}/ballast")
+            # The records of nodes are not listed by default, so two remain.
+            wait_for("the records", lambda: str(
+                cluster.call("GET", "/tutti/v1/audit?verb=post")).count("/certificates/re") == 2)
 
     def transfer_to(self, cluster, server):
         """Transfers leadership to `server`."""

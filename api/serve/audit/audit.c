@@ -2,7 +2,8 @@
  *
  * Happy path: a write carries its record. A read of a secret commits an audit-only transaction,
  * before its handler if it streams, and otherwise before its response. Failure: if that transaction
- * is not known to be committed, the client gets a 503 and no data. */
+ * is not known to be committed, the client gets a 503 and no data. A renewed certificate is
+ * returned anyway, and its event is counted instead. */
 #include "api/serve/audit/audit.h"
 
 #include "api/admission/policy/audit.h"
@@ -14,6 +15,7 @@
 #include "store/usage.h"
 
 enum { EVENTS_SIZE_MAX = 192 << 10, PENDING_MAX = TT_AUDIT_EVENTS_MAX - 8, WORD_SIZE_MAX = 63 };
+enum { RENEWAL_WAIT_MS = 3000 }; /* for its record; less than the timeouts of the clients */
 
 struct pending_event {
     struct pending_event *next;
@@ -75,6 +77,17 @@ static bool has_secret_reads(const struct api_request *rq)
 static bool is_sealed(const struct api_request *rq)
 {
     return rq->kind != NULL && tt_kind_is_sealed(rq->kind);
+}
+
+static bool is_route(const struct api_request *rq, const char *path)
+{
+    return rq->path.route != NULL && strcmp(rq->path.route->path, path) == 0;
+}
+
+static bool is_renewal(const struct api_request *rq)
+{
+    return is_route(rq, "/tutti/v1/certificates/renew") ||
+           is_route(rq, "/tutti/v1/certificates/reissue");
 }
 
 /* Returns the read that a write implies, because its response contains the object. */
@@ -216,7 +229,11 @@ static int on_committed(struct api_request *rq, const struct api_outcome *outcom
 {
     const struct api_audit *audit = rq->audit;
     rq->audit = NULL;
-    if (outcome->code != TT_OK) {
+    /* Certificates must not expire because the disks are full. A tenant can cause TT_EBUSY. */
+    if (outcome->code != TT_OK && outcome->code != TT_EBUSY && is_renewal(rq)) {
+        api_audit_count(rq,
+                        &(struct tt_audit_event){.code = (uint32_t)audit->response.http_status});
+    } else if (outcome->code != TT_OK) {
         return TT_FAIL(err, outcome->code == TT_EBUSY ? TT_EBUSY : TT_EUNAVAILABLE,
                        "the request was refused because its audit record could not be committed "
                        "(%s): retry, or check the cluster with \"tuttictl doctor\"",
@@ -254,6 +271,9 @@ static int propose(struct api_request *rq, const struct tt_buf *events, struct t
         proposal->is_bookkeeping = true;
         /* The wait starts now: a plan can spend minutes on its providers before it is recorded. */
         proposal->op.deadline_ms += api_now_ms(rq->worker) - rq->start_ns / 1000000;
+        if (is_renewal(rq)) {
+            proposal->op.deadline_ms = api_now_ms(rq->worker) + RENEWAL_WAIT_MS;
+        }
     }
     return r;
 }
@@ -329,11 +349,6 @@ static bool is_session(struct api_request *rq, struct tt_str *ret_detail)
     return true;
 }
 
-static bool is_route(const struct api_request *rq, const char *path)
-{
-    return rq->path.route != NULL && strcmp(rq->path.route->path, path) == 0;
-}
-
 static bool exists(const struct api_request *rq)
 {
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
@@ -353,11 +368,8 @@ static bool is_json_patch(const struct api_request *rq)
 /* Reports whether a successful response contains a secret or a new credential. */
 static bool returns_secret(const struct api_request *rq)
 {
-    if (is_route(rq, "/tutti/v1/certificates/renew") ||
-        is_route(rq, "/tutti/v1/certificates/reissue")) {
-        return true;
-    }
-    return ((rq->verb <= TT_VERB_WATCH || rq->returned_key.len > 0) && is_sealed(rq)) ||
+    return is_renewal(rq) ||
+           ((rq->verb <= TT_VERB_WATCH || rq->returned_key.len > 0) && is_sealed(rq)) ||
            (rq->verb == TT_VERB_GET && tt_str_eq(rq->path.subresource, TT_STR("content"))) ||
            (rq->verb == TT_VERB_CREATE && tt_str_eq(rq->path.subresource, TT_STR("token")));
 }
