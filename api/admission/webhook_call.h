@@ -58,6 +58,7 @@ struct tt_webhook_call {
      * reason. */
     int code;
     int status;                            /* of the HTTP response; 0: none arrived */
+    size_t received_size;                  /* bytes read, including framing; also after a failure */
     struct tt_str response;                /* response body */
     char message[TT_WEBHOOK_MESSAGE_SIZE]; /* error text; "" if code is TT_OK */
 };

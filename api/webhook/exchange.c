@@ -44,10 +44,9 @@ struct webhook_exchange {
     struct tt_buf body;                /* response body */
     char host[HOST_SIZE];              /* for certificate verification and messages */
     uint16_t port;
-    size_t received_size; /* bytes from the tunnel, including all framing */
-    unsigned open;        /* handles that have not closed yet */
-    bool is_resolving;    /* the lookup is in flight */
-    bool is_ending;       /* the call's result is set */
+    unsigned open;     /* handles that have not closed yet */
+    bool is_resolving; /* the lookup is in flight */
+    bool is_ending;    /* the call's result is set */
 };
 
 static bool is_get(const struct tt_webhook_call *call)
@@ -260,8 +259,8 @@ static void tunnel_data(void *ctx, struct tt_str bytes)
     TT_CRASH_SCOPE(exchange->call->crash_context);
     /* The limit on the body does not cover interim responses, chunk extensions or TLS records
      * without data, with which a pod could occupy the thread until the timeout. */
-    exchange->received_size += bytes.len;
-    if (exchange->received_size > 2 * response_size_max(exchange->call)) {
+    exchange->call->received_size += bytes.len;
+    if (exchange->call->received_size > 2 * response_size_max(exchange->call)) {
         end(exchange, TT_ETOOLARGE, "the response is too large");
     } else if (!exchange->is_ending) {
         advance(exchange, bytes);

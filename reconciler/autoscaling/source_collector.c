@@ -182,7 +182,7 @@ static void web_done(void *ctx, const struct tt_web_result *end)
     int code = end->code != TT_OK || end->status == HTTP_OK ? end->code : TT_EPROTO;
     struct tt_str why = tt_str_c(end->code != TT_OK ? end->message : status);
     submit(&(struct source_response){handle_web, collection, TT_STR(""), code,
-                                     code == TT_OK ? end->body : why});
+                                     code == TT_OK ? end->body : why, end->body.len});
 }
 
 static void call_url(struct collection *collection)
@@ -308,7 +308,8 @@ static void pod_done(struct tt_webhook_call *call)
         retry_later(collection, call->endpoint.pod);
     } else {
         submit(&(struct source_response){handle_pod, collection, call->endpoint.pod, call->code,
-                                         call->code == TT_OK ? call->response : tt_str_c(why)});
+                                         call->code == TT_OK ? call->response : tt_str_c(why),
+                                         call->received_size});
     }
     tt_webhook_call_free(call);
 }

@@ -40,8 +40,8 @@ static void handle(struct tenant *tenant, const struct source_response *response
 {
     uint64_t start_ns = tt_clock_ns(tt_clock_real()), start_cpu_ns = tt_clock_thread_ns();
     response->handle(response);
-    uint64_t cost_ns =
-        tt_u64_max(tt_clock_thread_ns() - start_cpu_ns, response->text.len * DOWNLOAD_NS_PER_BYTE);
+    uint64_t cost_ns = tt_u64_max(tt_clock_thread_ns() - start_cpu_ns,
+                                  response->received_size * DOWNLOAD_NS_PER_BYTE);
     tenant->empty_ns = tt_u64_max(tenant->empty_ns, start_ns) + cost_ns * TT_CPU_DIVISOR;
 }
 

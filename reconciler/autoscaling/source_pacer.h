@@ -19,6 +19,7 @@ struct source_response {
     struct tt_str pod; /* retained; empty for a URL or a Service */
     int code;
     struct tt_str text; /* the body if `code` is TT_OK, and otherwise the reason for the failure */
+    size_t received_size; /* bytes downloaded, including framing and the body of a failure */
 };
 
 struct source_pacer;

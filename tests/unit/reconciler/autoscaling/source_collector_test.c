@@ -14,7 +14,7 @@ enum { NOISY_COUNT = 24, BODY_SIZE = 2 << 20 };
 /* Holds the calls of "noisy" until "shop" makes its first, and then responds to all in order. */
 struct fake {
     struct tt_webhook_caller caller;
-    struct tt_str body; /* of "noisy" */
+    struct tt_str body; /* of "noisy"; empty: its calls fail after a download of BODY_SIZE */
     struct collection *noisy[NOISY_COUNT];
     struct tt_webhook_call *held[NOISY_COUNT];
     size_t held_count;
@@ -31,6 +31,8 @@ static void deliver(struct tt_msg *msg)
 static void respond(struct tt_webhook_call *call, struct tt_str body)
 {
     call->response = body;
+    call->received_size = body.len > 0 ? body.len : BODY_SIZE;
+    call->code = body.len > 0 ? call->code : TT_ETOOLARGE;
     call->msg.run = deliver;
     TT_ASSERT(tt_mailbox_post_response(call->reply, &call->msg) == TT_OK);
 }
@@ -71,11 +73,11 @@ struct outcome {
 
 /* Runs the collections on a server with `memory` bytes. Stops the collector after all have ended if
  * `waits` is set, and otherwise while responses still wait. */
-static struct outcome run(uint64_t memory, bool waits)
+static struct outcome run(uint64_t memory, bool waits, size_t body_size)
 {
     TT_AUTO_FREE char *body = memset(tt_xmalloc(BODY_SIZE), ' ', BODY_SIZE);
     body[0] = '1';
-    struct fake fake = {.caller.call = receive_call, .body = tt_str(body, BODY_SIZE)};
+    struct fake fake = {.caller.call = receive_call, .body = tt_str(body, body_size)};
     const struct tt_domain_env env = {.metrics = tt_metric_store_new(tt_clock_real()),
                                       .webhooks = &fake.caller,
                                       .memory = memory};
@@ -109,15 +111,21 @@ static struct outcome run(uint64_t memory, bool waits)
 static void large_responses_wait_for_those_of_other_namespaces(void **state)
 {
     (void)state;
-    struct outcome outcome = run(0, true);
+    struct outcome outcome = run(0, true, BODY_SIZE);
     assert_in_range(outcome.overtaking_count, 1, NOISY_COUNT - 1);
     assert_int_equal(outcome.failed_count, 0);
+}
+
+static void failed_downloads_count_toward_the_share(void **state)
+{
+    (void)state;
+    assert_in_range(run(0, true, 0).overtaking_count, 1, NOISY_COUNT - 1);
 }
 
 static void waiting_responses_are_limited_and_end_with_the_collector(void **state)
 {
     (void)state;
-    assert_in_range(run(512 << 20, false).failed_count, 1, NOISY_COUNT - 1);
+    assert_in_range(run(512 << 20, false, BODY_SIZE).failed_count, 1, NOISY_COUNT - 1);
 }
 
 struct busy_fake {
@@ -171,6 +179,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_responses_wait_for_those_of_other_namespaces),
+        cmocka_unit_test(failed_downloads_count_toward_the_share),
         cmocka_unit_test(waiting_responses_are_limited_and_end_with_the_collector),
         cmocka_unit_test(calls_that_a_shared_limit_rejects_are_retried),
     };
