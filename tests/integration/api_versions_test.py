@@ -238,6 +238,31 @@ class ApiVersions(unittest.TestCase):
             self.call("PATCH", url, {"metadata": {"finalizers": None}}, MERGE)
             self.call("GET", url, codes=(404,))
 
+    def test_an_update_stores_a_value_that_equals_a_new_default(self):
+        def spec(**constraints):
+            fields = {"size": {"type": "integer", **constraints}}
+            schema = {"openAPIV3Schema": {"type": "object", "properties": fields}}
+            version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+            names = {"kind": "Crate", "plural": "crates"}
+            return dict(group="example.com", scope="Namespaced", names=names, versions=[version])
+
+        def set_default(size):
+            self.call("PATCH", f"{CRDS}/crates.example.com", {"spec": spec(default=size)}, MERGE)
+            wait_for("the default", lambda: self.get(unset).get("size") == size)
+
+        crd = {"metadata": {"name": "crates.example.com"}, "spec": spec()}
+        self.call("POST", CRDS, crd, codes=(201,))
+        crates = [manifest("example.com/v1", "Crate", name) for name in ("pinned", "unset")]
+        wait_for("the CRD", lambda: "items" in self.get(collection(crates[0])))
+        pinned, unset = (path(self.create(crate)) for crate in crates)
+        set_default(4)
+        self.call("PATCH", pinned, {"size": 4}, MERGE)
+        stored = self.get(pinned)
+        self.call("PATCH", pinned, {"size": 4}, MERGE)
+        set_default(5)
+        self.assertEqual(self.get(pinned), stored)
+        self.assertEqual(stored["metadata"]["generation"], 1)
+
     def add_mutation(self, resource, expression):
         rule = dict(apiGroups=["*"], apiVersions=["*"], operations=["UPDATE"], resources=[resource])
         policy = {

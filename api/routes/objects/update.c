@@ -4,8 +4,8 @@
  *
  * Happy path: the stored object is loaded, and the new one is decoded (PUT) or patched from a copy.
  * Fields that clients may not change are taken from the old object. An unchanged object is not
- * written, unless it is a custom resource in a former storage version. Removing the last finalizer
- * from an object that is being deleted removes the object.
+ * written, unless it is a custom resource that is in a former storage version or lacks a default.
+ * Removing the last finalizer from an object that is being deleted removes the object.
  * Failure: a stale resourceVersion is a conflict; without one, the write is admitted again against
  * the newer object. */
 #include "api/admission/convert.h"
@@ -119,6 +119,17 @@ static int encode_unchanged(struct api_request *rq, struct api_write *op,
     return r;
 }
 
+/* Sets *ret_lacks if the stored custom resource lacks defaults of `object`, which is otherwise equal.
+ * The update must store them, or a later change of a default would replace a value that it sets. */
+static int lacks_defaults(struct api_request *rq, const struct tt_item *item,
+                          const struct tt_object *object, bool *ret_lacks, struct tt_err *err)
+{
+    struct tt_object stored;
+    int r = api_write_stored(rq, item, &stored, err);
+    *ret_lacks = r == TT_OK && !tt_versions_equal(object, &stored);
+    return r;
+}
+
 /* Encodes a custom resource and selects the write action. Any update migrates the object to the
  * storage version, as in Kubernetes (ADR 0719). */
 static int encode_custom(struct api_request *rq, struct api_write *op,
@@ -126,21 +137,28 @@ static int encode_custom(struct api_request *rq, struct api_write *op,
                          struct tt_err *err)
 {
     const struct tt_kind *storage = tt_versions_storage(object->kind);
-    struct tt_str stored = tt_version_get(op->admission.version, rq->key)->value.bytes;
+    const struct tt_item *item = tt_version_get(op->admission.version, rq->key);
+    struct tt_str stored = item->value.bytes;
     bool migrates = !tt_str_eq(tt_versions_stored_as(stored), storage->api_version) &&
                     !tt_object_deletion_complete(object);
-    bool omits_cache = (migrates || !tt_versions_available(object->kind, stored)) &&
-                       tt_versions_equal(object, old);
-    int r = omits_cache ? encode_unchanged(rq, op, object, stored, err)
-                        : api_write_encode(rq, op, object, err);
+    bool is_same = tt_versions_equal(object, old), adds_defaults = false;
+    int r = is_same && !migrates ? lacks_defaults(rq, item, object, &adds_defaults, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
+    bool omits_cache =
+        is_same && !adds_defaults && (migrates || !tt_versions_available(object->kind, stored));
+    r = omits_cache ? encode_unchanged(rq, op, object, stored, err)
+                    : api_write_encode(rq, op, object, err);
     if (r != TT_OK) {
         return r;
     }
     choose_action(rq, op, object, old);
-    if (migrates) {
-        op->is_migration = tt_object_equal(object, old) && tt_managed_equal(object, old);
+    if (op->action == API_WRITE_NOTHING && (migrates || adds_defaults)) {
+        op->is_migration = migrates;
         op->action = API_WRITE_PUT;
-    } else if (op->action == API_WRITE_PUT && tt_str_eq(op->text, stored)) {
+    }
+    if (op->action == API_WRITE_PUT && tt_str_eq(op->text, stored)) {
         op->action = API_WRITE_NOTHING; /* the conversion discards the change */
     }
     return TT_OK;
