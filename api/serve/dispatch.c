@@ -415,17 +415,10 @@ static int begin(struct api_request *rq, struct tt_err *err)
     return r != TT_OK || api_postpone(rq, begin_postponed) ? r : begin_step(rq, err);
 }
 
-/* Rechecks a client that connected before the revocations were loaded. Closing its connection takes
- * time, and no write may get through meanwhile. */
+/* Authenticates the request again on an up-to-date version. api_barrier has checked the client's
+ * certificate, whose connection may predate the loading of the revocations. */
 static int begin_caught_up(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
-    struct tt_tls_context *tls = rq->worker->api->config.server_tls;
-    const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
-    if (tls && peer && tt_tls_context_is_revoked(tls, peer)) {
-        return TT_FAIL(err, TT_EUNAUTHORIZED,
-                       "the certificate is revoked: an administrator must readmit its holder "
-                       "(docs/ops/joining.md)");
-    }
     int r = api_identify(rq, version, err);
     return r ? r : begin(rq, err);
 }

@@ -13,7 +13,6 @@
 #include "api/serve/worker.h"
 
 #include "api/auth/pod_node.h"
-#include "api/serve/console/session.h"
 #include "base/intmath.h"
 
 enum {
@@ -151,6 +150,40 @@ void api_guards_tick(struct tt_api_worker *worker, struct tt_version *version)
     guards->due_ms = api_now_ms(worker) + tt_u64_min(used_ms * PAUSE_FACTOR, PAUSE_MS_MAX);
 }
 
+/* Reports whether the roles and bindings that authorized the request are unchanged in `version`. */
+static bool is_grant_current(const struct api_request *rq, const struct tt_version *version)
+{
+    struct tt_compare rows[API_RBAC_ROWS_MAX];
+    size_t count = api_rbac_rows(rq, rows);
+    for (size_t i = 0; i < count; i++) {
+        const struct tt_item *item = tt_version_get(version, rows[i].key);
+        if (item == NULL || item->mod_revision != rows[i].mod_revision) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool api_stream_is_allowed(struct api_request *rq)
+{
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
+    uint64_t authorized_at = rq->authorized_at;
+    struct tt_err err;
+    tt_err_init(&err);
+    if (api_identity_confirm(rq, version, &err) != TT_OK) {
+        return false;
+    }
+    if (!rq->uses_rbac || authorized_at > tt_version_marked(version, TT_MARK_PERMISSIONS)) {
+        return true;
+    }
+    /* The index may be older than the version. */
+    bool is_allowed = api_authorize(rq, version, &err) == TT_OK && is_grant_current(rq, version);
+    if (!is_allowed) {
+        rq->authorized_at = authorized_at; /* the next call must not skip the check */
+    }
+    return is_allowed;
+}
+
 void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
 {
     struct api_bearers *bearers = &worker->bearers;
@@ -168,8 +201,7 @@ void api_bearers_tick(struct tt_api_worker *worker, struct tt_version *version)
         next = node->next;
         tt_err_init(&err);
         if (tt_sm_state(&rq->sm) == API_STREAMING &&
-            (rq->session != NULL ? api_console_confirm(rq, version, rq->session, &err)
-                                 : api_bearer_confirm(rq, version, &err)) != TT_OK) {
+            api_identity_confirm(rq, version, &err) != TT_OK) {
             api_stream_revoke(rq);
         }
     }

@@ -39,6 +39,22 @@ int api_identify(struct api_request *rq, struct tt_version *version, struct tt_e
     return TT_OK;
 }
 
+int api_identity_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    if (tt_version_revision(version) == 0) {
+        return TT_OK; /* a snapshot is being installed, so every credential would be missing */
+    }
+    bool is_signed = rq->dialect != NULL && rq->dialect->prefix == NULL && rq->uses_rbac;
+    int r = rq->session != NULL  ? api_console_confirm(rq, version, rq->session, err)
+            : rq->bearer != NULL ? api_bearer_confirm(rq, version, err)
+            : is_signed          ? api_signature_confirm(rq, version, err)
+                                 : api_certificate_confirm(rq, version, err);
+    if (r == TT_ENOTFOUND) {
+        r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */
+    }
+    return r;
+}
+
 int api_apply_scope(struct api_request *rq, struct tt_err *err)
 {
     if (rq->http->scope.ptr == NULL) {

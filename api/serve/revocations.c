@@ -139,6 +139,23 @@ uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const cha
     return find_row(version, tt_str_c(id), &found) ? found.revision : 0;
 }
 
+int api_certificate_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    const struct tt_peer_identity *peer = tt_http_peer(rq->ex);
+    char store_id[TT_STORE_ID_SIZE] = "";
+    if (peer == NULL) {
+        return TT_OK;
+    }
+    if (api_revoked_at(version, peer->role, peer->name) > 0) { /* the ID is slow to compute */
+        api_store_id(rq->worker->api, version, store_id);
+    }
+    return api_is_revoked(version, store_id, peer)
+               ? TT_FAIL(err, TT_EUNAUTHORIZED,
+                         "the certificate is revoked: an administrator must readmit its holder "
+                         "(docs/ops/joining.md)")
+               : TT_OK;
+}
+
 void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *version)
 {
     struct api_revocations *state = &worker->revocations;

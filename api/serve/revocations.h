@@ -35,6 +35,9 @@ void api_store_id(const struct tt_api *api, struct tt_version *version, char out
  * identity that covers it (tt_revocation_covers). `store_id` is the result of api_store_id. */
 bool api_is_revoked(struct tt_version *version, const char *store_id,
                     const struct tt_peer_identity *peer);
+/* Returns TT_EUNAUTHORIZED if the client certificate of the request is revoked in `version`. */
+int api_certificate_confirm(struct api_request *rq, struct tt_version *version,
+                            struct tt_err *err) TT_MUST_USE;
 /* Returns the store revision at which the identity (`role`, `name`) was last revoked, or 0 if it is
  * not revoked. Ignores revocations by serial. */
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name);

@@ -71,14 +71,16 @@ static int fail_read(const struct tt_api_worker *worker, int code, struct tt_err
                          "know what is committed or revoked (see /readyz)");
 }
 
-/* Calls rq->resume once the RBAC index covers the version and still allows the request. */
+/* Calls rq->resume if the request's credential and permission are still valid in the version, once
+ * the RBAC index covers it. */
 static int authorize_and_resume(struct api_request *rq, struct tt_version *version,
                                 struct tt_err *err)
 {
     if (api_rbac_wait(rq, version, rq->resume)) {
         return TT_OK;
     }
-    int r = api_rbac_confirm(rq, version, err);
+    int r = api_identity_confirm(rq, version, err);
+    r = r ? r : api_rbac_confirm(rq, version, err);
     return r ? r : rq->resume(rq, version, err);
 }
 
@@ -192,6 +194,10 @@ static void batch_done(struct tt_read_op *op)
     if (op->code == TT_OK && version == NULL) {
         retry_reads(worker, &batch->requests);
     }
+    if (version != NULL) {
+        worker->fresh_until_ms =
+            tt_u64_max(worker->fresh_until_ms, batch->started_ms + API_STALE_MS_MAX);
+    }
     resume_all(&batch->requests, version, op->code);
     tt_version_unref(version);
     tt_list_push_back(&worker->free_batches, &batch->link);
@@ -215,8 +221,9 @@ void api_reads_submit(struct tt_api_worker *worker)
     struct api_batch *batch = batch_get(worker);
     move_all(&batch->requests, &worker->barrier);
     memset(&batch->op, 0, sizeof batch->op);
+    batch->started_ms = api_now_ms(worker);
     batch->op.deadline_ms =
-        api_now_ms(worker) + (worker->caught_up ? API_WRITE_WAIT_MS : API_READ_WAIT_MS);
+        batch->started_ms + (worker->caught_up ? API_WRITE_WAIT_MS : API_READ_WAIT_MS);
     batch->op.reply = tt_loop_mailbox(worker->loop);
     batch->op.done = batch_done;
     batch->op.ctx = batch;
@@ -228,6 +235,19 @@ void api_reads_submit(struct tt_api_worker *worker)
         return;
     }
     worker->ops_in_flight++;
+}
+
+bool api_is_fresh(struct tt_api_worker *worker)
+{
+    uint64_t now_ms = api_now_ms(worker);
+    if (now_ms >= worker->fresh_until_ms) {
+        struct tt_cluster_status status;
+        worker->api->config.cluster->status(worker->api->config.cluster, &status);
+        if (status.leader_id == status.self_id) {
+            worker->fresh_until_ms = now_ms + API_STALE_MS_MAX;
+        }
+    }
+    return now_ms < worker->fresh_until_ms;
 }
 
 /* ---- waiting for a revision ---- */

@@ -20,6 +20,7 @@
 
 enum {
     API_READ_WAIT_MS = 3000,   /* for a revision above the local one */
+    API_STALE_MS_MAX = 1000,   /* of the version on which a write is admitted (ADR 0862) */
     API_WRITE_WAIT_MS = 10000, /* for a commit, if the client sets no timeout */
     API_TICK_MS = 250,
     API_TICK_IDLE_MS = 1000, /* while there are no requests */
@@ -45,6 +46,7 @@ struct api_batch {
     struct tt_list link;          /* in free_batches */
     struct tt_list requests;      /* api_request in state BARRIER; empty when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
+    uint64_t started_ms;          /* monotonic */
 };
 /* A proposal in flight. rq is NULL after its client disconnects. */
 struct api_proposal {
@@ -126,6 +128,7 @@ struct tt_api_worker {
     struct tt_buf audit;                     /* scratch for encoded audit events */
     bool is_audited;                         /* the feature level enables the audit log */
     bool caught_up;                          /* a read index was reached; revocations are known */
+    uint64_t fresh_until_ms;                 /* monotonic; see api_is_fresh */
     uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
     size_t random_left;                      /* unused bytes at the end of random */
     bool stopping, http_closed;              /* stop was called; the HTTP server has drained */
@@ -171,6 +174,8 @@ void api_request_end(struct api_request *rq, int http_status);
 /* Requests one Raft read index for all requests that wait for a linearizable read
  * (worker->barrier). */
 void api_reads_submit(struct tt_api_worker *worker);
+/* Reports whether this server is the leader or has all but the last API_STALE_MS_MAX of commits. */
+bool api_is_fresh(struct tt_api_worker *worker);
 /* Submits to the cluster the write proposals that were batched during this loop iteration
  * (worker->corked). */
 void api_writes_submit(struct tt_api_worker *worker);
@@ -188,6 +193,11 @@ void api_pools_free(struct tt_api_worker *worker);
  * depends on the node's pods, and so can be lost while the request is open. */
 bool api_guard_needed(const struct api_request *rq);
 
+/* Returns TT_EUNAUTHORIZED if the request's credential is no longer valid in `version`. */
+int api_identity_confirm(struct api_request *rq, struct tt_version *version,
+                         struct tt_err *err) TT_MUST_USE;
+/* Reports whether a stream's credential and RBAC permission are valid in the newest version. */
+bool api_stream_is_allowed(struct api_request *rq);
 /* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it
  * is new or the RBAC index has changed (users), or if one of the node's pods was deleted (agents).
  * Checks may be deferred to a later tick. Once the checks for one account and namespace have used

@@ -204,6 +204,7 @@ static int send_line(struct tt_watch *watch, struct tt_bytes *line, bool last)
     int r = watch->sink.write(watch->sink.ctx, &part, last);
     if (r) {
         tt_bytes_unref(line); /* the sink did not take it */
+        watch->deadline_ms = r == TT_EFORBIDDEN ? 1 : watch->deadline_ms;
     }
     return r;
 }

@@ -32,8 +32,9 @@ struct tt_watch;
 struct tt_watch_sink {
     /* Writes one event as a complete, shared line. On success, the sink must release `part`.
      * Returns TT_EBUSY if nothing was written; call tt_watch_drained once the sink can accept more.
-     * Any other error means that the client disconnected. `last` marks the final event of a stalled
-     * or expired watch, which uses reserved space. */
+     * TT_EFORBIDDEN ends the watch at the next tick. Any other error means that the client
+     * disconnected. `last` marks the final event of a stalled or expired watch, which uses reserved
+     * space. */
     int (*write)(void *ctx, const struct tt_http_part *part, bool last);
     /* Called when the watch ends; the watch is freed afterwards. Not called after
      * tt_watch_cancel. */

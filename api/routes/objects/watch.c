@@ -33,8 +33,12 @@ struct watches {
 
 static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
 {
-    (void)last;
     struct api_request *rq = ctx;
+    /* A server that catches up applies a revocation and the later rotation of a Secret together,
+     * before the next tick can end the watch (ADR 0862). */
+    if (!last && tt_kind_is_sealed(rq->kind) && !api_stream_is_allowed(rq)) {
+        return TT_EFORBIDDEN;
+    }
     int r = tt_http_stream_write(rq->ex, part, 1);
     rq->worker->metrics.events += r == TT_OK;
     return r;

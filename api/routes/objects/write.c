@@ -638,12 +638,18 @@ static int attempt(struct api_request *rq, struct tt_version *version, struct tt
     if (api_rbac_wait(rq, version, attempt)) {
         return TT_OK;
     }
+    /* A conflict or a webhook can have delayed the request since its authentication. */
+    bool is_delayed = ((struct api_write *)rq->op)->attempts > 0 || rq->reviews != NULL;
+    int r = is_delayed ? api_identity_confirm(rq, version, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
     tt_arena_reset(rq->worker->scratch);
     if (tt_kind_is_sealed(rq->kind)) {
         /* It holds the body too; wiped by the reset below. */
         tt_arena_hold_secret(rq->worker->scratch);
     }
-    int r = decide(rq, version, err);
+    r = decide(rq, version, err);
     tt_arena_reset(rq->worker->scratch);
     return r;
 }
@@ -735,6 +741,12 @@ int api_write_manager(const struct api_request *rq, const struct api_write *op,
 int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     TT_ASSERT(op->admit != NULL);
+    if (!api_is_fresh(rq->worker)) {
+        /* No compare detects a revoked credential, or a new quota, policy or webhook. */
+        op->confirmed = true;
+        api_barrier(rq, attempt);
+        return TT_OK;
+    }
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
     return attempt(rq, version, err);
 }
