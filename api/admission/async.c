@@ -30,14 +30,14 @@ static uint64_t remaining_ms(const struct tt_async_review *async)
     return async->deadline_ms > now ? async->deadline_ms - now : 0;
 }
 
-/* Sends pending calls up to IN_FLIGHT_MAX. The rest are sent as responses arrive. */
-static void send_more(struct tt_async_review *async)
+/* Sends pending calls until `in_flight_max` are in flight. Each response sends a further one. */
+static void send_more(struct tt_async_review *async, size_t in_flight_max)
 {
     struct tt_webhook_call *call;
     uint64_t left = remaining_ms(async);
-    while (!async->is_busy && async->in_flight < IN_FLIGHT_MAX &&
+    while (!async->is_busy && async->in_flight < in_flight_max &&
            (call = tt_reviews_take(&async->reviews)) != NULL) {
-        call->is_shortened = call->timeout_ms > left;
+        call->is_shortened |= call->timeout_ms > left;
         call->timeout_ms = call->is_shortened ? (uint32_t)left : call->timeout_ms;
         call->reply = async->reply;
         call->done = on_response;
@@ -54,8 +54,17 @@ static void send_more(struct tt_async_review *async)
 static void on_response(struct tt_webhook_call *call)
 {
     struct tt_async_review *async = call->ctx;
+    if (call->code == TT_EBUSY && call->is_conversion && async->in_flight > 1) {
+        /* Continues with fewer concurrent calls, or a list would need more of them than another
+         * namespace leaves free. */
+        async->in_flight--;
+        call->code = TT_OK;
+        call->next = async->reviews.pending;
+        async->reviews.pending = call;
+        return;
+    }
     complete_call(async, call);
-    send_more(async);
+    send_more(async, async->in_flight + 1);
     if (async->in_flight == 0) {
         async->done(async);
     }
@@ -65,7 +74,7 @@ int tt_async_review_start(struct tt_async_review *async, struct tt_err *err)
 {
     TT_ASSERT(async->reviews.pending != NULL && async->in_flight == 0);
     async->is_busy = false;
-    send_more(async);
+    send_more(async, IN_FLIGHT_MAX);
     if (async->in_flight > 0) {
         return TT_OK;
     }

@@ -16,12 +16,27 @@ static bool is_reviewed(const struct api_request *rq)
            !tt_review_is_exempt(rq->path.group);
 }
 
+/* Reports whether the request is an administrator's, or reads all namespaces. A tenant that uses up
+ * its namespace's share of the calls must not block such a request (ADR 0863). */
+static bool has_own_share(struct api_request *rq)
+{
+    const struct tt_rbac_request quotas = {
+        .verb = TT_STR("update"), .resource = TT_STR("resourcequotas"), .every_name = true};
+    const struct tt_auth_basis basis = {.rbac = api_rbac_index(rq->worker)};
+    struct tt_rbac_grant rows;
+    bool is_list = rq->verb == TT_VERB_LIST || rq->verb == TT_VERB_WATCH;
+    return (is_list && rq->path.ns.len == 0) ||
+           (rq->subject.kind == TT_SUBJECT_USER &&
+            tt_auth_allows(&rq->subject, &quotas, &basis, &rows));
+}
+
 static struct api_reviews *reviews_new(struct api_request *rq)
 {
     const struct tt_api_config *config = &rq->worker->api->config;
     struct api_reviews *reviews = TT_NEW(struct api_reviews);
     reviews->worker = rq->worker;
     reviews->rq = rq;
+    reviews->async.reviews.has_own_share = has_own_share(rq);
     reviews->async.caller = config->webhooks;
     reviews->async.reply = tt_loop_mailbox(rq->worker->loop);
     reviews->async.clock = config->clock;

@@ -5,10 +5,13 @@ Usage: conversion_test.py [--seed N] [unittest arguments]
 """
 import json
 import unittest
+import unittest.mock
 
 from api_server import Watch
 from cluster import Cluster, free_ports, run_tests, wait_for
 from webhooks_test import MAPS, Webhook
+
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
 
 class NewVersion(unittest.TestCase):
@@ -126,6 +129,37 @@ class NewVersion(unittest.TestCase):
         self.assertNotIn("default/b", by_name.text)
         self.must("DELETE", f"{self.v1}/b")
         self.assertEqual(len(self.must("GET", everywhere)["items"]), 100)
+
+    def test_a_tenant_cannot_take_the_calls_of_lists_and_administrators(self):
+        for name in "abcdefghijklmnop":  # more than the 12 concurrent calls that remain
+            self.create(name)
+        self.add_v2()
+        rules = [{"apiGroups": [self.group], "resources": ["*"], "verbs": ["get", "list"]}]
+        self.must("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "doors"}, "rules": rules})
+        for user, path in ("tenant", "namespaces/default/role"), ("operator", "clusterrole"):
+            self.cluster.issue("user", user)
+            self.must("POST", f"{RBAC}/{path}bindings", {
+                "metadata": {"name": user}, "subjects": [{"kind": "User", "name": user}],
+                "roleRef": {"kind": "ClusterRole", "name": "doors"}})  # fmt: skip
+        share, held, respond = 48, [], self.webhook.respond
+
+        def hold(path, request):
+            if len(held) < share:
+                held.append(request)
+                self.webhook.releases.wait()
+            return respond(path, request)
+
+        self.enterContext(unittest.mock.patch.object(self.webhook, "respond", hold))
+        self.addCleanup(self.webhook.releases.set)
+        for _ in range(share):
+            connection = self.cluster.client(user="tenant").open()
+            self.addCleanup(connection.close)
+            connection.request("GET", f"{self.v2}/a")
+        wait_for("the calls", lambda: len(held) == share)
+        for user, path, code in (("tenant", self.v2, 429), ("admin", self.v2, 200),
+                                 ("operator", f"/apis/{self.group}/v2/doors", 200)):  # fmt: skip
+            with self.subTest(user), self.cluster.client(user=user) as client:
+                self.assertEqual(client.call("GET", path).code, code)
 
     def test_escaped_response(self):
         self.create("a", "<" * 1_000_000 + ":1")
