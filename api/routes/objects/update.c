@@ -119,7 +119,7 @@ static int encode_unchanged(struct api_request *rq, struct api_write *op,
     return r;
 }
 
-/* Sets *ret_lacks if the stored custom resource lacks defaults of `object`, which is otherwise equal.
+/* Sets *ret_lacks if the stored custom resource lacks defaults of the otherwise equal `object`.
  * The update must store them, or a later change of a default would replace a value that it sets. */
 static int lacks_defaults(struct api_request *rq, const struct tt_item *item,
                           const struct tt_object *object, bool *ret_lacks, struct tt_err *err)
