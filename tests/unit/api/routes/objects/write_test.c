@@ -36,6 +36,7 @@ static void an_ignored_failure_rejects_the_write(void **state)
     worker->api = TT_NEW(struct tt_api);
     worker->api->config.clock = tt_clock_real();
     worker->api->config.store = store;
+    worker->fresh_until_ms = UINT64_MAX;
     worker->rbac = tt_rbac_new(version);
     worker->scratch = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     rq.arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
