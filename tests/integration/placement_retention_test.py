@@ -149,7 +149,8 @@ class Retention(PlacementTest):
         self.create(stack("shop", grant, suspend=True))
         self.create(placement(kinds=["Stack"], expandStacks=True))
         self.wait_objects(1)
-        for patch in ({"spec": {"deletionPolicy": "Retain"}}, {"metadata": {"labels": {"a": "b"}}}):
+        for patch in ({"spec": {"deletionPolicy": "Retain"}}, {"metadata": {"labels": {"a": "b"}}},
+                      {"metadata": {"finalizers": ["orphan"]}}):  # fmt: skip
             self.assertEqual(call("PATCH", path, patch, MERGE).code, 403)
         self.assertEqual(call("DELETE", path, ORPHAN).code, 403)
         response = call("PATCH", path, {"metadata": {"finalizers": [FINALIZER]}}, MERGE)
@@ -183,6 +184,31 @@ class Retention(PlacementTest):
         self.delete("Stack", "blocker")
         self.wait_withdrawn()
         self.assertEqual(self.at_site("RoleBinding"), set())
+
+
+class PendingRetention(PlacementTest):
+    """The controller is disabled, so the finalizer stays. The site has no agent."""
+
+    @classmethod
+    def setUpClass(cls):
+        options = ["--controllers", "*,-placed-retention"]
+        cls.hub = cls.enterClassContext(Cluster(count=1, options=options))
+        cls.hub.call("POST", f"{SITES}/sites", {"metadata": {"name": "north"}}, codes=(201,))
+
+    def test_tenant_cannot_remove_the_finalizer(self):
+        self.create_as_tenant()
+        call = self.enterContext(self.hub.client(user=self.namespace)).call
+        grant = manifest("RoleBinding", "grant", roleRef={"kind": "ClusterRole", "name": "admin"})
+        self.create(stack("shop", {"name": "grant", "object": grant}, suspend=True),
+                    stack("own", resource("own"), suspend=True),
+                    placement(kinds=["Stack"], expandStacks=True))  # fmt: skip
+        wait_for("the objects are delivered", lambda: len(self.deliveries()) == 2)
+        wait_for("the tenant has its role", lambda: call("GET", self.path("Stack")).code == 200)
+        for name, code in (("shop", 403), ("own", 200)):
+            path = self.path("Stack", name)
+            self.hub.call("DELETE", path, ORPHAN, codes=(200, 202))
+            response = call("PATCH", path, {"metadata": {"finalizers": None}}, MERGE)
+            self.assertEqual(response.code, code)
 
 
 if __name__ == "__main__":

@@ -678,8 +678,7 @@ static int authorize_later_deletion(struct tt_admission *admission, const struct
     }
     const struct tt_object_ref ref = admission_ref(old);
     int r = ends_retention ? tt_authorize_inventory(admission, ref.ns, ref.name, err) : TT_OK;
-    return r == TT_OK && admission->subject && admission_changes_placement(object, old) &&
-                   admission_is_stack_placed(admission, old)
+    return r == TT_OK && admission->subject && admission_affects_sites(admission, object, old)
                ? authorize_withdrawal(admission, old, err)
                : r;
 }

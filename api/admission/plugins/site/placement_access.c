@@ -17,6 +17,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugins/owners.h"
 #include "model/kinds/site/placed.h"
+#include "model/kinds/site/retention.h"
 #include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
@@ -350,7 +351,9 @@ static int find_expansion(void *ctx, const struct tt_item *item, struct tt_err *
                : r;
 }
 
-bool admission_is_stack_placed(const struct tt_admission *admission, const struct tt_object *stack)
+/* Reports whether a site may have the Stack or, through a Placement that expands Stacks, its
+ * objects. Returns true if the search fails. */
+static bool is_stack_placed(const struct tt_admission *admission, const struct tt_object *stack)
 {
     const struct tt_object_ref placements = {TT_STR("site.tutti.dev"), TT_STR("placements"),
                                              tt_object_namespace(stack), TT_STR("")};
@@ -365,9 +368,31 @@ static yyjson_mut_val *deletion_policy_of(const struct tt_object *object)
                               TT_PLACED_DELETION_POLICY);
 }
 
-bool admission_changes_placement(const struct tt_object *object, const struct tt_object *old)
+/* Reports whether an update changes the labels, by which Placements select an object, or the
+ * object's deletion policy at the sites. */
+static bool changes_placement(const struct tt_object *object, const struct tt_object *old)
 {
     return !tt_json_equal(tt_json_mut_get(object->root, "metadata.labels"),
                           tt_json_mut_get(old->root, "metadata.labels")) ||
            !tt_json_equal(deletion_policy_of(object), deletion_policy_of(old));
+}
+
+/* Reports whether an update turns a later deletion into an orphan deletion, or completes a deletion
+ * before the Deliveries have the object's retention settings. */
+static bool changes_deletion(const struct tt_object *object, const struct tt_object *old)
+{
+    const struct tt_str orphan = TT_STR(TT_FINALIZER_ORPHAN);
+    const struct tt_str retention = TT_STR(TT_PLACED_RETENTION_FINALIZER);
+    return tt_object_is_deleting(old)
+               ? tt_object_has_finalizer(old, retention) &&
+                     !tt_object_has_finalizer(object, retention)
+               : tt_object_has_finalizer(object, orphan) && !tt_object_has_finalizer(old, orphan);
+}
+
+bool admission_affects_sites(const struct tt_admission *admission, const struct tt_object *stack,
+                             const struct tt_object *old)
+{
+    return (changes_placement(stack, old) && is_stack_placed(admission, old)) ||
+           (changes_deletion(stack, old) &&
+            admission_has_deliveries(admission, tt_object_namespace(old)));
 }

@@ -41,11 +41,9 @@ bool admission_is_delivered(const struct tt_admission *admission, const struct t
 /* Reports whether any site has a Delivery from the namespace `ns`. Returns true if the search
  * fails. */
 bool admission_has_deliveries(const struct tt_admission *admission, struct tt_str ns);
-/* Reports whether a site may have the Stack or, through a Placement that expands Stacks, its
- * objects. Returns true if the search fails. */
-bool admission_is_stack_placed(const struct tt_admission *admission, const struct tt_object *stack);
-/* Reports whether an update changes the labels, by which Placements select an object, or the
- * object's deletion policy at the sites. */
-bool admission_changes_placement(const struct tt_object *object, const struct tt_object *old);
+/* Reports whether an update of a Stack's labels, annotations or finalizers can make a site delete
+ * or retain the Stack's objects. Returns true if a search fails. */
+bool admission_affects_sites(const struct tt_admission *admission, const struct tt_object *stack,
+                             const struct tt_object *old);
 
 #endif
