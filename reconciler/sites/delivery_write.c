@@ -2,6 +2,7 @@
 
 #include "api/admission/delivered/delivered.h"
 #include "lib/json/build.h"
+#include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/strategy.h"
 #include "reconciler/sites/indirect.h"
@@ -11,6 +12,8 @@
 #define STACK_UID   "site.tutti.dev/stack-uid"
 #define REPLICAS    "spec.object.spec.replicas"
 #define WHEN_SCALED "spec.object.spec.persistentVolumeClaimRetentionPolicy.whenScaled"
+
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
 /* Reports whether the Delivery has the binding's scope, with any entries for pruning after it. */
 static bool has_scope(const struct placement_binding *binding, yyjson_val *delivery)
@@ -153,11 +156,34 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
+/* Reports whether an update would remove a retention setting while the retention controller still
+ * copies the settings. That controller would restore it, and might never finish. */
+static bool reverts_retention(const struct placement_binding *binding,
+                              const struct delivery *delivery)
+{
+    const struct tt_view source = {.root = binding->stack != NULL ? binding->stored_stack
+                                                                  : binding->source};
+    if (!tt_view_has_finalizer(&source, TT_PLACED_RETENTION_FINALIZER)) {
+        return false;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    tt_arena_hold_secret(scratch);
+    yyjson_mut_val *stored =
+        yyjson_val_mut_copy(tt_json_new(scratch), tt_json_get(delivery->view.root, "spec.object"));
+    return tt_placed_adds_retention(stored, delivery->object);
+}
+
 int delivery_write(struct placement_pass *run, const struct placement_binding *binding,
                    const struct delivery *delivery, struct tt_err *err)
 {
-    return delivery->view.item == NULL ? create(run, binding, delivery, err)
-                                       : update(run, binding, delivery, err);
+    if (delivery->view.item == NULL) {
+        return create(run, binding, delivery, err);
+    }
+    if (reverts_retention(binding, delivery)) {
+        tt_pass_requeue_after(run->pass, PLACEMENT_RETENTION_POLL_MS);
+        return TT_OK;
+    }
+    return update(run, binding, delivery, err);
 }
 
 /* Returns the replicas that the hub assigns to the site, or -1 if it assigns none. */

@@ -11,6 +11,9 @@
 #include "reconciler/sites/placement_read.h"
 #include "reconciler/sites/tally.h"
 
+/* The removal of the retention finalizer may start no pass, as when no Placement is left. */
+enum { PLACEMENT_RETENTION_POLL_MS = 500 };
+
 /* A Delivery that is no longer desired and not yet withdrawn. */
 struct orphan {
     struct orphan *next;

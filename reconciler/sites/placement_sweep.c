@@ -5,8 +5,6 @@
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
 
-enum { RETENTION_POLL_MS = 500 };
-
 struct tt_object_ref placement_delivery_ref(const struct placement_pass *run, struct tt_str site,
                                             const char *name)
 {
@@ -427,7 +425,7 @@ static int postpone_for_retention(struct placement_pass *run, struct tt_err *err
         if (r == TT_OK && !is_settled &&
             tt_view_has_finalizer(&view, TT_PLACED_RETENTION_FINALIZER)) {
             *link = orphan->next;
-            tt_pass_requeue_after(run->pass, RETENTION_POLL_MS); /* no Placement may be left */
+            tt_pass_requeue_after(run->pass, PLACEMENT_RETENTION_POLL_MS);
             continue;
         }
         if (!is_settled) {

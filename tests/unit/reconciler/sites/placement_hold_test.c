@@ -259,6 +259,30 @@ static void withdrawal_waits_for_retention_settings(void **state)
           "{\"site.tutti.dev/deletion-policy\":\"Retain\"}");
 }
 
+static void remove_annotations(struct tt_object *object)
+{
+    assert_true(tt_json_remove_path(object->root, "metadata.annotations"));
+}
+
+/* The controllers would revert each other forever if the Deliveries exceed one transaction. */
+static void update_keeps_retention_settings_while_they_are_copied(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref source = world_ref("apps", "deployments", "shop", "web");
+    const struct tt_object_ref web = delivery("shop.deployments.web");
+    world_edit(world, source, annotate_retain);
+    settle(world);
+    world_edit(world, source, remove_annotations);
+    settle(world);
+    check(world, web, "spec.object.metadata.annotations",
+          "{\"site.tutti.dev/deletion-policy\":\"Retain\"}");
+    world_add(world, tt_placed_retention_controller_new());
+    world_edit(world, source, annotate_retain);
+    world_edit(world, source, remove_annotations);
+    settle(world);
+    check(world, web, "spec.object.metadata.annotations", "");
+}
+
 static void set_retain(struct tt_object *stack)
 {
     set_in_spec(stack, "spec.deletionPolicy", yyjson_mut_str(stack->doc, "Retain"));
@@ -322,6 +346,7 @@ int main(void)
         TEST(deletion_of_a_foreign_stack_is_held),
         TEST(hold_without_a_placement_is_reported_again),
         TEST(withdrawal_waits_for_retention_settings),
+        TEST(update_keeps_retention_settings_while_they_are_copied),
         TEST(retention_counts_once_the_site_has_applied_it),
         TEST(failback_of_a_foreign_stack_is_held),
     };
