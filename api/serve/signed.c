@@ -12,7 +12,12 @@
 #include "api/serve/worker.h"
 #include "base/hash.h"
 
-enum { SLOT_COUNT = 64, TEXT_SIZE_MAX = 512 };
+enum {
+    SLOT_COUNT = 64,
+    TEXT_SIZE_MAX = 512,
+    CHECK_ARENA_CHUNK = 16 << 10,
+    CHECK_ARENA_MAX = 32 << 20,
+};
 
 /* An access key with which a request was verified. The strings point into `text`. */
 struct cached_key {
@@ -84,14 +89,19 @@ static uint64_t stamp_of(const struct lookup *lookup, struct tt_token_object acc
     return tt_token_stamp(lookup->source.version, &token);
 }
 
+/* Reports whether `slot` holds the request's credential, whose objects have not changed. */
+static bool is_unchanged(const struct lookup *lookup, const struct cached_key *slot)
+{
+    return slot->stamp != 0 && tt_str_eq(slot->id, lookup->signature.key_id) &&
+           tt_str_eq(slot->scope, lookup->signature.scope) &&
+           slot->stamp == stamp_of(lookup, slot->account);
+}
+
 /* Returns the cached key for the request's credential, or NULL if there is no valid one. */
 static const struct cached_key *find_cached(const struct lookup *lookup)
 {
     const struct cached_key *slot = slot_of(lookup);
-    bool is_valid = slot->stamp != 0 && slot->wall_s == lookup->source.wall_ms / 1000 &&
-                    tt_str_eq(slot->id, lookup->signature.key_id) &&
-                    tt_str_eq(slot->scope, lookup->signature.scope) &&
-                    slot->stamp == stamp_of(lookup, slot->account);
+    bool is_valid = slot->wall_s == lookup->source.wall_ms / 1000 && is_unchanged(lookup, slot);
     return is_valid ? slot : NULL;
 }
 
@@ -187,13 +197,28 @@ int api_signature_identify(struct api_request *rq, struct tt_version *version, s
     return r;
 }
 
+/* Checks the access key in the store, and extends the validity of its cached signing key. A long
+ * poll is confirmed for every new version, so this must not allocate in the request's arena. */
+static int confirm_stored(const struct lookup *lookup, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(CHECK_ARENA_CHUNK, CHECK_ARENA_MAX);
+    struct cached_key *slot = slot_of(lookup);
+    struct tt_token_source source = lookup->source;
+    struct tt_access_key key;
+    source.arena = arena;
+    int r = tt_access_key_read(&source, lookup->objects, lookup->signature.key_id, &key, err);
+    if (r == TT_OK && is_unchanged(lookup, slot)) {
+        slot->wall_s = source.wall_ms / 1000;
+    }
+    return r;
+}
+
 int api_signature_confirm(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct lookup lookup;
-    struct tt_access_key key;
     int r = lookup_init(&lookup, rq, version, err);
     if (r == TT_OK && find_cached(&lookup) == NULL) {
-        r = tt_access_key_read(&lookup.source, lookup.objects, lookup.signature.key_id, &key, err);
+        r = confirm_stored(&lookup, err);
     }
     if (r == TT_ENOTFOUND) {
         r = err->code = TT_EUNAUTHORIZED; /* keep the message about what is missing */

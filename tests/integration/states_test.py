@@ -307,6 +307,30 @@ class StatesTest(StatesCase):
         worker.join(10 * SLOWDOWN_MAX)  # less than the 60 s of a long poll
         self.assertEqual(errors, ["UnrecognizedClientException"])
 
+    def test_a_poll_outlasts_many_writes(self):
+        """Each write wakes the poll, which must not retain a copy of its access key each time."""
+        activity = self.states.good("CreateActivity", name="Outlast")["activityArn"]
+        arn = self.machine("Outlasts", task(activity))
+        waiter = self.client(*self.account("waiter", BINDING))
+        core = "/api/v1/namespaces/default"
+        polled = []
+        worker = threading.Thread(
+            target=lambda: polled.append(waiter.call("GetActivityTask", activityArn=activity))
+        )
+        worker.start()
+        key = self.cluster.call("GET", f"{core}/secrets/waiter-key")
+        del key["metadata"]["resourceVersion"]
+        with self.cluster.servers["s1"].client() as admin:
+            for i in range(1000):
+                path, body = "serviceaccounts/default", {"metadata": {"name": "default"}}
+                if i % 100 == 0:  # a changed key is not cached
+                    path, body = "secrets/waiter-key", key
+                body["metadata"]["annotations"] = {"n": f"{i:50000}" if body is key else str(i)}
+                self.assertEqual(admin.call("PUT", f"{core}/{path}", body).code, 200)
+        self.states.good("StartExecution", stateMachineArn=arn)
+        worker.join(10 * SLOWDOWN_MAX)  # less than the 60 s of a long poll
+        self.assertEqual(polled[0][0], 200, polled)
+
     def test_an_express_execution_is_waited_for(self):
         arn = self.machine("Quick", type="EXPRESS")
         found = self.states.good("StartSyncExecution", stateMachineArn=arn, input='{"c": 3}')
