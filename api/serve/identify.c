@@ -44,6 +44,9 @@ int api_identity_confirm(struct api_request *rq, struct tt_version *version, str
     if (tt_version_revision(version) == 0) {
         return TT_OK; /* a snapshot is being installed, so every credential would be missing */
     }
+    if (rq->verb == TT_VERB_DELETECOLLECTION && rq->has_written) {
+        return TT_OK; /* an earlier batch may have deleted the request's own ServiceAccount */
+    }
     bool is_signed = rq->dialect != NULL && rq->dialect->prefix == NULL && rq->uses_rbac;
     int r = rq->session != NULL  ? api_console_confirm(rq, version, rq->session, err)
             : rq->bearer != NULL ? api_bearer_confirm(rq, version, err)

@@ -146,6 +146,24 @@ class Tokens(unittest.TestCase):
         create_account("gone")
         self.assertEqual(401, with_token("GET", "/version", token).code)
 
+    def test_a_collection_deletion_may_delete_its_own_account(self):
+        for i in range(40):  # more than one batch
+            metadata = {"name": f"batch-{i:02}", "labels": {"set": "batch"}}
+            self.assertEqual(201, server.call("POST", ACCOUNTS, {"metadata": metadata}).code)
+        binding = {
+            "metadata": {"name": "batch"},
+            "roleRef": {"kind": "ClusterRole", "name": "batch"},
+            "subjects": [{"kind": "ServiceAccount", "name": "batch-00"}],
+        }
+        rule = {"apiGroups": [""], "resources": ["serviceaccounts"], "verbs": ["deletecollection"]}
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
+        for path, body in (("clusterroles", {"metadata": {"name": "batch"}, "rules": [rule]}),
+                           ("namespaces/default/rolebindings", binding)):  # fmt: skip
+            self.assertEqual(201, server.call("POST", f"{rbac}/{path}", body).code)
+        selected = ACCOUNTS + "?labelSelector=set%3Dbatch"
+        self.assertEqual(200, with_token("DELETE", selected, token_of("batch-00")).code)
+        self.assertEqual([], server.call("GET", selected).json["items"])
+
     def test_deleting_an_account_that_predates_a_key_rotation_invalidates_a_token(self):
         create_account("older")
         token = token_of("older")
