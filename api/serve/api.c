@@ -248,6 +248,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     tt_list_init(&worker->barrier);
     tt_list_init(&worker->waiting);
     tt_list_init(&worker->awaiting_rbac);
+    tt_list_init(&worker->batches);
     tt_list_init(&worker->free_batches);
     tt_list_init(&worker->free_proposals);
     tt_list_init(&worker->corked);

@@ -137,8 +137,7 @@ static void on_uncork(uv_idle_t *idle)
     (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
-/* Returns the monotonic deadline of a commit. Only the client's timeout includes webhook calls. */
-static uint64_t commit_deadline_ms(const struct api_request *rq)
+uint64_t api_commit_deadline_ms(const struct api_request *rq)
 {
     uint64_t start_ms = rq->start_ns / 1000000, wait_ms = API_WRITE_WAIT_MS;
     if (rq->reviews != NULL && rq->reviews->done_ms > start_ms) {
@@ -154,7 +153,7 @@ void api_propose(struct api_request *rq, struct tt_bytes *command, api_result_fn
     struct api_proposal *proposal = proposal_get(worker);
     memset(&proposal->op, 0, sizeof proposal->op);
     proposal->op.command = command;
-    proposal->op.deadline_ms = commit_deadline_ms(rq);
+    proposal->op.deadline_ms = api_commit_deadline_ms(rq);
     proposal->op.reply = tt_loop_mailbox(worker->loop);
     proposal->op.ctx = proposal;
     proposal->rq = rq;

@@ -38,6 +38,9 @@ bool api_is_revoked(struct tt_version *version, const char *store_id,
 /* Returns TT_EUNAUTHORIZED if the client certificate of the request is revoked in `version`. */
 int api_certificate_confirm(struct api_request *rq, struct tt_version *version,
                             struct tt_err *err) TT_MUST_USE;
+/* Returns TT_EUNAUTHORIZED if the request's credential is no longer valid in `version`. */
+int api_identity_confirm(struct api_request *rq, struct tt_version *version,
+                         struct tt_err *err) TT_MUST_USE;
 /* Returns the store revision at which the identity (`role`, `name`) was last revoked, or 0 if it is
  * not revoked. Ignores revocations by serial. */
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name);

@@ -57,12 +57,16 @@ bool api_postpone(struct api_request *rq, void (*proceed)(struct api_request *rq
 }
 
 /* Builds the error for a read that could not be confirmed. */
-static int fail_read(const struct tt_api_worker *worker, int code, struct tt_err *err)
+static int fail_read(const struct api_request *rq, int code, struct tt_err *err)
 {
+    const struct tt_api_worker *worker = rq->worker;
     struct tt_cluster_status status;
     worker->api->config.cluster->status(worker->api->config.cluster, &status);
     if (status.removed_index != 0) {
         return TT_FAIL(err, code, API_REMOVED, status.removed_index);
+    }
+    if (code == TT_EUNAVAILABLE && rq->deadline_ms != UINT64_MAX) { /* see api_wait_if_stale */
+        return TT_FAIL(err, code, "no leader could be reached in time: nothing was written");
     }
     return TT_FAIL(err, code, "%s",
                    worker->caught_up
@@ -105,7 +109,7 @@ static void resume_request(struct api_request *rq, struct tt_version *version, i
     if (code == TT_ETIMEOUT) {
         r = TT_FAIL(&err, code, "Timeout: request did not complete within the allotted timeout");
     } else if (code) {
-        r = fail_read(rq->worker, code, &err);
+        r = fail_read(rq, code, &err);
     } else {
         r = api_throttle_resume(rq, &err);
     }
@@ -147,6 +151,7 @@ void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms, api_r
 
 void api_barrier(struct api_request *rq, api_resume_fn *resume)
 {
+    rq->deadline_ms = UINT64_MAX; /* the read index has its own */
     park(rq, &rq->worker->barrier, API_BARRIER, resume);
 }
 
@@ -189,6 +194,7 @@ static void batch_done(struct tt_read_op *op)
     struct api_batch *batch = op->ctx;
     struct tt_api_worker *worker = batch->worker;
     worker->ops_in_flight--;
+    tt_list_remove(&batch->link);
     tt_loop_mark(worker->loop, "api reads");
     struct tt_version *version = op->code == TT_OK ? read_index_version(worker, op) : NULL;
     if (op->code == TT_OK && version == NULL) {
@@ -234,10 +240,37 @@ void api_reads_submit(struct tt_api_worker *worker)
         tt_list_push_back(&worker->free_batches, &batch->link);
         return;
     }
+    tt_list_push_back(&worker->batches, &batch->link);
     worker->ops_in_flight++;
 }
 
-bool api_is_fresh(struct tt_api_worker *worker)
+/* Moves the requests of `batch` whose deadline has passed to `late`. */
+static void take_late(struct api_batch *batch, uint64_t now_ms, struct tt_list *late)
+{
+    struct tt_list *next;
+    for (struct tt_list *node = batch->requests.next; node != &batch->requests; node = next) {
+        next = node->next;
+        if (now_ms >= TT_CONTAINER_OF(node, struct api_request, link)->deadline_ms) {
+            tt_list_remove(node);
+            tt_list_push_back(late, node);
+        }
+    }
+}
+
+/* Fails the writes whose timeout has expired while they wait for a read index. */
+static void expire_writes(struct tt_api_worker *worker)
+{
+    uint64_t now_ms = api_now_ms(worker);
+    struct tt_list late;
+    tt_list_init(&late);
+    for (struct tt_list *node = worker->batches.next; node != &worker->batches; node = node->next) {
+        take_late(TT_CONTAINER_OF(node, struct api_batch, link), now_ms, &late);
+    }
+    resume_all(&late, NULL, TT_EUNAVAILABLE);
+}
+
+/* Reports whether this server is the leader or has all but the last API_STALE_MS_MAX of commits. */
+static bool is_fresh(struct tt_api_worker *worker)
 {
     uint64_t now_ms = api_now_ms(worker);
     if (now_ms >= worker->fresh_until_ms) {
@@ -248,6 +281,16 @@ bool api_is_fresh(struct tt_api_worker *worker)
         }
     }
     return now_ms < worker->fresh_until_ms;
+}
+
+bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume)
+{
+    if (is_fresh(rq->worker)) {
+        return false;
+    }
+    api_barrier(rq, resume);
+    rq->deadline_ms = api_commit_deadline_ms(rq);
+    return true;
 }
 
 /* ---- waiting for a revision ---- */
@@ -354,6 +397,9 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
     }
     while (!tt_list_empty(&late)) {
         fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), current);
+    }
+    if (tick) {
+        expire_writes(worker);
     }
 }
 

@@ -43,7 +43,7 @@ struct tt_api {
 /* One read index, shared by all requests of a loop iteration. */
 struct api_batch {
     struct tt_read_op op;         /* ctx is this struct */
-    struct tt_list link;          /* in free_batches */
+    struct tt_list link;          /* in batches or free_batches */
     struct tt_list requests;      /* api_request in state BARRIER; empty when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
     uint64_t started_ms;          /* monotonic */
@@ -106,6 +106,7 @@ struct tt_api_worker {
     struct tt_list waiting;                  /* requests waiting for a revision */
     struct tt_list awaiting_rbac;            /* requests waiting for the RBAC index or kinds */
     struct tt_rbac *rbac;                    /* reference to the newest index; NULL at first */
+    struct tt_list batches;                  /* struct api_batch in flight */
     struct tt_list free_batches;             /* owned pool of struct api_batch */
     struct tt_list free_proposals;           /* owned pool of struct api_proposal */
     struct tt_list corked;                   /* proposals to submit at the end of the iteration */
@@ -128,7 +129,7 @@ struct tt_api_worker {
     struct tt_buf audit;                     /* scratch for encoded audit events */
     bool is_audited;                         /* the feature level enables the audit log */
     bool caught_up;                          /* a read index was reached; revocations are known */
-    uint64_t fresh_until_ms;                 /* monotonic; see api_is_fresh */
+    uint64_t fresh_until_ms;                 /* monotonic; see api_wait_if_stale */
     uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
     size_t random_left;                      /* unused bytes at the end of random */
     bool stopping, http_closed;              /* stop was called; the HTTP server has drained */
@@ -174,8 +175,10 @@ void api_request_end(struct api_request *rq, int http_status);
 /* Requests one Raft read index for all requests that wait for a linearizable read
  * (worker->barrier). */
 void api_reads_submit(struct tt_api_worker *worker);
-/* Reports whether this server is the leader or has all but the last API_STALE_MS_MAX of commits. */
-bool api_is_fresh(struct tt_api_worker *worker);
+/* Calls api_barrier, within the write's timeout, if this server may lag. Returns whether it did. */
+bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume);
+/* Returns the monotonic deadline of a commit. Only the client's timeout includes webhook calls. */
+uint64_t api_commit_deadline_ms(const struct api_request *rq);
 /* Submits to the cluster the write proposals that were batched during this loop iteration
  * (worker->corked). */
 void api_writes_submit(struct tt_api_worker *worker);
@@ -193,9 +196,6 @@ void api_pools_free(struct tt_api_worker *worker);
  * depends on the node's pods, and so can be lost while the request is open. */
 bool api_guard_needed(const struct api_request *rq);
 
-/* Returns TT_EUNAUTHORIZED if the request's credential is no longer valid in `version`. */
-int api_identity_confirm(struct api_request *rq, struct tt_version *version,
-                         struct tt_err *err) TT_MUST_USE;
 /* Reports whether a stream's credential and RBAC permission are valid in the newest version. */
 bool api_stream_is_allowed(struct api_request *rq);
 /* Ends the streaming responses whose clients are no longer authorized. Checks a stream only if it

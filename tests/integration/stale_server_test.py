@@ -16,6 +16,7 @@ CORE = "/api/v1/namespaces/default"
 BINDINGS = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
 MERGE = {"Content-Type": "application/merge-patch+json"}
 STALE_S = 1  # API_STALE_MS_MAX
+READ_INDEX_S = 10  # API_WRITE_WAIT_MS
 
 
 def named(name, **fields):
@@ -100,6 +101,18 @@ class StaleServer(unittest.TestCase):
                 self.assertNotIn(base64.b64encode(b"rotated"), receive(watch))
         stored = self.must("GET", f"{CORE}/configmaps")["items"]
         self.assertFalse({item["metadata"]["name"] for item in stored} & set(clients))
+
+    def test_a_write_keeps_its_timeout(self):
+        client = self.enterContext(self.follower.client())
+        self.assertEqual(client.call("GET", f"{CORE}/configmaps").code, 200)
+        self.cluster.relay.isolate(self.follower.name)
+        stale_at = time.monotonic() + STALE_S
+        wait_for("the follower to be stale", lambda: time.monotonic() > stale_at)
+        started = time.monotonic()
+        response = client.call("POST", f"{CORE}/configmaps?timeout=200ms", named("late"))
+        self.assertLess(time.monotonic() - started, READ_INDEX_S - 1)
+        self.assertEqual(response.code, 503)
+        self.assertIn("nothing was written", response.json["message"])
 
 
 if __name__ == "__main__":

@@ -741,10 +741,9 @@ int api_write_manager(const struct api_request *rq, const struct api_write *op,
 int api_write_start(struct api_request *rq, struct api_write *op, struct tt_err *err)
 {
     TT_ASSERT(op->admit != NULL);
-    if (!api_is_fresh(rq->worker)) {
-        /* No compare detects a revoked credential, or a new quota, policy or webhook. */
+    /* No compare detects a revoked credential, or a new quota, policy or webhook. */
+    if (api_wait_if_stale(rq, attempt)) {
         op->confirmed = true;
-        api_barrier(rq, attempt);
         return TT_OK;
     }
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
