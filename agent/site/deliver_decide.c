@@ -483,7 +483,8 @@ static int removal_action(const struct deliver_input *input, yyjson_mut_val *liv
 {
     yyjson_mut_doc *doc = NULL;
     *ret_action = is_retained(input, live) ? DELIVER_REMOVED : DELIVER_DELETE;
-    if (*ret_action == DELIVER_REMOVED || yyjson_mut_obj_get(live, "spec") == NULL) {
+    if (*ret_action == DELIVER_REMOVED || input->desired == NULL ||
+        yyjson_mut_obj_get(live, "spec") == NULL) {
         return TT_OK;
     }
     int r = tt_json_mutable(input->arena, input->desired, &doc, err);

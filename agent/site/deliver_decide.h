@@ -28,7 +28,7 @@ struct deliver_input {
     struct tt_arena *arena;     /* borrowed */
     const struct tt_kind *kind; /* NULL: a custom resource */
     struct tt_str owner;        /* value of the ownership annotation */
-    yyjson_val *desired;        /* the manifest */
+    yyjson_val *desired;        /* the manifest; may be NULL for a removal */
     yyjson_val *local_fields;   /* paths of site-owned fields; NULL = none */
     struct tt_str live;         /* the local object; empty if absent */
     bool has_tenants;           /* of the namespace on the hub */
