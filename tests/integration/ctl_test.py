@@ -374,7 +374,8 @@ def check_identities(ctl, cluster):
     mallory.ok("get", "ns")
     ctl.ok("pki", "revoke", f"{cluster.pki}/mallory.crt")
     quick = ["get", "ns"]
-    wait_for("mallory is rejected", lambda: mallory.run(*quick).returncode == 4, 10, 0.2)
+    # A request gets 401 until the server's TLS layer has loaded the revocation.
+    wait_for("a failed handshake", lambda: "alert" in mallory.run(*quick).stderr, 10, 0.2)
     check_rejected_credentials(mallory, quick)
     # A new certificate for the user is valid until the user is revoked by name.
     cluster.issue("user", "mallory", "--groups", "tutti:admins")
