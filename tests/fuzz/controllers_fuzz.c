@@ -6,6 +6,8 @@
  * leader. New values follow the kind's schema and prefer extremes. Only writes that pass validation
  * are stored. A stored CustomResourceDefinition takes effect at once, so that later manifests and
  * steps can use its kinds. A GitRepository fetches commits that contain the input's manifests.
+ * A manifest that names an existing object of the namespace "default" replaces it, and the item
+ * "reconcile" runs the controllers before the next manifest.
  * An item {"controller": NAME, "result": {...}} is the result of that controller's effects.
  * Some inputs also run the readers of readers.h, before a controller can correct a change.
  * In some runs, passes have so little memory that an allocation fails at a random point.
@@ -397,7 +399,19 @@ static int create(struct tt_pass *pass, const struct tt_kind *kind, yyjson_mut_d
     return r;
 }
 
-static void create_manifest(struct fuzz *fuzz, yyjson_val *manifest)
+static int apply(struct tt_pass *pass, const struct tt_kind *kind, yyjson_mut_doc *doc)
+{
+    struct tt_object object = {
+        .kind = kind, .arena = pass->arena, .doc = doc, .root = yyjson_mut_doc_get_root(doc)};
+    const struct tt_object_ref ref = {kind->group, kind->plural, TT_STR("default"),
+                                      tt_object_name(&object)};
+    struct tt_view view;
+    bool exists = ref.name.len > 0 && tt_object_namespace(&object).len == 0 &&
+                  tt_pass_get(pass, &ref, &view, NULL) == TT_OK && view.item != NULL;
+    return exists ? update(pass, &view, &object, false) : create(pass, kind, doc);
+}
+
+static void apply_manifest(struct fuzz *fuzz, yyjson_val *manifest)
 {
     struct tt_pass *pass = world_pass(fuzz->world);
     const struct tt_kind *kind = tt_kinds_kind(pass->kinds, tt_json_get_str(manifest, "apiVersion"),
@@ -407,7 +421,7 @@ static void create_manifest(struct fuzz *fuzz, yyjson_val *manifest)
     if (is_known) {
         collect_words(fuzz, yyjson_mut_doc_get_root(doc));
     }
-    (void)commit(fuzz, pass, is_known ? create(pass, kind, doc) : TT_EINVALID);
+    (void)commit(fuzz, pass, is_known ? apply(pass, kind, doc) : TT_EINVALID);
 }
 
 static int create_any(struct fuzz *fuzz, struct tt_pass *pass)
@@ -747,7 +761,13 @@ static void run_world(struct fuzz *fuzz, yyjson_val *manifests)
     size_t i, n;
     yyjson_arr_foreach(manifests, i, n, manifest)
     {
-        create_manifest(fuzz, manifest);
+        if (yyjson_equals_str(manifest, "reconcile")) {
+            run_controllers(fuzz);
+            world->now_ms += 1000; /* some controllers delay their passes */
+            run_controllers(fuzz);
+        } else {
+            apply_manifest(fuzz, manifest);
+        }
     }
     run_controllers(fuzz);
     for (i = 0; i < STEPS; i++) {
