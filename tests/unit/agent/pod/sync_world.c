@@ -251,7 +251,7 @@ static void sim_fired(struct tt_timer *timer)
     memcpy(calls, sim->queue, count * sizeof *calls);
     sim->queued = 0;
     for (size_t i = 0; i < count; i++) {
-        if (sim_hangs(sim, calls[i])) {
+        if (!sim->is_ending && sim_hangs(sim, calls[i])) {
             sim->hanging[sim->hanging_count++] = calls[i];
         } else {
             sim_run(sim, calls[i]);
@@ -362,6 +362,7 @@ static void on_stop(void *ctx)
     struct test *test = ctx;
     tt_timer_close(&test->poll, NULL);
     tt_timer_close(&test->watchdog, NULL);
+    test->sim.is_ending = true;
     sim_end_hanging(&test->sim);
     sync_close(test->sync, sim_closed, test); /* pending calls still complete */
 }

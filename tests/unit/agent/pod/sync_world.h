@@ -53,6 +53,7 @@ struct sim {
     int exec_error;         /* their error code, or TT_OK; TT_EBUSY fails rt_start */
     bool execs_hang;        /* subsequent execs never complete */
     bool starts_hang;       /* the same for container starts */
+    bool is_ending;         /* no further call hangs */
     const char *stalled;    /* namespace whose new sandboxes and resizes hang; may be NULL */
     struct rt_call *hanging[QUEUE_MAX];
     size_t hanging_count;
