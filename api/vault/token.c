@@ -11,6 +11,7 @@
 #include "api/vault/call.h"
 #include "base/intmath.h"
 #include "base/rng.h"
+#include "store/usage.h"
 
 enum {
     TTL_S = 3600,
@@ -192,7 +193,9 @@ static int propose_revocation(struct api_request *rq, struct tt_version *version
                               const struct tt_account_token *token, struct tt_err *err)
 {
     struct tt_txn_op ops[SWEEP_MAX + 1];
-    struct tt_txn txn = {.ops = ops, .actor = rq->subject.actor, .verb = TT_STR("revoke")};
+    /* A leaked token must be revocable while disk space is low. REVOKED_MAX bounds the growth. */
+    struct tt_txn txn = {
+        .ops = ops, .actor = rq->subject.actor, .verb = TT_STR(TT_TXN_VERB_ESSENTIAL)};
     struct tt_bytes *command = NULL;
     const struct tt_item *item;
     TT_AUTO(tt_scan) scan = NULL;

@@ -359,8 +359,18 @@ class FullDisk(FaultTest):
         cluster.first[0].data_dir = f"{self.small_disk()}/s1"
         with cluster:
             wait_for_log(cluster)
+            accounts = "/api/v1/namespaces/default/serviceaccounts"
+            cluster.call("POST", accounts, {"metadata": {"name": "app"}}, codes=(201,))
+            jwt = cluster.call("POST", f"{accounts}/app/token", {"spec": {}},
+                               codes=(201,))["status"]["token"]
             self.leave_free(200)
             self.wait_noticed(cluster, 256)
+            with cluster.client(user="") as client:
+                login = client.call("PUT", "/v1/auth/kubernetes/login", {"jwt": jwt})
+                headers = {"X-Vault-Token": login.json["auth"]["client_token"]}
+                response = client.call("PUT", "/v1/auth/token/revoke-self", {}, headers)
+            self.assertEqual(response.code, 204, response.text)
+            cluster.call("POST", "/tutti/v1/token-keys", {"distrust": True})
             cluster.ctl("pki", "revoke", "user/mallory")
             self.assertEqual(len(cluster.call("GET", "/tutti/v1/audit?verb=revoke")["items"]), 1)
             rotate = ("pki", "rotate-ca", "--dir", f"{cluster.dir}/pki2")

@@ -4,6 +4,7 @@
  * the encryption key there is no set and therefore no tokens. A set that cannot be decrypted
  * (restored with another encryption key) can only be replaced with `distrust`. */
 #include "api/routes/features.h"
+#include "api/serve/audit/audit.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
 #include "model/kinds/core/pod_account.h"
@@ -92,7 +93,7 @@ static int change_keys(struct api_request *rq, struct tt_version *version, struc
                                .actor = rq->subject.actor,
                                .verb = TT_STR("rotate"),
                                .request_id = rq->http->request_key};
-    return api_propose_txn(rq, &txn, changed, err);
+    return api_audit_propose_essential(rq, &txn, changed, err);
 }
 
 /* ---- reading ---- */
