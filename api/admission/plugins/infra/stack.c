@@ -1,536 +1,21 @@
-/* A Stack manages objects on behalf of its ServiceAccount or writer, who must be allowed to get,
- * create, update and delete each object, to read the external objects it references, and to grant
- * the permissions of its roles and bindings. To make this checkable, an object's location, kind and
- * granted permissions cannot be references.
+/* Admits the writes and deletions of Stacks with the rules in stack_access.c.
  *
- * Happy path: the graph is read and validated, then each resource is authorized, including those of
- * nested stacks. An update that leaves the spec unchanged needs no authorization, unless it changes
- * the owning stack or adds an owner reference. A resource removed from the stack or a nested one
- * will be deleted, which also requires permission; a protected resource cannot be removed. Failure:
+ * Happy path: the graph is read and validated, its resources and removals are authorized, and the
+ * retention settings of removed resources are recorded. An update that leaves the spec unchanged
+ * needs no authorization, unless it changes the owning stack or adds an owner reference. Failure:
  * 422 with the field, or 403 with the resource and the missing permission. */
 #include "api/admission/plugins/infra/stack.h"
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/auth/roles.h"
-#include "api/admission/plugins/infra/stack_resource.h"
+#include "api/admission/plugins/infra/stack_access.h"
 #include "api/admission/plugins/owners.h"
-#include "api/admission/plugins/site/placement_access.h"
 #include "api/admission/plugins/site/withdrawal.h"
-#include "api/admission/policies.h"
 #include "api/admission/protection.h"
-#include "model/crd/conversion.h"
 #include "model/patch/three_way.h"
 #include "model/stack/edit.h"
-#include "model/stack/expand.h"
 #include "model/stack/interpolate.h"
 #include "model/stack/retention.h"
-
-/* State for checking one stack, which may be nested. */
-struct checker {
-    struct tt_admission *admission; /* borrowed */
-    struct tt_arena *scratch;       /* borrowed */
-    struct tt_graph graph;
-    struct admission_stack_walk *walk;    /* borrowed; NULL at first in the outermost stack */
-    const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
-    bool is_foreign;                      /* it or an outer stack is outside walk->ns */
-    bool ignores_protection;              /* authorizes a deletion that may happen later */
-    bool ignores_permissions;             /* checks only the protection of removed resources */
-    struct tt_err *err;                   /* may be NULL */
-};
-
-static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
-                           struct tt_err *err);
-
-static struct tt_arena *new_scratch(void)
-{
-    struct tt_arena *scratch = tt_arena_new(8 << 10, 64 << 20);
-    tt_arena_hold_secret(scratch);
-    return scratch;
-}
-
-static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
-                  struct tt_err *err)
-{
-    struct tt_str name = ref->name.len > 0 ? ref->name : TT_STR("*");
-    bool is_part = checker->part != NULL;
-    return TT_FAIL(err, TT_EFORBIDDEN,
-                   "stacks." TT_STACK_GROUP
-                   ": its %s%.*s requires permission to %s %.*s%s%.*s \"%.*s\"%s%.*s%s",
-                   is_part ? "resource " : "spec.outputs",
-                   TT_STR_ARG(is_part ? checker->part->name : TT_STR("")), verb,
-                   TT_STR_ARG(ref->resource), ref->group.len > 0 ? "." : "", TT_STR_ARG(ref->group),
-                   TT_STR_ARG(name), ref->ns.len > 0 ? " in " : "", TT_STR_ARG(ref->ns),
-                   admission_scope_note(checker->admission, verb, ref));
-}
-
-static int authorize_verb(const struct checker *checker, const char *verb,
-                          const struct tt_object_ref *ref, struct tt_err *err)
-{
-    return admission_allows_verb(checker->admission, verb, ref) ? TT_OK
-                                                                : forbid(checker, verb, ref, err);
-}
-
-/* A reference to an object outside the stack requires permission to read that object. */
-static int authorize_reference(void *ctx, struct tt_str text, const struct tt_field_path *path)
-{
-    const struct checker *checker = ctx;
-    struct tt_reference reference;
-    (void)path;
-    if (!tt_reference_parse(text, &reference) || reference.kind != TT_REFERENCE_OBJECT) {
-        return TT_OK;
-    }
-    const struct tt_kind *kind = tt_graph_kind(&checker->graph, reference.type);
-    if (kind == NULL) {
-        return TT_FAIL(checker->err, TT_EINVALID, "${%.*s} cannot be resolved", TT_STR_ARG(text));
-    }
-    const struct tt_object_ref ref = {kind->group, kind->plural,
-                                      kind->namespaced ? checker->graph.ns : TT_STR(""),
-                                      reference.name};
-    return authorize_verb(checker, "get", &ref, checker->err);
-}
-
-/* Rejects references in a field, because their resolved values would bypass authorization. */
-static int check_literal(const struct checker *checker, const char *field, struct tt_err *err)
-{
-    yyjson_val *spec = yyjson_obj_get(checker->part->object, "spec");
-    return !yyjson_is_str(spec) && !tt_has_references(yyjson_obj_get(spec, field))
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP
-                         ": spec.%s of resource %.*s must be literal, without references, so that "
-                         "it can be authorized",
-                         field, TT_STR_ARG(checker->part->name));
-}
-
-static bool is_placement(const struct tt_kind *kind)
-{
-    return tt_str_eq_c(kind->group, "site.tutti.dev") && tt_str_eq_c(kind->plural, "placements");
-}
-
-/* Merges `object` with the stored object, as model/stack/change.c will, so that unspecified fields
- * keep their values. A change to an existing Placement is authorized as an update by the stack's
- * writer. */
-static int merge_stored(const struct checker *checker, struct tt_object *object, struct tt_err *err)
-{
-    const struct tt_kind *kind = object->kind;
-    struct tt_object merged;
-    yyjson_mut_val *last = NULL;
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    int r = tt_key_object(&key, &checker->part->ref, err);
-    const struct tt_item *item =
-        r == TT_OK ? tt_version_get(checker->admission->version, tt_buf_view(&key)) : NULL;
-    /* No plugin inspects the content of a kind that has a conversion webhook. */
-    if (item == NULL || !tt_versions_available(kind, item->value.bytes)) {
-        return r;
-    }
-    r = tt_object_stored(kind, checker->scratch, item->value.bytes, 0, &merged, err);
-    if (r == TT_OK && is_placement(kind)) {
-        r = admission_placement_write(checker->admission, object, &merged, tt_authorize_stack_spec,
-                                      err);
-    }
-    if (r != TT_OK) {
-        return r;
-    }
-    tt_applied_get(checker->scratch, merged.root, &last);
-    r = tt_applied_merge(kind->has_strategic ? kind->type : NULL, merged.doc, merged.root, last,
-                         object->root, err);
-    *object = merged;
-    return r;
-}
-
-/* Returns the field through which objects of this kind grant access, or NULL if there is none. */
-static const char *grant_field(const struct tt_kind *kind)
-{
-    bool is_binding = tt_str_ends(kind->plural, TT_STR("bindings"));
-    return admission_plugin_applies(&admission_stack_plugin, kind) ? "spec.resources"
-           : tt_str_eq_c(kind->kind, "CredentialSource") &&
-                   admission_plugin_applies(&admission_provider_plugin, kind)
-               ? "spec.secretRef"
-           : admission_plugin_applies(&admission_provider_plugin, kind) ? "spec.secrets"
-           : !admission_plugin_applies(&admission_roles_plugin, kind)   ? NULL
-           : is_binding                                                 ? "roleRef.name"
-                                                                        : "rules";
-}
-
-/* Requires the granting field to be specified, unless the user is a superuser: otherwise other
- * users could set it at any time while the stack keeps writing the rest. Adopting a stack also
- * requires a superuser, because its previous resources are deleted without an authorization
- * check. */
-static int check_specified(const struct checker *checker, struct tt_err *err)
-{
-    const struct tt_stack_resource *part = checker->part;
-    const char *field = grant_field(part->kind);
-    yyjson_val *granted = field != NULL ? tt_json_get(part->object, field) : NULL;
-    bool is_specified = granted != NULL && !yyjson_is_null(granted);
-    bool is_adopted = part->may_adopt && tt_kind_is_stack(part->kind);
-    if (field == NULL || (is_specified && !is_adopted) ||
-        admission_is_superuser(checker->admission)) {
-        return TT_OK;
-    }
-    return is_adopted
-               ? TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP
-                         ": resource %.*s adopts a stack, which requires all permissions",
-                         TT_STR_ARG(part->name))
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "stacks." TT_STACK_GROUP ": resource %.*s must specify %s, even if it is "
-                         "empty, so that it can be authorized",
-                         TT_STR_ARG(part->name), field);
-}
-
-/* Checks that the fields through which the resource grants access are literal. */
-static int check_literal_grants(const struct checker *checker, struct tt_err *err)
-{
-    static const char *const of_policies[] = {"paramKind", "paramRef", "policyName", NULL};
-    static const char *const of_providers[] = {"secrets", "workloadIdentity", "hostIdentity",
-                                               "secretRef", NULL};
-    const struct tt_kind *kind = checker->part->kind;
-    if (is_placement(kind)) {
-        int r = check_literal(checker, "kinds", err);
-        if (r != TT_OK) {
-            return r;
-        }
-        return check_literal(checker, "siteNames", err);
-    }
-    const char *const *fields =
-        admission_plugin_applies(&admission_provider_plugin, kind)                ? of_providers
-        : admission_plugin_applies(&admission_webhook_configuration_plugin, kind) ? of_policies
-                                                                                  : NULL;
-    int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && fields != NULL && fields[i] != NULL; i++) {
-        r = check_literal(checker, fields[i], err);
-    }
-    return r;
-}
-
-static int authorize_content(const struct checker *checker, struct tt_object *object,
-                             struct tt_err *err)
-{
-    const struct tt_kind *kind = checker->part->kind;
-    if (is_placement(kind)) {
-        return admission_placement_write(checker->admission, object, NULL, tt_authorize_stack_spec,
-                                         err);
-    }
-    if (admission_plugin_applies(&admission_provider_plugin, kind)) {
-        return admission_provider_plugin.on_create(checker->admission, object, err);
-    }
-    if (admission_plugin_applies(&admission_webhook_configuration_plugin, kind)) {
-        return admission_policy_authorize(checker->admission, object, err);
-    }
-    /* The users of another namespace can use up its limits, which must fail only this resource. */
-    return tt_str_eq(checker->part->ref.ns, checker->graph.ns)
-               ? admission_roles_plugin.on_create(checker->admission, object, err)
-               : admission_authorize_grant(checker->admission, object, err);
-}
-
-/* Reports whether objects of this kind grant access or are passed it. */
-static bool is_granting(const struct tt_kind *kind)
-{
-    return is_placement(kind) || admission_plugin_applies(&admission_provider_plugin, kind) ||
-           admission_plugin_applies(&admission_webhook_configuration_plugin, kind) ||
-           tt_str_eq_c(kind->group, TT_RBAC_GROUP);
-}
-
-/* Rejects ignoreChanges outside the metadata of a granting object or a stack: the stack would keep
- * writing values that other users have chosen. */
-static int check_ignored(const struct checker *checker, struct tt_err *err)
-{
-    const struct tt_stack_resource *part = checker->part;
-    yyjson_val *path;
-    size_t i, n;
-    yyjson_arr_foreach(yyjson_obj_get(part->entry, "ignoreChanges"), i, n, path)
-    {
-        if ((is_granting(part->kind) || tt_kind_is_stack(part->kind)) &&
-            !tt_str_starts(tt_json_str_of(path), TT_STR("metadata."))) {
-            return TT_FAIL(err, TT_EFORBIDDEN,
-                           "stacks." TT_STACK_GROUP
-                           ": ignoreChanges of resource %.*s can list only "
-                           "metadata, because the other fields of a %.*s must be authorized",
-                           TT_STR_ARG(part->name), TT_STR_ARG(part->kind->kind));
-        }
-    }
-    return TT_OK;
-}
-
-/* Authorizes what the resource grants: roles and bindings grant permissions, Placements send
- * objects to other clusters, Providers pass Secrets to executables, and policies reveal parameters
- * in their messages. */
-static int authorize_grants(const struct checker *checker, struct tt_err *err)
-{
-    const struct tt_kind *kind = checker->part->kind;
-    struct tt_object object = {.kind = kind, .arena = checker->scratch};
-    int r = check_ignored(checker, err);
-    if (r != TT_OK || !is_granting(kind)) {
-        return r;
-    }
-    r = check_literal_grants(checker, err);
-    r = r == TT_OK ? admission_copy_resource(checker->part, &object, err) : r;
-    if (r != TT_OK) {
-        return r;
-    }
-    if (is_placement(kind)) {
-        /* Check before merging too: other users may later remove the sites that they added. */
-        r = authorize_content(checker, &object, err);
-    }
-    r = r == TT_OK ? merge_stored(checker, &object, err) : r;
-    return r == TT_OK ? authorize_content(checker, &object, err) : r;
-}
-
-/* Authorizes the providers, playbooks and Secrets that the resource names. Admission checks them
- * again when the controller writes the object, but a replacement may have deleted its predecessor
- * by then. */
-static int authorize_infrastructure(const struct checker *checker, struct tt_err *err)
-{
-    struct tt_object object = {.kind = checker->part->kind, .arena = checker->scratch};
-    if (!admission_plugin_applies(&admission_infrastructure_plugin, object.kind)) {
-        return TT_OK;
-    }
-    int r = admission_copy_resource(checker->part, &object, err);
-    return r == TT_OK ? admission_infrastructure_plugin.on_create(checker->admission, &object, err)
-                      : r;
-}
-
-/* A resource that is created before its predecessor is deleted has many names, so it requires
- * permissions on the whole kind. */
-static struct tt_object_ref scope_of(const struct tt_stack_resource *part)
-{
-    struct tt_object_ref ref = part->ref;
-    ref.name = part->creates_first ? TT_STR("") : ref.name;
-    return ref;
-}
-
-/* Appends the nested stack `part` to the message of the error `r`, if there is one, and returns
- * `r`. tuttictl uses these suffixes to find the file and line in a module. */
-static int name_nested(int r, const struct tt_stack_resource *part, struct tt_err *err)
-{
-    if (r != TT_EFORBIDDEN || err == NULL) {
-        return r;
-    }
-    TT_AUTO_FREE char *cause = tt_xasprintf("%s", tt_err_cause(err));
-    return TT_FAIL(err, r, "%s (within %.*s)", cause, TT_STR_ARG(part->name));
-}
-
-static bool is_foreign(const struct checker *checker, const struct tt_stack_resource *part)
-{
-    return checker->is_foreign || !tt_str_eq(part->ref.ns, checker->graph.ns);
-}
-
-static int authorize_at_sites(const struct checker *checker, const struct tt_stack_resource *part,
-                              struct tt_err *err)
-{
-    return admission_authorize_site_deletion(checker->admission, checker->walk, &checker->graph,
-                                             part, is_foreign(checker, part), err);
-}
-
-static int authorize_resource(struct checker *checker, const struct tt_stack_resource *part,
-                              struct tt_err *err)
-{
-    static const char *const verbs[] = {"get", "create", "update", "delete"};
-    const struct tt_reference_visit visit = {authorize_reference, checker};
-    const struct tt_object_ref ref = scope_of(part);
-    int r = TT_OK;
-    checker->part = part;
-    for (size_t i = 0; r == TT_OK && i < sizeof verbs / sizeof verbs[0]; i++) {
-        r = authorize_verb(checker, verbs[i], &ref, err);
-    }
-    if (r == TT_OK && part->has_external_refs) {
-        r = tt_references_each(part->kind, part->object, NULL, &visit);
-    }
-    r = r == TT_OK ? check_specified(checker, err) : r;
-    r = r == TT_OK ? authorize_grants(checker, err) : r;
-    r = r == TT_OK ? authorize_infrastructure(checker, err) : r;
-    r = r == TT_OK ? authorize_at_sites(checker, part, err) : r;
-    return r == TT_OK && tt_kind_is_stack(part->kind)
-               ? name_nested(authorize_stack(checker, part, err), part, err)
-               : r;
-}
-
-static int read_from(struct checker *checker, struct tt_graph_source source, struct tt_err *err)
-{
-    struct tt_issues issues;
-    size_t own = 0;
-    source.work = source.work != NULL ? source.work : &own;
-    size_t before = *source.work;
-    source.arena = checker->scratch;
-    source.kinds = checker->admission->kinds;
-    tt_issues_init(&issues, checker->scratch);
-    int r = tt_graph_read(&source, &issues, &checker->graph, err);
-    admission_count_work(checker->admission, *source.work - before);
-    return r;
-}
-
-static int read_graph(struct checker *checker, struct tt_str ns, yyjson_val *spec,
-                      struct tt_err *err)
-{
-    return read_from(checker, (struct tt_graph_source){.ns = ns, .spec = spec}, err);
-}
-
-/* Reads the graph of the nested stack `part` of `outer`, with the parameters that it receives. */
-static int read_nested(struct checker *checker, const struct tt_graph *outer,
-                       const struct tt_stack_resource *part, struct tt_err *err)
-{
-    struct tt_graph_source source = {.arena = checker->scratch, .work = &checker->walk->work};
-    int r = tt_nested_source(outer, part, &source, err);
-    return r == TT_OK ? read_from(checker, source, err) : r;
-}
-
-/* Authorizes every resource in the checker's graph, and the `outputs` of the same spec. */
-static int authorize_graph(struct checker *checker, yyjson_val *outputs, struct tt_err *err)
-{
-    struct admission_stack_walk walk = {.ns = checker->graph.ns}, *shared = checker->walk;
-    int r = TT_OK;
-    checker->walk = shared != NULL ? shared : &walk;
-    for (uint32_t i = 0; r == TT_OK && i < checker->graph.resource_count; i++) {
-        r = authorize_resource(checker, &checker->graph.resources[i], err);
-    }
-    checker->walk = shared;
-    const struct tt_reference_visit visit = {authorize_reference, checker};
-    checker->part = NULL;
-    return r == TT_OK ? tt_references_each(NULL, outputs, NULL, &visit) : r;
-}
-
-/* Nested stacks are embedded in the outer stack's JSON, so the document depth limit bounds the
- * recursion. */
-static int authorize_stack(const struct checker *outer, const struct tt_stack_resource *part,
-                           struct tt_err *err)
-{
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker checker = {.admission = outer->admission,
-                              .scratch = scratch,
-                              .walk = outer->walk,
-                              .is_foreign = is_foreign(outer, part),
-                              .err = err};
-    int r = read_nested(&checker, &outer->graph, part, err);
-    return r == TT_OK ? authorize_graph(&checker, tt_json_get(part->object, "spec.outputs"), err)
-                      : r;
-}
-
-int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
-                       yyjson_val *outputs, struct tt_err *err)
-{
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker checker = {
-        .admission = admission, .scratch = scratch, .graph = *graph, .err = err};
-    return authorize_graph(&checker, outputs, err);
-}
-
-int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yyjson_val *spec,
-                            struct tt_err *err)
-{
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker checker = {.admission = admission, .scratch = scratch, .err = err};
-    int r = read_graph(&checker, ns, spec, err);
-    return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
-}
-
-/* Authorizes the deletion of `part`; `after` is as in authorize_removals. A foreign namespace must
- * not block an edit, so the controller checks its stored objects when it prunes them. */
-static int authorize_delete(struct checker *before, const struct tt_stack_resource *part,
-                            const struct tt_graph *after, struct tt_err *err)
-{
-    bool is_deferred = after != NULL ? is_foreign(before, part) : before->is_foreign;
-    const struct tt_object_ref ref = scope_of(part);
-    before->part = part;
-    int r = before->ignores_permissions ? TT_OK : authorize_verb(before, "delete", &ref, err);
-    if (r == TT_OK && !before->ignores_permissions && !is_deferred) {
-        r = admission_authorize_stored_deletion(before->admission, part->name, &part->ref, err);
-    }
-    return r != TT_OK || !part->is_protected || before->ignores_protection
-               ? r
-               : TT_FAIL(
-                     err, TT_EFORBIDDEN,
-                     "stacks." TT_STACK_GROUP
-                     ": resource %.*s is protected and would be deleted: set protect: false first",
-                     TT_STR_ARG(part->name));
-}
-
-static int authorize_removals(struct checker *before, const struct tt_graph *after,
-                              struct tt_err *err);
-
-/* Authorizes removals from the inventory of a stack whose spec is unreadable, as it is once one of
- * its kinds has been deleted. `after` is the new graph, or NULL if the stack is deleted. The
- * objects of a nested stack are unknown here, so removing one requires a superuser. */
-static int authorize_inventory(struct checker *checker, const struct tt_stack_id *stack,
-                               const struct tt_graph *after, struct tt_err *err)
-{
-    struct tt_admission *admission = checker->admission;
-    struct tt_inventory rows = {0};
-    int r = tt_inventory_read(admission->version, checker->scratch, stack, &rows, err);
-    for (size_t i = 0; r == TT_OK && i < rows.count; i++) {
-        const struct tt_inventory_entry *entry = &rows.items[i];
-        const struct tt_stack_resource part = {
-            .name = entry->name, .ref = entry->ref, .is_protected = entry->is_protected};
-        struct tt_object_ref listed = entry->ref;
-        listed.name = entry->base_name;
-        struct tt_str key = admission_key(admission, &entry->ref);
-        if ((after != NULL && tt_graph_find_object(after, &listed) != NULL) ||
-            (key.len > 0 && tt_version_get(admission->version, key) == NULL)) {
-            continue;
-        }
-        r = authorize_delete(checker, &part, after, err);
-        if (r == TT_OK && tt_str_eq_c(entry->kind, "Stack") && !checker->ignores_permissions &&
-            !admission_is_superuser(admission)) {
-            r = forbid(checker, "delete the objects of", &entry->ref, err);
-        }
-        checker->part = NULL;
-    }
-    return r;
-}
-
-/* Authorizes the deletion of resources from a nested stack. `kept` is the new state of that stack,
- * a resource of `outer_after`, or NULL if it is removed. */
-static int authorize_nested(const struct checker *outer, const struct tt_stack_resource *part,
-                            const struct tt_graph *outer_after,
-                            const struct tt_stack_resource *kept, struct tt_err *err)
-{
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker before = {.admission = outer->admission,
-                             .scratch = scratch,
-                             .walk = outer->walk,
-                             .is_foreign = is_foreign(outer, part),
-                             .ignores_protection = outer->ignores_protection,
-                             .ignores_permissions = outer->ignores_permissions};
-    struct checker now = before;
-    yyjson_val *spec = yyjson_obj_get(part->object, "spec");
-    if (kept == NULL &&
-        (part->is_retained || tt_str_eq_c(tt_json_get_str(spec, "deletionPolicy"), "Retain"))) {
-        return TT_OK;
-    }
-    int r = kept != NULL ? read_nested(&now, outer_after, kept, err) : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
-    const struct tt_stack_id id = {part->ref.ns, part->ref.name};
-    const struct tt_graph *after = kept != NULL ? &now.graph : NULL;
-    return read_nested(&before, &outer->graph, part, NULL) == TT_OK
-               ? authorize_removals(&before, after, err)
-               : authorize_inventory(&before, &id, after, err);
-}
-
-/* Authorizes the deletion of each resource that is missing from `after`, or of all resources if
- * `after` is NULL. Checks the manifests of the others too: a site keeps their objects until it
- * receives the edit. Recursion is bounded as in authorize_stack. */
-static int authorize_removals(struct checker *before, const struct tt_graph *after,
-                              struct tt_err *err)
-{
-    struct admission_stack_walk walk = {.ns = before->graph.ns}, *shared = before->walk;
-    int r = TT_OK;
-    before->walk = shared != NULL ? shared : &walk;
-    for (uint32_t i = 0; r == TT_OK && i < before->graph.resource_count; i++) {
-        const struct tt_stack_resource *part = &before->graph.resources[i];
-        const struct tt_stack_resource *kept =
-            after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
-        r = kept == NULL ? authorize_delete(before, part, after, err) : TT_OK;
-        r = r == TT_OK && !before->ignores_permissions ? authorize_at_sites(before, part, err) : r;
-        if (r == TT_OK && tt_kind_is_stack(part->kind)) {
-            r = name_nested(authorize_nested(before, part, after, kept, err), part, err);
-        }
-    }
-    before->walk = shared;
-    return r;
-}
 
 static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyjson_val **ret_spec,
                    struct tt_err *err)
@@ -549,18 +34,28 @@ static int spec_of(const struct tt_object *object, struct tt_arena *scratch, yyj
     return r;
 }
 
-/* Validates only the edited resources, so that unchanged ones neither block nor slow down an edit.
- * `before` is NULL for a new stack. */
-static int check(const struct checker *checker, const struct tt_object *object,
-                 const struct checker *before, yyjson_val *outputs, struct tt_err *err)
+/* A write of a stack. */
+struct write {
+    struct tt_admission *admission;
+    struct tt_arena *scratch;
+    struct tt_object *object;
+    const struct tt_object *old; /* NULL for a new stack */
+    yyjson_val *outputs;         /* may be NULL */
+    struct admission_stack_removals removals;
+};
+
+/* Validates only the edited resources, so that unchanged ones neither block nor slow down an
+ * edit. */
+static int check(const struct write *write, struct tt_err *err)
 {
+    const struct tt_graph *before = write->removals.before, *graph = write->removals.after;
     const bool *is_edited = /* NULL means all */
-        before ? tt_edit_find(object, &before->graph, &checker->graph, checker->scratch) : NULL;
+        before ? tt_edit_find(write->object, before, graph, write->scratch) : NULL;
     struct tt_issues issues;
     size_t work;
-    tt_issues_init(&issues, checker->scratch);
-    int r = tt_graph_check(&checker->graph, outputs, is_edited, &issues, &work, err);
-    admission_count_work(checker->admission, work);
+    tt_issues_init(&issues, write->scratch);
+    int r = tt_graph_check(graph, write->outputs, is_edited, &issues, &work, err);
+    admission_count_work(write->admission, work);
     return r;
 }
 
@@ -572,43 +67,30 @@ static struct tt_str owner_of(const struct tt_object *stack)
                                              TT_STR(TT_STACK_ANNOTATION)));
 }
 
-/* A write of a stack, for authorize_write. */
-struct write {
-    struct checker *now;
-    struct checker *before;         /* NULL for a new stack */
-    bool is_known;                  /* before->graph was read */
-    const struct tt_object *object; /* the stack */
-    yyjson_val *outputs;            /* may be NULL */
-};
-
 /* Authorizes the resources and the removals of a user's write. A resource whose entry is unchanged
  * is not removed, nor is anything nested in it. */
 static int authorize_write(void *ctx, struct tt_err *err)
 {
     const struct write *write = ctx;
-    const struct tt_graph *graph = &write->now->graph;
-    const struct tt_stack_id id = {graph->ns, tt_object_name(write->object)};
+    const struct tt_graph *graph = write->removals.after;
     int r = owner_of(write->object).len == 0 ? tt_graph_check_top_level(graph, err) : TT_OK;
-    r = r ? r : authorize_graph(write->now, write->outputs, err);
-    if (r || !write->before) {
-        return r;
-    }
-    return write->is_known ? authorize_removals(write->before, graph, err)
-                           : authorize_inventory(write->before, &id, graph, err);
+    r = r ? r : tt_authorize_stack(write->admission, graph, write->outputs, err);
+    return r || !write->old
+               ? r
+               : admission_authorize_stack_removals(write->admission, &write->removals, err);
 }
 
-/* Records which of the removed resources are retained. */
-static int record_removals(const struct checker *now, const struct checker *before,
-                           struct tt_object *object, const struct tt_object *old,
+/* Records which of the removed resources are retained. `before` may be incomplete. */
+static int record_removals(const struct write *write, const struct tt_graph *before,
                            struct tt_err *err)
 {
-    const struct tt_retention_edit edit = {.version = now->admission->version,
-                                           .arena = now->scratch,
-                                           .stack = {now->graph.ns, tt_object_name(object)},
-                                           .is_by_user = now->admission->subject != NULL,
-                                           .before = &before->graph,
-                                           .after = &now->graph};
-    return tt_retention_record(&edit, old, object, err);
+    const struct tt_retention_edit edit = {.version = write->admission->version,
+                                           .arena = write->scratch,
+                                           .stack = write->removals.stack,
+                                           .is_by_user = write->admission->subject != NULL,
+                                           .before = before,
+                                           .after = write->removals.after};
+    return tt_retention_record(&edit, write->old, write->object, err);
 }
 
 /* The deletion of a stack, for authorize_deletion. */
@@ -621,20 +103,21 @@ struct deletion {
 static int authorize_deletion(void *ctx, struct tt_err *err)
 {
     const struct deletion *deletion = ctx;
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker checker = {.admission = deletion->admission,
-                              .scratch = scratch,
-                              .ignores_protection = deletion->ignores_protection};
+    TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
     const struct tt_stack_id id = {tt_object_namespace(deletion->stack),
                                    tt_object_name(deletion->stack)};
-    yyjson_val *stored = NULL;
-    int r = spec_of(deletion->stack, scratch, &stored, err);
+    struct tt_graph_source stored = {.arena = scratch, .ns = id.ns};
+    struct tt_graph graph = {0};
+    int r = spec_of(deletion->stack, scratch, &stored.spec, err);
     if (r) {
         return r;
     }
-    r = read_graph(&checker, id.ns, stored, NULL) == TT_OK
-            ? authorize_removals(&checker, NULL, err)
-            : authorize_inventory(&checker, &id, NULL, err);
+    bool is_known = admission_read_stack_graph(deletion->admission, stored, &graph, NULL) == TT_OK;
+    const struct admission_stack_removals removals = {.stack = id,
+                                                      .before = is_known ? &graph : NULL,
+                                                      .ignores_protection =
+                                                          deletion->ignores_protection};
+    r = admission_authorize_stack_removals(deletion->admission, &removals, err);
     return r ? r : tt_authorize_inventory(deletion->admission, id.ns, id.name, err);
 }
 
@@ -690,17 +173,17 @@ static int authorize_later_deletion(struct tt_admission *admission, const struct
 
 /* Rejects a controller's removal of a protected resource, unless the protection came from the outer
  * stack that now writes this one: the edit of that stack has been checked. */
-static int check_deputy_removals(const struct write *write, const struct tt_object *old,
-                                 struct tt_err *err)
+static int check_deputy_removals(const struct write *write, struct tt_err *err)
 {
-    const struct tt_admission *admission = write->now->admission;
-    if (admission->subject != NULL || admission->deputy == NULL || !write->is_known ||
+    struct tt_admission *admission = write->admission;
+    struct admission_stack_removals removals = write->removals;
+    if (admission->subject != NULL || admission->deputy == NULL || removals.before == NULL ||
         (admission->deputy->stack_name.len > 0 &&
-         tt_json_mut_get(old->root, "status.author.stack") != NULL)) {
+         tt_json_mut_get(write->old->root, "status.author.stack") != NULL)) {
         return TT_OK;
     }
-    write->before->ignores_permissions = true;
-    return authorize_removals(write->before, &write->now->graph, err);
+    removals.ignores_permissions = true;
+    return admission_authorize_stack_removals(admission, &removals, err);
 }
 
 static int stack_update(struct tt_admission *admission, struct tt_object *object,
@@ -720,13 +203,13 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
         !admission_is_reauthorized(admission, object, old)) {
         return tt_retention_keep(old, object, err);
     }
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker reader = {.admission = admission, .scratch = scratch};
-    struct tt_stack_edit edit = {.graph = &reader.graph};
-    yyjson_val *spec = NULL;
-    r = spec_of(object, scratch, &spec, err);
-    r = r ? r : read_graph(&reader, tt_object_namespace(object), spec, err);
-    edit.outputs = yyjson_obj_get(spec, "outputs");
+    TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
+    struct tt_graph_source source = {.arena = scratch, .ns = tt_object_namespace(object)};
+    struct tt_graph graph = {0};
+    r = spec_of(object, scratch, &source.spec, err);
+    r = r ? r : admission_read_stack_graph(admission, source, &graph, err);
+    const struct tt_stack_edit edit = {.graph = &graph,
+                                       .outputs = yyjson_obj_get(source.spec, "outputs")};
     r = r ? r : admission_stack_edit(admission, object, old, &edit, err);
     bool keeps_author = r != TT_OK || (admission_only_operates(admission, object, old) &&
                                        admission_is_superuser(admission));
@@ -737,26 +220,31 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
                          const struct tt_object *old, const struct tt_stack_edit *edit,
                          struct tt_err *err)
 {
-    TT_AUTO(tt_arena) scratch = new_scratch();
-    struct checker now = {
-        .admission = admission, .scratch = scratch, .graph = *edit->graph, .err = err};
-    struct checker before = {.admission = admission, .scratch = scratch};
+    TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
+    const struct tt_stack_id id = {edit->graph->ns, tt_object_name(object)};
+    struct tt_graph before = {0};
     /* The spec may be partial. */
-    struct tt_graph_source stored = {.ns = now.graph.ns, .is_refs_only = true};
+    struct tt_graph_source stored = {.arena = scratch, .ns = id.ns, .is_refs_only = true};
     int r = old ? spec_of(old, scratch, &stored.spec, err) : TT_OK;
     /* Its kinds may no longer exist. */
-    bool is_known = !r && old && !read_from(&before, stored, NULL);
-    r = r ? r : check(&now, object, is_known ? &before : NULL, edit->outputs, err);
+    bool is_known = !r && old && !admission_read_stack_graph(admission, stored, &before, NULL);
+    struct write write = {
+        .admission = admission,
+        .scratch = scratch,
+        .object = object,
+        .old = old,
+        .outputs = edit->outputs,
+        .removals = {.stack = id, .before = is_known ? &before : NULL, .after = edit->graph}};
+    r = r ? r : check(&write, err);
     /* A nested stack's resources were authorized with those of the outer stack. */
-    struct write write = {&now, old ? &before : NULL, is_known, object, edit->outputs};
     r = r ? r
           : admission_run_as(admission, object, admission->subject ? authorize_write : NULL, &write,
                              err);
-    if (r || !old || (r = check_deputy_removals(&write, old, err)) != TT_OK) {
+    if (r || !old || (r = check_deputy_removals(&write, err)) != TT_OK) {
         return r;
     }
     return is_unchanged(admission, object, old) ? tt_retention_keep(old, object, err)
-                                                : record_removals(&now, &before, object, old, err);
+                                                : record_removals(&write, &before, err);
 }
 
 /* Admits an orphan deletion, which retains the stack's objects, including those at its sites. */

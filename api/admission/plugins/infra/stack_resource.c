@@ -2,7 +2,6 @@
  * has objects only at its sites. Failure: 403 with the resource's name. */
 #include "api/admission/plugins/infra/stack_resource.h"
 
-#include "api/admission/plugin.h"
 #include "api/admission/plugins/site/placement_access.h"
 #include "api/admission/plugins/site/withdrawal.h"
 #include "model/object/renames.h"
@@ -28,9 +27,8 @@ int admission_copy_resource(const struct tt_stack_resource *part, struct tt_obje
     return TT_OK;
 }
 
-/* Returns the callback of the resource, or NULL if it has none or is a Stack. The Placement's
- * plugin is not referenced, because it depends on the Stack's. */
-static admission_deletion_check *check_of(const struct tt_object_ref *ref)
+/* Does not search ADMISSION_PLUGINS, because the plugins of Stacks and Placements call this file. */
+admission_deletion_check *admission_resource_deletion_check(const struct tt_object_ref *ref)
 {
     if (admission_plugin_matches(&admission_git_repository_plugin, ref->group, ref->resource)) {
         return admission_git_repository_plugin.authorize_deletion;
@@ -43,7 +41,7 @@ static admission_deletion_check *check_of(const struct tt_object_ref *ref)
 static int authorize(struct tt_admission *admission, const struct tt_stack_resource *part,
                      const struct tt_object *object, struct tt_err *err)
 {
-    int r = check_of(&part->ref)(admission, object, err);
+    int r = admission_resource_deletion_check(&part->ref)(admission, object, err);
     if (r == TT_OK || err == NULL) {
         return r;
     }
@@ -85,7 +83,8 @@ int admission_authorize_site_deletion(struct tt_admission *admission,
                                       const struct tt_stack_resource *part, bool is_foreign,
                                       struct tt_err *err)
 {
-    if (check_of(&part->ref) == NULL || admission_is_superuser(admission)) {
+    if (admission_resource_deletion_check(&part->ref) == NULL ||
+        admission_is_superuser(admission)) {
         return TT_OK;
     }
     if (!is_foreign && !walk->is_searched) {
@@ -124,7 +123,8 @@ static int authorize_item(struct tt_admission *admission, const struct tt_stack_
 int admission_authorize_stored_deletion(struct tt_admission *admission, struct tt_str name,
                                         const struct tt_object_ref *ref, struct tt_err *err)
 {
-    if (admission->subject == NULL || check_of(ref) == NULL || admission_is_superuser(admission)) {
+    if (admission->subject == NULL || admission_resource_deletion_check(ref) == NULL ||
+        admission_is_superuser(admission)) {
         return TT_OK;
     }
     struct tt_str key = admission_key(admission, ref);

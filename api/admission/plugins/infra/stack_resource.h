@@ -8,7 +8,7 @@
 #ifndef API_ADMISSION_PLUGINS_INFRA_STACK_RESOURCE_H
 #define API_ADMISSION_PLUGINS_INFRA_STACK_RESOURCE_H
 
-#include "api/admission/context.h"
+#include "api/admission/plugin.h"
 #include "model/stack/graph.h"
 
 /* The state that the checks of a Stack and its nested Stacks share. Set `ns` and zero the rest. */
@@ -24,6 +24,8 @@ struct admission_stack_walk {
  * Does not resolve references. */
 int admission_copy_resource(const struct tt_stack_resource *part, struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
+/* Returns the callback authorize_deletion for `ref`, or NULL if it has none or is a Stack. */
+admission_deletion_check *admission_resource_deletion_check(const struct tt_object_ref *ref);
 /* Authorizes the deletion of the object that a site creates from the manifest of `part`, a resource
  * of `graph`. Passes if nothing is delivered from walk->ns, unless `is_foreign`: the object or a
  * Stack that contains it is in another namespace, whose users can start a delivery at any time. */

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/stack_resource.h"
 #include "model/schema/registry.h"
 #include "model/stack/change.h"
 #include "model/stack/ignore.h"
@@ -185,12 +186,31 @@ static void stacks_authorize_no_foreign_fields(void **state)
     tt_registry_free(registry);
 }
 
+static void stacks_run_every_deletion_check(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < PLUGIN_COUNT; i++) {
+        const struct tt_admission_resource *resources = plugins[i]->resources;
+        if (plugins[i]->authorize_deletion == NULL || plugins[i] == &admission_stack_plugin) {
+            continue;
+        }
+        for (size_t n = 0; n < ADMISSION_PLUGIN_RESOURCES_MAX && resources[n].plural.len > 0; n++) {
+            const struct tt_object_ref ref = {.group = resources[n].group,
+                                              .resource = resources[n].plural};
+            if (admission_resource_deletion_check(&ref) != plugins[i]->authorize_deletion) {
+                fail_msg("add %s to admission_resource_deletion_check", plugins[i]->name);
+            }
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plugins_of_a_resource_run_in_order),
         cmocka_unit_test(every_declared_resource_exists),
         cmocka_unit_test(stacks_authorize_no_foreign_fields),
+        cmocka_unit_test(stacks_run_every_deletion_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
