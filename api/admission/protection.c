@@ -11,7 +11,7 @@
 #include "base/map.h"
 #include "model/crd/crd.h"
 #include "model/object/renames.h"
-#include "model/stack/inventory.h"
+#include "model/stack/retention.h"
 
 enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20, NESTED_MAX = 1 << 20 };
 enum { STACK_MAX = 64 << 20 }; /* bytes, for one parsed Stack */
@@ -30,6 +30,7 @@ struct search {
     struct tt_version *version;      /* borrowed */
     const struct tt_object_ref *ref; /* borrowed; the object being deleted; may be NULL */
     struct tt_admission *admission;  /* borrowed; only for authorization */
+    struct tt_buf *releases;         /* borrowed; see tt_authorize_inventory; may be NULL */
     struct tt_str needle;            /* skips the rows without this text; "": none */
     unsigned depth;                  /* of nested Stacks */
     struct tt_map *seen;             /* borrowed; the Stacks that visit_stack has reached */
@@ -324,7 +325,13 @@ static int authorize_row(const struct search *search, const struct row *row, str
                        TT_STR_ARG(row->entry.name));
     }
     int r = admission_authorize_stored_deletion(search->admission, row->entry.name, ref, err);
-    return r == TT_OK ? visit_nested(search, row, err) : r;
+    r = r == TT_OK ? visit_nested(search, row, err) : r;
+    if (search->releases == NULL || (r != TT_EFORBIDDEN && r != TT_ECONFLICT)) {
+        return r;
+    }
+    /* Records each Stack that fails, because another path to it would skip it as seen. */
+    tt_retention_add_release(search->releases, ref);
+    return tt_str_eq(ref->ns, row->stack.ns) ? r : TT_OK;
 }
 
 /* Authorizes the deletion of the Stack that has the row, which is in the deleted Namespace. */
@@ -339,9 +346,10 @@ static int authorize_contained(const struct search *search, const struct row *ro
 }
 
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
-                           struct tt_err *err)
+                           struct tt_buf *releases, struct tt_err *err)
 {
     const struct search managed = {.version = admission->version,
+                                   .releases = releases,
                                    .admission = admission,
                                    .scanned_size = admission->scanned_size,
                                    .visit = authorize_row};
@@ -354,7 +362,7 @@ int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, str
 }
 
 int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_ref *ref,
-                        struct tt_map *cache, struct tt_err *err)
+                        struct tt_map *cache, struct tt_buf *releases, struct tt_err *err)
 {
     uint64_t nested_size = 0;
     if (admission_is_superuser(admission)) {
@@ -362,6 +370,7 @@ int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_r
     }
     const struct search managed = {.version = admission->version,
                                    .admission = admission,
+                                   .releases = releases,
                                    .seen = tt_map_new(NESTED_MAX, NULL),
                                    .cache = cache,
                                    .nested_size = &nested_size,
@@ -370,6 +379,12 @@ int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_r
     struct tt_err why;
     tt_err_init(&why);
     int r = end_search(&managed, visit_stack(&managed, ref, &why), &why);
+    if (r == TT_OK && releases != NULL && tt_retention_has_release(releases, ref)) {
+        /* An earlier call has reached it through another namespace, and has cached it. */
+        r = TT_FAIL(&why, TT_ECONFLICT,
+                    "deleting the stack %.*s/%.*s requires permission to delete its objects",
+                    TT_STR_ARG(ref->ns), TT_STR_ARG(ref->name));
+    }
     return r == TT_OK
                ? r
                : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s", tt_err_cause(&why));

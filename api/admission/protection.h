@@ -39,13 +39,19 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
 /* Returns TT_EFORBIDDEN unless the writer (admission->subject or admission->deputy) may delete
  * every object that the inventories of the Stack and its nested Stacks list without retaining it.
  * The spec may no longer list them. Skips the inventory of a nested Stack that is stored with
- * deletionPolicy: Retain, but ignores that policy on the named Stack. */
+ * deletionPolicy: Retain, but ignores that policy on the named Stack.
+ *
+ * If `releases` is not NULL, an object outside its Stack's namespace does not fail the check
+ * because of its spec or its own inventory. The function appends a record for it instead, which the
+ * caller must store with tt_retention_record_releases when it deletes the Stack. */
 int tt_authorize_inventory(struct tt_admission *admission, struct tt_str ns, struct tt_str name,
-                           struct tt_err *err) TT_MUST_USE;
+                           struct tt_buf *releases, struct tt_err *err) TT_MUST_USE;
 /* Authorizes like tt_authorize_inventory, but returns TT_OK if the Stack `ref` is stored with
- * deletionPolicy: Retain. Calls for one writer and store version share `cache`, at first an empty
- * map without a free function, and skip the Stacks that an earlier call has authorized. */
+ * deletionPolicy: Retain. Calls for one writer and store version share `releases` and `cache`, at
+ * first an empty map without a free function, and skip the Stacks that an earlier call has
+ * authorized. */
 int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_ref *ref,
-                        struct tt_map *cache, struct tt_err *err) TT_MUST_USE;
+                        struct tt_map *cache, struct tt_buf *releases,
+                        struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -2,6 +2,7 @@
 
 #define RETAIN  "retain"
 #define PROTECT "protect"
+#define RELEASE "release"
 enum {
     ANNOTATION_SIZE_MAX = 128 << 10, /* half the 256 KiB limit of all annotations */
     RECORD_SIZE_MAX = TT_OBJECT_KEY_SIZE_MAX + sizeof PROTECT,
@@ -84,7 +85,7 @@ static const struct tt_inventory_entry *row_of(const struct tt_map *rows,
 }
 
 /* Copies the existing records whose objects are still in the inventory and not listed in the new
- * spec. */
+ * spec, and all releases. */
 static void keep_records(const struct tt_retention_edit *edit, const struct tt_map *rows,
                          struct tt_str records, struct tt_buf *ret_records)
 {
@@ -92,7 +93,9 @@ static void keep_records(const struct tt_retention_edit *edit, const struct tt_m
     struct tt_str setting;
     while (next_record(&records, &setting, &ref)) {
         const struct tt_inventory_entry *entry = row_of(rows, &ref);
-        if (entry != NULL && !is_listed(edit->after, entry)) {
+        if (tt_str_eq_c(setting, RELEASE)) {
+            add_record(ret_records, RELEASE, &ref);
+        } else if (entry != NULL && !is_listed(edit->after, entry)) {
             add_record(ret_records, tt_str_eq_c(setting, RETAIN) ? RETAIN : PROTECT, &ref);
         }
     }
@@ -282,7 +285,7 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
 
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object, struct tt_err *err)
 {
-    return put_annotation(object, annotation_of(old))
+    return put_annotation(object, old != NULL ? annotation_of(old) : TT_STR(""))
                ? TT_OK
                : TT_FAIL(err, TT_ETOOLARGE, "the stack is too large");
 }
@@ -323,10 +326,57 @@ int tt_retention_record_deletion(struct tt_version *version, const struct tt_kin
     return tt_retention_record(&edit, stack, stack, err);
 }
 
+static struct tt_str stored_annotation_of(yyjson_val *stack)
+{
+    return tt_json_str_of(
+        yyjson_obj_get(tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
+}
+
+void tt_retention_add_release(struct tt_buf *releases, const struct tt_object_ref *ref)
+{
+    add_record(releases, RELEASE, ref);
+}
+
+bool tt_retention_has_release(const struct tt_buf *releases, const struct tt_object_ref *ref)
+{
+    TT_AUTO_BUF struct tt_buf record;
+    tt_buf_init(&record, RECORD_SIZE_MAX);
+    add_record(&record, RELEASE, ref);
+    return releases->len > 0 && tt_str_find_str(tt_buf_view(releases), tt_buf_view(&record)) >= 0;
+}
+
+void tt_retention_get_releases(yyjson_val *stack, struct tt_buf *releases)
+{
+    struct tt_str setting, records = stored_annotation_of(stack);
+    struct tt_object_ref ref;
+    while (next_record(&records, &setting, &ref)) {
+        if (tt_str_eq_c(setting, RELEASE)) {
+            add_record(releases, RELEASE, &ref);
+        }
+    }
+}
+
+int tt_retention_record_releases(struct tt_object *stack, const struct tt_buf *releases,
+                                 struct tt_err *err)
+{
+    TT_AUTO_BUF struct tt_buf records;
+    tt_buf_init(&records, ANNOTATION_SIZE_MAX);
+    if (releases->len == 0 && tt_buf_ok(releases)) {
+        return TT_OK;
+    }
+    tt_buf_str(&records, tt_buf_view(releases));
+    tt_buf_str(&records, annotation_of(stack));
+    return tt_buf_ok(releases) && tt_buf_ok(&records) &&
+                   put_annotation(stack, tt_buf_view(&records))
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "too many objects of the stack cannot be deleted: remove their resources "
+                         "in several steps");
+}
+
 struct tt_map *tt_retention_index(yyjson_val *stack)
 {
-    struct tt_str setting, records = tt_json_str_of(yyjson_obj_get(
-                               tt_json_get(stack, "metadata.annotations"), TT_STACK_RETAINED));
+    struct tt_str setting, records = stored_annotation_of(stack);
     struct tt_map *index = records.len > 0 ? tt_map_new(records.len, NULL) : NULL;
     struct tt_object_ref ref;
     for (struct tt_str rest = records; next_record(&rest, &setting, &ref); records = rest) {
@@ -339,7 +389,8 @@ struct tt_map *tt_retention_index(yyjson_val *stack)
 void tt_retention_apply(const struct tt_map *index, struct tt_inventory_entry *entry)
 {
     if (index != NULL) {
-        entry->is_retained |= look_up(index, RETAIN, &entry->ref) != NULL;
+        entry->is_retained |= look_up(index, RETAIN, &entry->ref) != NULL ||
+                              look_up(index, RELEASE, &entry->ref) != NULL;
         entry->is_protected |= look_up(index, PROTECT, &entry->ref) != NULL;
     }
 }

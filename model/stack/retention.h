@@ -6,6 +6,9 @@
  * settings that its row lacks in an annotation on the Stack: "retain" or "protect", and the
  * object's reference.
  *
+ * A Stack that is being deleted can also have "release" records. They name objects of the Stack or
+ * its nested Stacks that the requester of the deletion may not delete (ADR 0877).
+ *
  * Ownership: everything is allocated in the given arenas.
  * Thread: the arena's.
  * Errors: TT_ETOOLARGE, TT_EFORBIDDEN. */
@@ -16,6 +19,8 @@
 #include "model/stack/inventory.h"
 
 #define TT_STACK_RETAINED "infra.tutti.dev/retained"
+
+enum { TT_RETENTION_RELEASES_SIZE_MAX = 32 << 10 }; /* of the release records of one deletion */
 
 /* An edit of a Stack. */
 struct tt_retention_edit {
@@ -35,7 +40,7 @@ int tt_retention_record(const struct tt_retention_edit *edit, const struct tt_ob
                         struct tt_object *object, struct tt_err *err) TT_MUST_USE;
 /* Copies the TT_STACK_RETAINED annotation (retain and protect settings of removed resources) from
  * the Stack `old` to `object`, or removes it from `object` if `old` has none. Use it for an edit
- * that does not change the spec. */
+ * that does not change the spec, and with a NULL `old` for a new Stack. */
 int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
                       struct tt_err *err) TT_MUST_USE;
 /* Updates the TT_STACK_RETAINED annotation of a Stack that is being deleted, as tt_retention_record
@@ -43,11 +48,19 @@ int tt_retention_keep(const struct tt_object *old, struct tt_object *object,
  * does an unreadable spec, whose settings apply by resource name. */
 int tt_retention_record_deletion(struct tt_version *version, const struct tt_kinds *kinds,
                                  struct tt_object *stack, struct tt_err *err) TT_MUST_USE;
+/* Appends a release record for `ref` to `releases`. */
+void tt_retention_add_release(struct tt_buf *releases, const struct tt_object_ref *ref);
+bool tt_retention_has_release(const struct tt_buf *releases, const struct tt_object_ref *ref);
+/* Appends the release records of the stored Stack `stack` to `releases`. */
+void tt_retention_get_releases(yyjson_val *stack, struct tt_buf *releases);
+/* Adds `releases` to the TT_STACK_RETAINED annotation of a Stack that is being deleted. */
+int tt_retention_record_releases(struct tt_object *stack, const struct tt_buf *releases,
+                                 struct tt_err *err) TT_MUST_USE;
 /* Indexes the Stack's TT_STACK_RETAINED annotation. Returns NULL if the Stack has none. The caller
  * frees the result with tt_map_free. */
 struct tt_map *tt_retention_index(yyjson_val *stack);
 /* Sets entry->is_retained and entry->is_protected if `index`, a result of tt_retention_index,
- * records those settings for the entry's object. */
+ * records those settings for the entry's object. A release counts as retention. */
 void tt_retention_apply(const struct tt_map *index, struct tt_inventory_entry *entry);
 /* Reports whether the Stack manifest `stack`, or one nested in it at any depth, has a resource with
  * `protect: true`. With `only_deleted`, skips the Stacks whose deletion retains their objects. */

@@ -287,7 +287,7 @@ static int authorize_deputy(struct gc_pass *rec, const struct tt_view *dependent
                                     yyjson_obj_get(dependent->root, "spec"), err);
         return r != TT_OK || tt_str_eq_c(tt_view_str(dependent, "spec.deletionPolicy"), "Retain")
                    ? r
-                   : tt_authorize_inventory(&identity.admission, ref->ns, ref->name, err);
+                   : tt_authorize_inventory(&identity.admission, ref->ns, ref->name, NULL, err);
     }
     r = tt_pass_edit(rec->pass, dependent, &object, err);
     return r == TT_OK ? tt_authorize_placement(&identity.admission, &object, err) : r;

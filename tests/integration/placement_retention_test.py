@@ -366,27 +366,106 @@ class PendingRetention(PlacementTest):
             self.assertEqual(request("PATCH", self.path("Stack", part["name"]),
                                      {"spec": {"resources": [part]}}), 403)  # fmt: skip
 
-    def test_changed_account_in_another_namespace_does_not_block_an_edit(self):
-        """The Stack is in the other namespace, and its controller keeps the GitRepositories."""
+    def here(self, kind, name, *resources, **spec):
+        """Returns a resource in the test's namespace, which is foreign to the Stack `shop`."""
+        one = repository(name, "own") if kind == "GitRepository" else (
+            stack(name, *resources, driftPolicy="Report") if kind == "Stack" else
+            placement(name, **spec))  # fmt: skip
+        one["metadata"]["namespace"] = self.namespace
+        return {"name": name, "object": one}
+
+    def managed(self, kind="GitRepository"):
+        """Returns whether a Stack manages each object, by name."""
+        return {one["metadata"]["name"]: "infra.tutti.dev/stack" in one["metadata"]["annotations"]
+                for one in self.hub.call("GET", self.path(kind))["items"]}  # fmt: skip
+
+    def change_accounts(self, is_by_user):
+        """Creates the Stack `shop` in another namespace, and changes the ServiceAccount of three of
+        its five GitRepositories. Returns the user's request function and the Stack's path."""
         other, request = self.other_namespace(), self.as_user(OPERATOR)
-        parts = [repository_resource(account="own"),
-                 {"name": "inner", "object": stack("inner", repository_resource("nested", "own"),
-                                                   driftPolicy="Report")}]  # fmt: skip
-        for part in parts:
-            part["object"]["metadata"]["namespace"] = self.namespace
+        part = lambda name: self.here("GitRepository", name)
+        inner = stack("inner", part("deep"), part("deep-same"), driftPolicy="Report")
+        middle = stack("middle", {"name": "inner", "object": inner})
+        shop = stack("shop", part("app"), part("same"), {"name": "middle", "object": middle},
+                     self.here("Stack", "team", repository_resource("nested", "own")),
+                     driftPolicy="Report")  # fmt: skip
         stacks = self.path("Stack").replace(self.namespace, other)
-        self.assertEqual(request("POST", stacks, stack("shop", *parts, driftPolicy="Report")), 201)
-        repositories = lambda: self.hub.call("GET", self.path("GitRepository"))["items"]
-        wait_for("the GitRepositories", lambda: len(repositories()) == 2)
-        for name in ("app", "nested"):
+        if is_by_user:
+            self.assertEqual(request("POST", stacks, shop), 201)
+        else:
+            self.hub.call("POST", stacks, shop, codes=(201,))
+        wait_for("the GitRepositories", lambda: len(self.managed()) == 5)
+        for name in ("app", "nested", "deep"):
             self.patch("GitRepository", name, spec={"serviceAccountName": "default"})
-        self.assertEqual(request("PATCH", f"{stacks}/shop", {"spec": {"resources": []}}), 200)
-        wait_for("the controller refuses to prune", lambda: "impersonate" in json.dumps(
-            self.hub.call("GET", f"{stacks}/shop")["status"]))  # fmt: skip
-        self.assertEqual(request("DELETE", f"{stacks}/shop"), 403)
-        self.assertLess(request("DELETE", f"{stacks}/shop", ORPHAN), 300)
-        wait_for("the Stack is deleted", lambda: request("GET", f"{stacks}/shop") == 404)
-        self.assertEqual(len(repositories()), 2)
+        return request, f"{stacks}/shop"
+
+    def test_changed_account_does_not_block_an_edit(self):
+        request, shop = self.change_accounts(is_by_user=True)
+        self.assertEqual(request("PATCH", shop, {"spec": {"resources": []}}), 200)
+        wait_for("the others are pruned",
+                 lambda: self.managed() == {"app": True, "nested": True, "deep": False})
+        status = json.dumps(self.hub.call("GET", shop)["status"])
+        self.assertIn("impersonate", status)
+        self.assertNotIn("Paused", status)
+
+    def test_deletion_releases_a_changed_account(self):
+        """The Stack's identity could delete the GitRepositories, but the user cannot."""
+        request, shop = self.change_accounts(is_by_user=False)
+        self.assertLess(request("DELETE", shop), 300)
+        request("PATCH", shop, {"metadata": {"annotations": {"infra.tutti.dev/retained": None}}})
+        wait_for("the Stack is deleted", lambda: request("GET", shop) == 404)
+        self.assertEqual(self.managed(), {"app": False, "nested": True, "deep": False})
+        self.assertEqual(self.managed("Stack"), {"team": False})
+
+    def test_changed_account_does_not_pause_a_rollback(self):
+        other, request = self.other_namespace(), self.as_user(OPERATOR)
+        stacks = self.path("Stack").replace(self.namespace, other)
+        status = lambda: self.hub.call("GET", f"{stacks}/shop")["status"]
+        edit = lambda *parts: request("PATCH", f"{stacks}/shop", {"spec": {"resources": parts}})
+        for name in ("shop", "taken"):
+            self.assertEqual(request("POST", stacks, stack(name, driftPolicy="Report")), 201)
+        wait_for("the Stack is ready", lambda: status().get("lastReadyGeneration"))
+        parts = [self.here("GitRepository", "app"), {"name": "a", "object": stack("a")},
+                 {"name": "b", "object": stack("b", suspend=True)}]  # b is never ready
+        self.assertEqual(edit(*parts), 200)
+        self.wait_repository()
+        self.patch("GitRepository", "app", spec={"serviceAccountName": "default"})
+        self.assertEqual(edit(*parts, {"name": "taken", "object": stack("taken")}), 200)
+        wait_for("the rollback prunes the others", lambda: request("GET", f"{stacks}/a") == 404)
+        self.assertEqual(self.managed(), {"app": True})
+
+    def test_edited_placement_does_not_pause(self):
+        """The Stack's identity may place only on `east`, and the Placements move to `west`."""
+        other, request, name = self.other_namespace(), self.as_user("edit"), self.namespace
+        rule = {"apiGroups": ["site.tutti.dev"], "resources": ["sites"], "verbs": ["place"],
+                "resourceNames": ["east"]}  # fmt: skip
+        subjects = [{"kind": "User", "name": name},
+                    {"kind": "ServiceAccount", "name": "own", "namespace": name}]  # fmt: skip
+        binding = {"roleRef": {"kind": "ClusterRole", "name": name}, "subjects": subjects}
+        for plural, body in (("clusterroles", {"rules": [rule]}), ("clusterrolebindings", binding)):
+            self.hub.call("POST", f"/apis/{RBAC}/{plural}", {"metadata": {"name": name}, **body},
+                          codes=(201,))  # fmt: skip
+        self.create(manifest("ServiceAccount", "own"),
+                    manifest("RoleBinding", "account", subjects=subjects,
+                             roleRef={"kind": "ClusterRole", "name": "edit"}))  # fmt: skip
+        parts = [self.here("Placement", "plain", siteNames=["east"]),
+                 self.here("Placement", "account", siteNames=["east"], serviceAccountName="own")]
+        stacks = self.path("Stack").replace(name, other)
+        self.assertEqual(request("POST", stacks, stack("shop", *parts)), 201)
+        wait_for("the Placements", lambda: len(self.managed("Placement")) == 2)
+        for one in ("plain", "account"):
+            meta = self.hub.call("GET", self.path("Placement", one))["metadata"]
+            takeover = {"tutti.dev/reauthorize": f"{meta['uid']}/{meta['generation']}"}
+            self.patch("Placement", one, metadata={"annotations": takeover},
+                       spec={"siteNames": ["west"], "serviceAccountName": None})  # fmt: skip
+        shop, added = f"{stacks}/shop", {"name": "added", "object": stack("added")}
+        self.assertEqual(request("PATCH", shop, {"spec": {"resources": [*parts, added]}}), 200)
+        wait_for("the edit is applied", lambda: request("GET", f"{stacks}/added") == 200)
+        wait_for("both resources fail", lambda: json.dumps(self.hub.call("GET", shop)["status"][
+            "resources"]).count("targets other sites") == 2)  # fmt: skip
+        self.assertLess(request("DELETE", shop), 300)
+        wait_for("the Stack is deleted", lambda: request("GET", shop) == 404)
+        self.assertEqual(self.managed("Placement"), {"plain": False, "account": False})
 
     def test_denial_shows_an_unresolved_account(self):
         self.as_user(OPERATOR)
@@ -409,6 +488,27 @@ class PendingRetention(PlacementTest):
         self.wait_condition("Paused", "impersonate", kind="Stack", name="shop")
         self.assertEqual(request("DELETE", self.path("Stack", "outer")), 403)
         self.hub.call("GET", self.path("GitRepository", "app"))
+
+    def test_nested_stack_restores_nothing_for_a_deletion(self):
+        """The user deletes the outer Stack while the GitRepository is absent. The suspension
+        stands in for the delay before a repair."""
+        request, held = self.as_user(OPERATOR), {"name": "held", "object": stack("held")}
+        held["dependsOn"] = ["shop"]
+        held["object"]["metadata"]["finalizers"] = ["example.com/hold"]
+        shop = {"name": "shop", "object": stack("shop")}
+        self.create(stack("outer", shop, held, driftPolicy="Report"))
+        wait_for("the dependent", lambda: request("GET", self.path("Stack", "held")) == 200)
+        shop["object"]["spec"]["resources"] = [repository_resource()]  # never ready
+        self.patch("Stack", "outer", spec={"resources": [shop, held]})
+        self.wait_repository()
+        self.patch("Stack", "shop", spec={"suspend": True})
+        self.assertLess(request("DELETE", self.path("GitRepository", "app"), ORPHAN), 300)
+        wait_for("the GitRepository is deleted", lambda: not self.managed())
+        self.assertLess(request("DELETE", self.path("Stack", "outer")), 300)
+        self.patch("Stack", "shop", spec={"suspend": False})
+        wait_for("the pass", lambda: self.managed() or "deletion of an outer" in json.dumps(
+            self.hub.call("GET", self.path("Stack", "shop"))["status"]))  # fmt: skip
+        self.assertEqual(self.managed(), {})
 
     def test_unapplied_retention_does_not_bypass_a_check(self):
         request, path = self.as_user(OPERATOR), self.path("Stack", "outer")

@@ -64,16 +64,17 @@ struct stack_pass {
     struct tt_view view;    /* the Stack */
     struct tt_str key;      /* the engine's queue key */
     struct tt_stack_id id;
-    yyjson_val *spec;            /* the active spec; NULL if none, as during deletion */
-    struct tt_graph graph;       /* of the active spec */
-    struct tt_stack_world world; /* its arena holds one resource at a time */
-    struct stack_caches *caches; /* borrowed from the controller; stack_memory.h */
-    struct stack_cache *cache;   /* borrowed from `caches`; may be NULL */
-    bool *is_cached;             /* cached as ready, by resource index; may be NULL */
-    uint64_t *authorized_at;     /* cached RBAC revision that allowed the spec; may be NULL */
-    struct tt_rbac **rbac;       /* borrowed from the controller; for tt_pass_identity */
-    struct tt_identity identity; /* writes the objects; no deputy if the pass applies nothing */
-    struct stack_state *states;  /* by resource index, then those being deleted */
+    yyjson_val *spec;              /* the active spec; NULL if none, as during deletion */
+    struct tt_graph graph;         /* of the active spec */
+    struct tt_stack_world world;   /* its arena holds one resource at a time */
+    struct stack_caches *caches;   /* borrowed from the controller; stack_memory.h */
+    struct stack_cache *cache;     /* borrowed from `caches`; may be NULL */
+    bool *is_cached;               /* cached as ready, by resource index; may be NULL */
+    uint64_t *authorized_at;       /* cached RBAC revision that allowed the spec; may be NULL */
+    struct tt_rbac **rbac;         /* borrowed from the controller; for tt_pass_identity */
+    struct tt_identity identity;   /* writes the objects; no deputy if the pass applies nothing */
+    struct stack_deleter *deleter; /* borrowed; stack_authorize.h; may be NULL */
+    struct stack_state *states;    /* by resource index, then those being deleted */
     size_t state_count;
     int64_t generation;      /* of the Stack */
     int64_t last_ready;      /* last fully ready generation; 0: none */
@@ -132,6 +133,10 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * stopped. If so, sets the resource's `state`. */
 bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state);
+/* Reports whether a resource must not be written, because its kind has a deletion check and an
+ * outer Stack is being deleted. That deletion was authorized only for the objects as they were
+ * stored at the time (ADR 0878). If so, sets the resource's `state`. */
+bool stack_awaits_deletion(const struct stack_pass *stack, struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
  * without which its object cannot be finalized. */
 int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *inventory,
@@ -139,8 +144,8 @@ int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *in
 /* Adds the deletion of an object to the pass, with foreground propagation if its kind has a
  * generation and background propagation otherwise. Sets *ret_deleted if this pass removes it
  * instead of only marking it. If other objects still need it, it contains a protected object, or
- * admission has not allowed the deletion, leaves it and sets *ret_needed to the reason, otherwise
- * to "". `name` is that of its resource. */
+ * the deletion is not authorized or admitted, leaves it and sets *ret_needed to the reason,
+ * otherwise to "". `name` is that of its resource. */
 int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,
                         bool *ret_deleted, struct tt_str *ret_needed,
                         struct tt_err *err) TT_MUST_USE;

@@ -9,35 +9,41 @@
 
 enum { STACKS_MAX = 1 << 20 };
 
-/* Reports whether the contents of the object `ref` are authorized only when it is deleted. The
- * users of a foreign namespace can change them, which must not pause this Stack. */
-static bool is_authorized_later(const struct stack_pass *stack, const struct tt_object_ref *ref)
+void stack_deleter_fini(struct stack_deleter *deleter)
 {
-    return stack_is_foreign(stack, ref) && stack->failure.len == 0;
+    tt_map_free(deleter->cache);
+    tt_buf_fini(&deleter->releases);
 }
 
-/* Checks that admission->subject may delete what the entry's object manages. */
-static int authorize_contents(struct tt_admission *admission,
-                              const struct tt_inventory_entry *entry, struct tt_map *cache,
+/* Checks that the deleter may delete what the object `ref` of the resource `name` manages. */
+static int authorize_contents(const struct stack_pass *stack, struct stack_deleter *deleter,
+                              struct tt_str name, const struct tt_object_ref *ref,
                               struct tt_err *err)
 {
-    return stack_is_stack(&entry->ref)
-               ? tt_authorize_nested(admission, &entry->ref, cache, err)
-               : admission_authorize_stored_deletion(admission, entry->name, &entry->ref, err);
+    struct tt_admission admission = deleter->identity.admission;
+    admission.arena = stack->pass->arena; /* may be that of an attempt */
+    if (!stack_is_stack(ref)) {
+        return admission_authorize_stored_deletion(&admission, name, ref, err);
+    }
+    if (deleter->cache == NULL) {
+        deleter->cache = tt_map_new(STACKS_MAX, NULL);
+        tt_buf_init(&deleter->releases, TT_RETENTION_RELEASES_SIZE_MAX);
+    }
+    return tt_authorize_nested(&admission, ref, deleter->cache, &deleter->releases, err);
 }
 
-/* Checks that the identity may delete the entry's object and what that manages. */
-static int authorize_removal(const struct stack_pass *stack, struct tt_identity *identity,
-                             const struct tt_inventory_entry *entry, struct tt_map *cache,
-                             struct tt_err *err)
+/* Checks that the deleter may delete the entry's object and what that manages. The users of a
+ * foreign namespace can change the latter, which must not pause this Stack. */
+static int authorize_removal(const struct stack_pass *stack, struct stack_deleter *deleter,
+                             const struct tt_inventory_entry *entry, struct tt_err *err)
 {
-    if (!admission_allows_verb(&identity->admission, "delete", &entry->ref)) {
+    if (!admission_allows_verb(&deleter->identity.admission, "delete", &entry->ref)) {
         return TT_FAIL(err, TT_EFORBIDDEN, "pruning requires permission to delete %.*s %.*s",
                        TT_STR_ARG(entry->kind), TT_STR_ARG(entry->ref.name));
     }
-    return is_authorized_later(stack, &entry->ref)
+    return stack_is_foreign(stack, &entry->ref)
                ? TT_OK
-               : authorize_contents(&identity->admission, entry, cache, err);
+               : authorize_contents(stack, deleter, entry->name, &entry->ref, err);
 }
 
 /* Checks that the identity may delete the objects that are waiting to be pruned. */
@@ -45,17 +51,17 @@ static int authorize_pruning(struct stack_pass *stack, struct tt_identity *ident
                              struct tt_err *err)
 {
     const struct tt_listed listed = {.graph = &stack->graph};
-    struct tt_map *cache = tt_map_new(STACKS_MAX, NULL);
+    struct stack_deleter deleter = {.identity = *identity};
     struct tt_inventory unlisted = {0};
     int r = tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id, &listed,
                                   &unlisted, err);
     for (size_t i = 0; r == TT_OK && i < unlisted.count; i++) {
         const struct tt_inventory_entry *entry = &unlisted.items[i];
         if (!entry->is_retained && tt_world_item(&stack->world, &entry->ref) != NULL) {
-            r = authorize_removal(stack, identity, entry, cache, err);
+            r = authorize_removal(stack, &deleter, entry, err);
         }
     }
-    tt_map_free(cache);
+    stack_deleter_fini(&deleter);
     return r;
 }
 
@@ -109,27 +115,63 @@ static int authorize_rollback(struct stack_pass *stack, struct tt_identity *iden
                                 tt_err_cause(&why));
 }
 
-int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity, struct tt_err *err)
+int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity,
+                    struct stack_deleter *deleter, struct tt_err *err)
 {
     int r = tt_pass_identity(stack->pass, stack->rbac, stack->id.ns, stack->view.root, ret_identity,
                              err);
+    deleter->identity = *ret_identity;
     if (r == TT_OK && ret_identity->is_restricted) {
         r = authorize(stack, ret_identity, err);
     }
     return r != TT_OK ? r : authorize_rollback(stack, ret_identity, err);
 }
 
-int stack_authorize_contents(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+/* Reports whether an outer Stack is being deleted. Returns true if one does not fit in memory. */
+static bool find_deleted_parent(const struct stack_pass *stack, const struct tt_object_ref *ref,
+                                unsigned depth)
+{
+    struct tt_view nested = stack->view, parent;
+    (void)ref;
+    for (; depth <= STACK_NESTING_MAX && stack_get_parent(stack, &nested, &parent); depth++) {
+        if (tt_view_is_deleting(&parent)) {
+            return true;
+        }
+        nested = parent;
+    }
+    return *stack->has_failed_read;
+}
+
+bool stack_awaits_deletion(const struct stack_pass *stack, struct stack_state *state)
+{
+    static const struct stack_search search = {"deleted", find_deleted_parent};
+    if (admission_resource_deletion_check(&state->ref) == NULL ||
+        !stack_search(stack, &search, &stack->view.ref, 0)) {
+        return false;
+    }
+    state->step = STACK_WAITING;
+    state->is_deferred = true;
+    state->message = TT_STR("for the deletion of an outer stack");
+    return true;
+}
+
+int stack_authorize_deletion(struct stack_pass *stack, struct tt_str name,
+                             const struct tt_object_ref *ref, struct tt_buf *releases,
                              struct tt_err *err)
 {
-    if (!is_authorized_later(stack, &entry->ref) || !stack->identity.is_restricted ||
-        tt_view_is_deleting(&stack->view)) {
+    if (stack->deleter == NULL || !stack->deleter->identity.is_restricted) {
         return TT_OK;
     }
-    struct tt_admission admission = stack->identity.admission;
-    struct tt_map *cache = tt_map_new(STACKS_MAX, NULL);
-    admission.arena = stack->pass->arena; /* that of the attempt */
-    int r = authorize_contents(&admission, entry, cache, err);
-    tt_map_free(cache);
+    /* A foreign Stack must not use up the limits that the others share. */
+    struct stack_deleter own = {.identity = stack->deleter->identity};
+    struct stack_deleter *deleter = stack_is_foreign(stack, ref) ? &own : stack->deleter;
+    int r = authorize_contents(stack, deleter, name, ref, err);
+    if (r == TT_OK && stack_is_stack(ref)) {
+        tt_buf_str(releases, tt_buf_view(&deleter->releases));
+        r = tt_buf_ok(&deleter->releases)
+                ? TT_OK
+                : TT_FAIL(err, TT_EFORBIDDEN, "it has too many objects that may not be deleted");
+    }
+    stack_deleter_fini(&own);
     return r;
 }

@@ -8,13 +8,22 @@
 
 #include "reconciler/infrastructure/stack/stack.h"
 
+/* Authorizes the deletions of one pass. */
+struct stack_deleter {
+    struct tt_identity identity; /* of the newest spec, even during a rollback */
+    struct tt_map *cache;        /* owned; for tt_authorize_nested; NULL: not needed yet */
+    struct tt_buf releases;      /* of the nested Stacks in `cache` */
+};
+void stack_deleter_fini(struct stack_deleter *deleter);
+
 /* Sets *ret_identity to the identity that applies the active spec, also on failure, and checks that
- * it may apply that spec and prune the other objects. */
+ * it may apply that spec and prune the other objects. Initializes the zeroed `deleter`. */
 int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity,
-                    struct tt_err *err) TT_MUST_USE;
-/* Checks that stack->identity may delete what the entry's object manages, if that is in a
- * foreign namespace, for which stack_authorize omits this. Call it before pruning the object. */
-int stack_authorize_contents(struct stack_pass *stack, const struct tt_inventory_entry *entry,
+                    struct stack_deleter *deleter, struct tt_err *err) TT_MUST_USE;
+/* Checks that stack->deleter, if there is one, may delete what the object `ref` of the resource
+ * `name` manages. For a nested Stack, appends the objects that it must release to `releases`. */
+int stack_authorize_deletion(struct stack_pass *stack, struct tt_str name,
+                             const struct tt_object_ref *ref, struct tt_buf *releases,
                              struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -280,10 +280,11 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     struct tt_pass *pass = stack->pass;
     struct tt_identity identity;
     struct tt_deputy deputy;
+    struct stack_deleter deleter = {0};
     struct tt_err cause;
     tt_err_init(&cause);
     stack_load_cache(stack->caches, stack);
-    if (stack_authorize(stack, &identity, &cause) != TT_OK) {
+    if (stack_authorize(stack, &identity, &deleter, &cause) != TT_OK) {
         struct tt_str message = tt_pass_pause(pass, &identity, &cause);
         stack->is_paused = true;
         if (!stack_was_paused(stack)) {
@@ -305,7 +306,9 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         pass->deputy = &deputy;
     }
     stack_read_repair(stack);
+    stack->deleter = &deleter;
     r = reconcile_resources(stack, err);
+    stack_deleter_fini(TT_TAKE(stack->deleter));
     pass->deputy = NULL;
     if (r == TT_OK && !stack->is_replacing && tt_repair_request(stack->view.root).len > 0) {
         r = stack_finish_repair(stack, err);

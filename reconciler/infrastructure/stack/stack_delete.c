@@ -3,6 +3,7 @@
  * Failure: a rejected deletion leaves the object, and the caller reports the reason. */
 #include "model/kinds/storage/stateful.h"
 #include "reconciler/engine/pass_capacity.h"
+#include "reconciler/infrastructure/stack/stack_authorize.h"
 #include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 #include "store/pause.h"
@@ -75,20 +76,53 @@ static struct tt_str deferral_message(const struct stack_pass *stack, struct tt_
                                                             : TT_STR(STACK_DELETION_DEFERRED);
 }
 
+/* Removes the object or marks it for deletion. A nested Stack receives `releases` and those of this
+ * Stack's own deletion. */
+static int write_deletion(struct stack_pass *stack, const struct target *target,
+                          const struct tt_view *view, struct tt_buf *releases, bool *ret_deleted,
+                          struct tt_err *err)
+{
+    struct tt_object object;
+    enum tt_deletion deletion;
+    struct tt_deletion_options options = {.now_ms = stack->pass->now_ms, .grace_seconds = -1};
+    int r = tt_pass_edit(stack->pass, view, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    options.propagation = propagation_of(&object, target->may_overlap);
+    r = tt_object_prepare_delete(&object, &options, &deletion, err);
+    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
+        return r;
+    }
+    if (deletion == TT_DELETION_REMOVE) {
+        *ret_deleted = true;
+        return tt_pass_remove(stack->pass, view, err);
+    }
+    r = stack_prepare_deletion(stack, view, &object, err);
+    if (r == TT_OK && stack_is_stack(&view->ref)) {
+        tt_retention_get_releases(stack->view.root, releases);
+        r = tt_retention_record_releases(&object, releases, err);
+    }
+    return r == TT_OK ? tt_pass_replace(stack->pass, view, &object, err) : r;
+}
+
 static int delete_object(struct stack_pass *stack, const struct target *target, bool *ret_deleted,
                          struct tt_str *ret_needed, struct tt_err *err)
 {
     struct tt_view view;
-    struct tt_object object;
-    enum tt_deletion deletion;
-    struct tt_deletion_options options = {.now_ms = stack->pass->now_ms, .grace_seconds = -1};
+    TT_AUTO_BUF struct tt_buf releases;
+    tt_buf_init(&releases, TT_RETENTION_RELEASES_SIZE_MAX);
     struct tt_err why;
     tt_err_init(&why);
     *ret_deleted = false;
     *ret_needed = TT_STR("");
     int r = tt_pass_view(stack->pass, target->item, &view, err);
-    int rejection = r == TT_OK ? check_delete(stack, &view, &why) : TT_OK;
-    if (rejection == TT_ECONFLICT || rejection == TT_EPENDING) {
+    int rejection = r == TT_OK
+                        ? stack_authorize_deletion(stack, target->name, &view.ref, &releases, &why)
+                        : TT_OK;
+    bool is_forbidden = rejection == TT_EFORBIDDEN;
+    rejection = r == TT_OK && rejection == TT_OK ? check_delete(stack, &view, &why) : rejection;
+    if (is_forbidden || rejection == TT_ECONFLICT || rejection == TT_EPENDING) {
         *ret_needed = rejection == TT_EPENDING ? deferral_message(stack, target->name)
                                                : stack_printf(stack, "%s", tt_err_cause(&why));
         return TT_OK;
@@ -97,22 +131,7 @@ static int delete_object(struct stack_pass *stack, const struct target *target, 
         *err = why;
         return rejection;
     }
-    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
-    options.propagation =
-        r == TT_OK ? propagation_of(&object, target->may_overlap) : TT_PROPAGATE_FOREGROUND;
-    r = r == TT_OK ? tt_object_prepare_delete(&object, &options, &deletion, err) : r;
-    if (r != TT_OK || deletion == TT_DELETION_UNCHANGED) {
-        return r;
-    }
-    if (deletion == TT_DELETION_MARK) {
-        r = stack_prepare_deletion(stack, &view, &object, err);
-        if (r != TT_OK) {
-            return r;
-        }
-    }
-    *ret_deleted = deletion == TT_DELETION_REMOVE;
-    return deletion == TT_DELETION_REMOVE ? tt_pass_remove(stack->pass, &view, err)
-                                          : tt_pass_replace(stack->pass, &view, &object, err);
+    return r == TT_OK ? write_deletion(stack, target, &view, &releases, ret_deleted, err) : r;
 }
 
 int stack_delete_object(struct stack_pass *stack, struct tt_str name, const struct tt_item *item,

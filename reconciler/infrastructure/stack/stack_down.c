@@ -20,7 +20,6 @@
 #include "model/stack/expired.h"
 #include "model/stack/policy/rollback.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
-#include "reconciler/infrastructure/stack/stack_authorize.h"
 #include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -203,11 +202,7 @@ static int delete (struct stack_pass *stack, struct removal *removal, const stru
 {
     const struct tt_inventory_entry *entry = removal->entry;
     bool is_deleted = false;
-    int r = stack_authorize_contents(stack, entry, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = stack_delete_object(stack, entry->name, item, &is_deleted, &removal->needed, err);
+    int r = stack_delete_object(stack, entry->name, item, &is_deleted, &removal->needed, err);
     if (removal->needed.len == 0) {
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_NORMAL, "Deleting", "%.*s: %.*s %.*s",
                       TT_STR_ARG(entry->name), TT_STR_ARG(entry->kind),

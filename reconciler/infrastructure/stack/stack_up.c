@@ -516,11 +516,11 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
         state->waits_for = state->blocker;
         return true;
     }
-    if (change->unknown_count > 0) {
-        set_step(state, STACK_WAITING,
-                 stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
+    if (change->unknown_count == 0) {
+        return stack_awaits_start(stack, change, state) || stack_awaits_deletion(stack, state);
     }
-    return change->unknown_count > 0 || stack_awaits_start(stack, change, state);
+    set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
+    return true;
 }
 
 /* Makes an up-to-date resource wait if a dependency is about to change, so that its dependents do

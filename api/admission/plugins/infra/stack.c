@@ -98,6 +98,7 @@ struct deletion {
     struct tt_admission *admission;
     const struct tt_object *stack;
     bool ignores_protection;
+    struct tt_buf *releases; /* see tt_authorize_inventory; may be NULL */
 };
 
 static int authorize_deletion(void *ctx, struct tt_err *err)
@@ -118,16 +119,31 @@ static int authorize_deletion(void *ctx, struct tt_err *err)
                                                       .ignores_protection =
                                                           deletion->ignores_protection};
     r = admission_authorize_stack_removals(deletion->admission, &removals, err);
-    return r ? r : tt_authorize_inventory(deletion->admission, id.ns, id.name, err);
+    return r ? r
+             : tt_authorize_inventory(deletion->admission, id.ns, id.name, deletion->releases, err);
 }
 
-/* Authorizes a user's deletion with their own permissions or those of the ServiceAccount. */
+/* Authorizes a user's deletion with their own permissions or those of the ServiceAccount. Prefers
+ * the ServiceAccount if the user would have to release objects. */
 static int admit_deletion(struct deletion *deletion, struct tt_err *err)
 {
-    return authorize_deletion(deletion, NULL) == TT_OK
-               ? TT_OK
-               : admission_run_as(deletion->admission, deletion->stack, authorize_deletion,
-                                  deletion, err);
+    struct tt_buf *releases = deletion->releases;
+    int own = authorize_deletion(deletion, NULL);
+    if (own == TT_OK && (releases == NULL || releases->len == 0)) {
+        return TT_OK;
+    }
+    TT_AUTO_BUF struct tt_buf of_account;
+    tt_buf_init(&of_account, TT_RETENTION_RELEASES_SIZE_MAX);
+    struct deletion as_account = *deletion;
+    as_account.releases = releases != NULL ? &of_account : NULL;
+    int r = admission_run_as(deletion->admission, deletion->stack, authorize_deletion, &as_account,
+                             own == TT_OK ? NULL : err);
+    if (r == TT_OK && releases != NULL) {
+        tt_buf_fini(releases);
+        *releases = of_account;
+        of_account = (struct tt_buf){0};
+    }
+    return own == TT_OK ? TT_OK : r;
 }
 
 static bool is_unchanged(const struct tt_admission *admission, const struct tt_object *object,
@@ -147,7 +163,7 @@ static bool is_retaining(const struct tt_object *stack)
 static int authorize_withdrawal(struct tt_admission *admission, const struct tt_object *stack,
                                 struct tt_err *err)
 {
-    return admit_deletion(&(struct deletion){admission, stack, true}, err);
+    return admit_deletion(&(struct deletion){admission, stack, true, NULL}, err);
 }
 
 static bool is_rolling_back(const struct tt_object *stack)
@@ -168,7 +184,7 @@ static int authorize_later_deletion(struct tt_admission *admission, const struct
         return authorize_withdrawal(admission, old, err);
     }
     const struct tt_object_ref ref = admission_ref(old);
-    return ends_retention ? tt_authorize_inventory(admission, ref.ns, ref.name, err) : TT_OK;
+    return ends_retention ? tt_authorize_inventory(admission, ref.ns, ref.name, NULL, err) : TT_OK;
 }
 
 /* Rejects a controller's removal of a protected resource, unless the protection came from the outer
@@ -269,13 +285,19 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
     if (!admission->subject || is_retaining(object)) {
         return TT_OK; /* none of its objects is deleted */
     }
-    int r = admit_deletion(&(struct deletion){admission, object, false}, err);
-    return r ? r : tt_retention_record_deletion(admission->version, admission->kinds, object, err);
+    TT_AUTO_BUF struct tt_buf releases;
+    tt_buf_init(&releases, TT_RETENTION_RELEASES_SIZE_MAX);
+    int r = admit_deletion(&(struct deletion){admission, object, false, &releases}, err);
+    r = r ? r : tt_retention_record_deletion(admission->version, admission->kinds, object, err);
+    return r || tt_object_is_deleting(object)
+               ? r
+               : tt_retention_record_releases(object, &releases, err);
 }
 
 static int stack_create(struct tt_admission *admission, struct tt_object *stack, struct tt_err *err)
 {
-    return stack_update(admission, stack, NULL, err);
+    int r = stack_update(admission, stack, NULL, err);
+    return r ? r : tt_retention_keep(NULL, stack, err);
 }
 
 const struct tt_admission_plugin admission_stack_plugin = {

@@ -43,6 +43,11 @@ struct tt_arena *admission_stack_scratch_new(void)
     return scratch;
 }
 
+static bool is_foreign(const struct checker *checker, const struct tt_stack_resource *part)
+{
+    return checker->is_foreign || !tt_str_eq(part->ref.ns, checker->graph.ns);
+}
+
 static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
                   struct tt_err *err)
 {
@@ -267,6 +272,9 @@ static int authorize_grants(const struct checker *checker, struct tt_err *err)
     if (is_placement(kind)) {
         /* Check before merging too: other users may later remove the sites that they added. */
         r = authorize_content(checker, &object, err);
+        if (is_foreign(checker, checker->part)) {
+            return r; /* admission checks the controller's write, which fails only this resource */
+        }
     }
     r = r == TT_OK ? merge_stored(checker, &object, err) : r;
     return r == TT_OK ? authorize_content(checker, &object, err) : r;
@@ -304,11 +312,6 @@ static int name_nested(int r, const struct tt_stack_resource *part, struct tt_er
     }
     TT_AUTO_FREE char *cause = tt_xasprintf("%s", tt_err_cause(err));
     return TT_FAIL(err, r, "%s (within %.*s)", cause, TT_STR_ARG(part->name));
-}
-
-static bool is_foreign(const struct checker *checker, const struct tt_stack_resource *part)
-{
-    return checker->is_foreign || !tt_str_eq(part->ref.ns, checker->graph.ns);
 }
 
 static int authorize_at_sites(const struct checker *checker, const struct tt_stack_resource *part,
@@ -415,16 +418,15 @@ int tt_authorize_stack_spec(struct tt_admission *admission, struct tt_str ns, yy
     return r == TT_OK ? authorize_graph(&checker, yyjson_obj_get(spec, "outputs"), err) : r;
 }
 
-/* Authorizes the deletion of `part`; `after` is as in authorize_removals. A foreign namespace must
- * not block an edit, so the controller checks its stored objects when it prunes them. */
+/* Authorizes the deletion of `part`. A foreign namespace must not block the request, so its stored
+ * objects are left to the controller for an edit, and to tt_authorize_inventory for a deletion. */
 static int authorize_delete(struct checker *before, const struct tt_stack_resource *part,
-                            const struct tt_graph *after, struct tt_err *err)
+                            struct tt_err *err)
 {
-    bool is_deferred = after != NULL ? is_foreign(before, part) : before->is_foreign;
     const struct tt_object_ref ref = scope_of(part);
     before->part = part;
     int r = before->ignores_permissions ? TT_OK : authorize_verb(before, "delete", &ref, err);
-    if (r == TT_OK && !before->ignores_permissions && !is_deferred) {
+    if (r == TT_OK && !before->ignores_permissions && !is_foreign(before, part)) {
         r = admission_authorize_stored_deletion(before->admission, part->name, &part->ref, err);
     }
     return r != TT_OK || !part->is_protected || before->ignores_protection
@@ -459,7 +461,7 @@ static int authorize_inventory(struct checker *checker, const struct tt_stack_id
             (key.len > 0 && tt_version_get(admission->version, key) == NULL)) {
             continue;
         }
-        r = authorize_delete(checker, &part, after, err);
+        r = authorize_delete(checker, &part, err);
         if (r == TT_OK && tt_str_eq_c(entry->kind, "Stack") && !checker->ignores_permissions &&
             !admission_is_superuser(admission)) {
             r = forbid(checker, "delete the objects of", &entry->ref, err);
@@ -512,7 +514,7 @@ static int authorize_removals(struct checker *before, const struct tt_graph *aft
         const struct tt_stack_resource *part = &before->graph.resources[i];
         const struct tt_stack_resource *kept =
             after != NULL ? tt_graph_find_object(after, &part->ref) : NULL;
-        r = kept == NULL ? authorize_delete(before, part, after, err) : TT_OK;
+        r = kept == NULL ? authorize_delete(before, part, err) : TT_OK;
         r = r == TT_OK && !before->ignores_permissions ? authorize_at_sites(before, part, err) : r;
         if (r == TT_OK && tt_kind_is_stack(part->kind)) {
             r = name_nested(authorize_nested(before, part, after, kept, err), part, err);

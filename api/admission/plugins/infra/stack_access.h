@@ -1,4 +1,4 @@
-/* Authorizes the resources of a Stack's spec, and their removal. Admission and the controllers share
+/* Authorizes the resources of a Stack, and their removal. Admission and the controllers share
  * these checks; api/admission/deputy.h declares tt_authorize_stack and tt_authorize_stack_spec.
  *
  * Ownership: the functions borrow their arguments.

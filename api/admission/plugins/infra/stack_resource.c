@@ -27,7 +27,7 @@ int admission_copy_resource(const struct tt_stack_resource *part, struct tt_obje
     return TT_OK;
 }
 
-/* Does not search ADMISSION_PLUGINS, because the plugins of Stacks and Placements call this file. */
+/* Does not search ADMISSION_PLUGINS, because the Stack and Placement plugins call this file. */
 admission_deletion_check *admission_resource_deletion_check(const struct tt_object_ref *ref)
 {
     if (admission_plugin_matches(&admission_git_repository_plugin, ref->group, ref->resource)) {

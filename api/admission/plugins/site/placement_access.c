@@ -253,6 +253,24 @@ static int check_kept_overrides(const struct tt_admission *admission,
                          admission_title(placement, admission->arena), TT_STR_ARG(author));
 }
 
+/* Authorizes the write as the Placement's ServiceAccount or the writer. A Stack's spec is
+ * authorized without the stored Placements of other namespaces, so its updates are checked
+ * like a client's, even if they name a ServiceAccount. */
+static int authorize_as_identity(struct write *write, struct tt_err *err)
+{
+    struct tt_admission *admission = write->admission;
+    const struct tt_subject *writer = admission->subject;
+    const struct tt_deputy *deputy = admission->deputy;
+    if (writer == NULL && write->old != NULL && deputy != NULL && deputy->rbac != NULL &&
+        deputy->stack_name.len > 0) {
+        admission->subject = &deputy->subject;
+        admission->rbac = deputy->rbac;
+    }
+    int r = admission_run_as(admission, write->placement, authorize_write, write, err);
+    admission->subject = writer;
+    return r;
+}
+
 int admission_placement_write(struct tt_admission *admission, struct tt_object *placement,
                               const struct tt_object *old, admission_spec_check *check_spec,
                               struct tt_err *err)
@@ -267,6 +285,6 @@ int admission_placement_write(struct tt_admission *admission, struct tt_object *
     if (r != TT_OK) {
         return r;
     }
-    r = admission_run_as(admission, placement, authorize_write, &write, err);
+    r = authorize_as_identity(&write, err);
     return r != TT_OK ? r : admission_record_author(admission, placement, err);
 }

@@ -114,7 +114,7 @@ static void pruned_stacks_share_one_authorization_of_a_nested_stack(void **state
     for (int i = 0; i < PARENTS; i++) {
         TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
         const struct tt_object_ref ref = world_ref("infra.tutti.dev", "stacks", "default", name);
-        assert_int_equal(tt_authorize_nested(&admission, &ref, cache, NULL), TT_OK);
+        assert_int_equal(tt_authorize_nested(&admission, &ref, cache, NULL, NULL), TT_OK);
     }
     tt_map_free(cache);
     assert_in_range(scanned_size, LARGE_SIZE, 2 * LARGE_SIZE);
