@@ -19,6 +19,7 @@
 #include "model/stack/policy/mutated.h"
 #include "model/stack/policy/rollback.h"
 #include "model/stack/provider/plan.h"
+#include "model/stack/retention.h"
 #include "model/stack/sensitive.h"
 #include "model/stack/unknown.h"
 #include "model/stack/versions/convert.h"
@@ -160,6 +161,9 @@ static bool mark(const struct tt_stack_world *world, const struct tt_stack_resou
         if (!tt_json_set(doc, root, "metadata.annotations", annotations)) {
             return false;
         }
+    }
+    if (tt_kind_is_stack(resource->kind)) { /* admission ignores it, so it would always differ */
+        (void)tt_json_remove(annotations, TT_STR(TT_STACK_RETAINED)); /* may be absent */
     }
     return tt_json_put_str(doc, annotations, TT_STR(TT_STACK_ANNOTATION), tt_buf_view(&text)) &&
            (!is_rollback ||

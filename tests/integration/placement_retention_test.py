@@ -482,22 +482,74 @@ class PendingRetention(PlacementTest):
         self.create(stack("shop", repository_resource()))
         self.wait_repository()
         mark = {"annotations": {"infra.tutti.dev/stack": f"{self.namespace}/outer"}}
-        self.assertEqual(request("PATCH", self.path("Stack", "shop"), {"metadata": mark}), 200)
+        self.assertEqual(request("PATCH", self.path("Stack", "shop"), {"metadata": mark}), 403)
+        self.patch("Stack", "shop", metadata=mark)
         outer = stack("outer", {"name": "shop", "object": stack("shop")})
         self.assertEqual(request("POST", self.path("Stack"), outer), 201)
         self.wait_condition("Paused", "impersonate", kind="Stack", name="shop")
         self.assertEqual(request("DELETE", self.path("Stack", "outer")), 403)
         self.hub.call("GET", self.path("GitRepository", "app"))
 
+    def create_held(self, request, *resources):
+        """Creates the Stack `outer`, whose deletion leaves its nested Stack `shop` running. Returns
+        the two resources of `outer`."""
+        held = {"name": "held", "object": stack("held"), "dependsOn": ["shop"]}
+        held["object"]["metadata"]["finalizers"] = ["example.com/hold"]
+        shop = {"name": "shop", "object": stack("shop", *resources)}
+        self.create(stack("outer", shop, held, driftPolicy="Report"))
+        wait_for("the dependent", lambda: request("GET", self.path("Stack", "held")) == 200)
+        return shop, held
+
+    def wait_for_outer(self, count):
+        wait_for("the resources wait", lambda: json.dumps(self.hub.call("GET", self.path(
+            "Stack", "shop"))["status"].get("resources")).count("deletion of an outer") == count)
+
+    def test_nested_stack_adds_nothing_to_a_deletion(self):
+        """The GitRepositories need no write: `app` is left from an earlier Stack named `shop`, and
+        `kept` is retained when the deletion is authorized."""
+        request, path = self.as_user(OPERATOR), self.path("Stack", "shop")
+        parts = [repository_resource(), repository_resource("kept")]
+        self.create(stack("shop", *parts))
+        wait_for("the GitRepositories", lambda: len(self.managed()) == 2)
+        edit = {"metadata": {"finalizers": None}, "spec": {"suspend": True}}
+        self.assertEqual(request("PATCH", path, edit), 200)
+        self.assertEqual(request("DELETE", path, ORPHAN), 200)
+        self.create_held(request)
+        retained = {"spec": {"resources": [{**parts[1], "deletionPolicy": "Retain"}]}}
+        self.assertEqual(request("PATCH", path, retained), 200)
+        wait_for("the row", lambda: "kept" in json.dumps(self.hub.call("GET", path)["status"]))
+        self.assertEqual(request("DELETE", self.path("Stack", "outer")), 200)
+        self.assertEqual(request("PATCH", path, {"spec": {"resources": parts}}), 200)
+        self.wait_for_outer(2)
+        self.patch("Stack", "held", metadata={"finalizers": None})
+        wait_for("the Stack is deleted", lambda: request("GET", path) == 404)
+        self.assertEqual(self.managed(), {"app": True, "kept": False})
+
+    def test_nested_stack_keeps_retention_for_a_deletion(self):
+        """The suspension stands in for the delay before a repair."""
+        request, path = self.as_user(OPERATOR), self.path("Stack", "inner")
+        inner = stack("inner", deletionPolicy="Delete")
+        self.create_held(request, {"name": "inner", "object": inner})
+        self.patch("Stack", "shop", spec={"suspend": True})
+        self.assertEqual(request("PATCH", path, {"spec": {"deletionPolicy": "Retain"}}), 200)
+        self.assertEqual(request("DELETE", self.path("Stack", "outer")), 200)
+        self.patch("Stack", "shop", spec={"suspend": False})
+        self.wait_for_outer(1)
+        self.assertEqual(self.hub.call("GET", path)["spec"]["deletionPolicy"], "Retain")
+
+    def test_records_in_a_nested_manifest_are_ignored(self):
+        inner, key = stack("inner"), "infra.tutti.dev/retained"
+        inner["metadata"]["annotations"] = {key: "release/configmaps//default/web/"}
+        self.create(stack("outer", {"name": "inner", "object": inner}))
+        self.wait_condition("Synced", kind="Stack", name="outer")
+        stored = self.hub.call("GET", self.path("Stack", "inner"))
+        self.assertNotIn(key, stored["metadata"]["annotations"])
+
     def test_nested_stack_restores_nothing_for_a_deletion(self):
         """The user deletes the outer Stack while the GitRepository is absent. The suspension
         stands in for the delay before a repair."""
-        request, held = self.as_user(OPERATOR), {"name": "held", "object": stack("held")}
-        held["dependsOn"] = ["shop"]
-        held["object"]["metadata"]["finalizers"] = ["example.com/hold"]
-        shop = {"name": "shop", "object": stack("shop")}
-        self.create(stack("outer", shop, held, driftPolicy="Report"))
-        wait_for("the dependent", lambda: request("GET", self.path("Stack", "held")) == 200)
+        request = self.as_user(OPERATOR)
+        shop, held = self.create_held(request)
         shop["object"]["spec"]["resources"] = [repository_resource()]  # never ready
         self.patch("Stack", "outer", spec={"resources": [shop, held]})
         self.wait_repository()

@@ -133,10 +133,15 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * stopped. If so, sets the resource's `state`. */
 bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state);
-/* Reports whether a resource must not be written, because its kind has a deletion check and an
- * outer Stack is being deleted. That deletion was authorized only for the objects as they were
- * stored at the time (ADR 0878). If so, sets the resource's `state`. */
-bool stack_awaits_deletion(const struct stack_pass *stack, struct stack_state *state);
+/* Reports whether the change must wait, because an outer Stack is being deleted and the change
+ * writes a kind with a deletion check or ends a Stack's retention. That deletion was authorized
+ * only for the objects as they were stored at the time (ADR 0878). If so, sets `state`. */
+bool stack_awaits_outer(const struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state);
+/* Reports whether the resource must wait for the same reason, because its row would add a Stack or
+ * an object with a deletion check to what this Stack deletes. If so, sets `state`. */
+bool stack_row_awaits_outer(const struct stack_pass *stack,
+                            const struct tt_stack_resource *resource, struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
  * without which its object cannot be finalized. */
 int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *inventory,

@@ -59,7 +59,11 @@ static int run_resource(struct stack_pass *stack, void *ctx, struct tt_err *err)
 {
     uint32_t at = *(uint32_t *)ctx;
     struct stack_state *state = &stack->states[at];
-    int r = stack_apply_resource(stack, &stack->graph.resources[at], state->has_repair_slot, err);
+    const struct tt_stack_resource *resource = &stack->graph.resources[at];
+    if (stack_row_awaits_outer(stack, resource, state)) {
+        return TT_OK;
+    }
+    int r = stack_apply_resource(stack, resource, state->has_repair_slot, err);
     state->message = stack_keep_message(stack, state->message);
     return r;
 }

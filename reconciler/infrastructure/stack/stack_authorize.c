@@ -142,17 +142,44 @@ static bool find_deleted_parent(const struct stack_pass *stack, const struct tt_
     return *stack->has_failed_read;
 }
 
-bool stack_awaits_deletion(const struct stack_pass *stack, struct stack_state *state)
+/* Reports whether an outer Stack is being deleted. If so, makes the resource wait. */
+static bool wait_for_outer(const struct stack_pass *stack, struct stack_state *state)
 {
     static const struct stack_search search = {"deleted", find_deleted_parent};
-    if (admission_resource_deletion_check(&state->ref) == NULL ||
-        !stack_search(stack, &search, &stack->view.ref, 0)) {
+    if (!stack_search(stack, &search, &stack->view.ref, 0)) {
         return false;
     }
     state->step = STACK_WAITING;
     state->is_deferred = true;
     state->message = TT_STR("for the deletion of an outer stack");
     return true;
+}
+
+bool stack_awaits_outer(const struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state)
+{
+    static const char policy[] = "spec.deletionPolicy";
+    bool ends_retention = stack_is_stack(&state->ref) &&
+                          tt_str_eq_c(tt_json_get_str(change->stored, policy), "Retain") &&
+                          !tt_str_eq_c(tt_json_mut_get_str(change->desired.root, policy), "Retain");
+    return (ends_retention || admission_resource_deletion_check(&state->ref) != NULL) &&
+           wait_for_outer(stack, state);
+}
+
+bool stack_row_awaits_outer(const struct stack_pass *stack,
+                            const struct tt_stack_resource *resource, struct stack_state *state)
+{
+    if (!stack_is_stack(&resource->ref) &&
+        admission_resource_deletion_check(&resource->ref) == NULL) {
+        return false;
+    }
+    struct tt_inventory_entry entry;
+    int r = tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id, resource->name,
+                             &entry, NULL);
+    bool is_covered = r == TT_OK && entry.item != NULL &&
+                      tt_is_same_object(&entry.ref, &resource->ref) &&
+                      (resource->is_retained || !entry.is_retained);
+    return !is_covered && wait_for_outer(stack, state);
 }
 
 int stack_authorize_deletion(struct stack_pass *stack, struct tt_str name,

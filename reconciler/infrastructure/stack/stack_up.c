@@ -517,7 +517,7 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
         return true;
     }
     if (change->unknown_count == 0) {
-        return stack_awaits_start(stack, change, state) || stack_awaits_deletion(stack, state);
+        return stack_awaits_start(stack, change, state) || stack_awaits_outer(stack, change, state);
     }
     set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     return true;

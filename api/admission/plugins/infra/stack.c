@@ -173,14 +173,16 @@ static bool is_rolling_back(const struct tt_object *stack)
 }
 
 /* Authorizes an update that changes which objects a controller, which enforces protection, deletes
- * later. The update adds an owner, adds or removes the rollback annotation, or removes the policy
- * Retain on which the deletion of an outer stack may have relied. */
+ * later. The update adds an owner or an outer stack, adds or removes the rollback annotation, or
+ * removes the policy Retain on which the deletion of an outer stack may have relied. */
 static int authorize_later_deletion(struct tt_admission *admission, const struct tt_object *object,
                                     const struct tt_object *old, struct tt_err *err)
 {
     bool ends_retention = is_retaining(old) && !is_retaining(object);
-    if (admission->subject && (ends_retention || admission_has_new_owners(object, old) ||
-                               is_rolling_back(object) != is_rolling_back(old))) {
+    bool has_new_outer = owner_of(object).len > 0 && !tt_str_eq(owner_of(object), owner_of(old));
+    if (admission->subject &&
+        (ends_retention || has_new_outer || admission_has_new_owners(object, old) ||
+         is_rolling_back(object) != is_rolling_back(old))) {
         return authorize_withdrawal(admission, old, err);
     }
     const struct tt_object_ref ref = admission_ref(old);
