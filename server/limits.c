@@ -247,6 +247,7 @@ void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply)
     cluster->status(cluster, &status);
     survey_rows(limits, version, &status, &survey);
     tt_store_set_limits(store, survey.smallest);
+    tt_store_set_excess(store, tt_capacity_excess(version));
     /* An empty store is still being bootstrapped or restored. */
     if (!survey.is_published && !limits->is_proposing && status.leader_id != 0 &&
         is_member(&status, status.self_id) && tt_version_count(version) > 0) {

@@ -23,7 +23,7 @@ struct store_usage {
     pthread_mutex_t lock;      /* guards the set of entries in `namespaces` */
     struct tt_map *namespaces; /* owned; name → struct counter, never 0 */
     struct counter total;
-    _Atomic uint64_t limit, namespace_limit;
+    _Atomic uint64_t limit, namespace_limit, excess;
 };
 
 static void lock(struct store_usage *usage)
@@ -156,9 +156,20 @@ struct tt_store_limits tt_usage_limits(const struct tt_version *version)
     return (struct tt_store_limits){usage->limit, usage->namespace_limit};
 }
 
+void tt_store_set_excess(struct tt_store *store, uint64_t bytes)
+{
+    store->usage->excess = bytes;
+}
+
 uint64_t tt_usage_total(const struct tt_version *version)
 {
     return version->state.usage->total.bytes;
+}
+
+uint64_t tt_usage_counted(const struct tt_version *version)
+{
+    uint64_t total = tt_usage_total(version), excess = version->state.usage->excess;
+    return total > excess ? total - excess : 0;
 }
 
 uint64_t tt_usage_in(const struct tt_version *version, struct tt_str ns)

@@ -25,6 +25,8 @@ struct tt_store_limits {
 };
 void tt_store_set_limits(struct tt_store *store, struct tt_store_limits limits);
 struct tt_store_limits tt_usage_limits(const struct tt_version *version);
+/* Sets the bytes of usage that do not count toward the total limit (tt_capacity_excess). */
+void tt_store_set_excess(struct tt_store *store, uint64_t bytes);
 
 /* Returns the estimated bytes of memory for a row whose value of `value_size` bytes is in memory,
  * including its entries in the store's tree and in the controllers' caches. */
@@ -39,6 +41,8 @@ uint64_t tt_usage_of_item(const struct tt_item *item);
 struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *value);
 
 uint64_t tt_usage_total(const struct tt_version *version);
+/* Returns tt_usage_total without the excess. */
+uint64_t tt_usage_counted(const struct tt_version *version);
 uint64_t tt_usage_in(const struct tt_version *version, struct tt_str ns);
 /* Appends the name of each namespace that has rows to `names`, each followed by a newline. */
 void tt_usage_namespaces(const struct tt_version *version, struct tt_buf *names);

@@ -19,6 +19,9 @@ enum {
     RESERVE_DIVISOR = 10,
     RESERVE_MIN = 2 * MIB, /* the largest transaction */
     HARD_LIMIT_RESERVES = 5,
+    CEILING_RESERVES = 7,
+    CEILING_STORE_DIVISOR = 5,
+    NAMES_SIZE_MAX = 8 * MIB,
     NAMESPACE_KEY_SIZE = 96,
     SHARE_REWRITE_SECONDS = 32,
     WRITE_RATE_MIN = 4 * MIB,
@@ -90,12 +93,55 @@ static bool fits(uint64_t used, uint64_t limit, const struct tt_capacity_request
            used + (uint64_t)request->growth <= limit + request->priority * reserve_of(limit);
 }
 
+/* Returns the usage of `ns` beyond its `share`, or 0 if it has no share or no tenants. */
+static uint64_t excess_of(const struct tt_version *version, struct tt_str ns, uint64_t share)
+{
+    uint64_t usage = share > 0 ? tt_usage_in(version, ns) : 0;
+    return usage > share && tt_capacity_has_tenants(version, ns) ? usage - share : 0;
+}
+
+/* Returns the distance from `share` to its ceiling. It grows with the store's limit, so that a
+ * namespace whose share was lowered rarely reaches the ceiling. */
+static uint64_t ceiling_margin(const struct tt_version *version, uint64_t share)
+{
+    return tt_u64_max(CEILING_RESERVES * reserve_of(share),
+                      tt_usage_limits(version).total / CEILING_STORE_DIVISOR);
+}
+
 bool tt_capacity_exceeds_hard_limit(const struct tt_version *version, struct tt_str ns)
 {
     uint64_t share = tt_capacity_share(version, ns);
-    return share > 0 &&
-           tt_usage_in(version, ns) > share + HARD_LIMIT_RESERVES * reserve_of(share) &&
-           tt_capacity_has_tenants(version, ns);
+    return excess_of(version, ns, share) > HARD_LIMIT_RESERVES * reserve_of(share);
+}
+
+int tt_capacity_check_ceiling(const struct tt_version *version, struct tt_str ns,
+                              struct tt_err *err)
+{
+    uint64_t share = tt_capacity_share(version, ns);
+    return excess_of(version, ns, share) > ceiling_margin(version, share)
+               ? TT_FAIL(err, TT_EFORBIDDEN,
+                         "exceeded quota: namespace %.*s is far above its share of %" PRIu64
+                         " MiB; delete objects, or ask an administrator to raise the annotation %s",
+                         TT_STR_ARG(ns), share / MIB, TT_STORE_LIMIT_ANNOTATION)
+               : TT_OK;
+}
+
+uint64_t tt_capacity_excess(const struct tt_version *version)
+{
+    if (tt_usage_total(version) <= tt_usage_limits(version).total / 2) {
+        return 0; /* no check depends on it yet */
+    }
+    TT_AUTO_BUF struct tt_buf names;
+    tt_buf_init(&names, NAMES_SIZE_MAX);
+    tt_usage_namespaces(version, &names);
+    struct tt_str rest = tt_buf_view(&names), ns;
+    uint64_t excess = 0;
+    while (rest.len > 0 && tt_str_cut(&rest, '\n', &ns)) {
+        if (tt_usage_in(version, ns) > MIB) { /* the smallest share */
+            excess += excess_of(version, ns, tt_capacity_share(version, ns));
+        }
+    }
+    return tt_u64_min(excess, ceiling_margin(version, 0));
 }
 
 /* The messages omit the usage, so that a controller's retries do not change its status. */
@@ -113,7 +159,7 @@ int tt_capacity_check(const struct tt_version *version, const struct tt_capacity
                        TT_STR_ARG(request->ns), share / MIB, TT_STORE_LIMIT_ANNOTATION);
     }
     uint64_t limit = tt_usage_limits(version).total;
-    if (!fits(tt_usage_total(version), limit, request)) {
+    if (!fits(tt_usage_counted(version), limit, request)) {
         return TT_FAIL(err, TT_ENOSPACE,
                        "the store has reached its limit of %" PRIu64
                        " MiB; delete objects, or add memory to the servers (see --store-limit)",

@@ -31,9 +31,16 @@ struct tt_capacity_request {
 };
 int tt_capacity_check(const struct tt_version *version, const struct tt_capacity_request *request,
                       struct tt_err *err) TT_MUST_USE;
-/* Reports whether the namespace `ns` has tenants and has used five reserves beyond its share. Work
- * that is exempt from the limits must then stop if a tenant determines its size (ADR 0874). */
+/* Reports whether the namespace `ns` has tenants and has used five reserves beyond its share.
+ * Exempt writers then omit what they can, which leaves room for deletions (ADR 0874). */
 bool tt_capacity_exceeds_hard_limit(const struct tt_version *version, struct tt_str ns);
+/* Returns TT_EFORBIDDEN if the namespace `ns` has tenants and is above its ceiling, which also
+ * limits the writes that are exempt from its share (ADR 0875). */
+int tt_capacity_check_ceiling(const struct tt_version *version, struct tt_str ns,
+                              struct tt_err *err) TT_MUST_USE;
+/* Returns the usage of namespaces with tenants beyond their shares, up to a fifth of the store's
+ * limit or 14 MiB, for tt_store_set_excess. It visits every namespace (ADR 0876). */
+uint64_t tt_capacity_excess(const struct tt_version *version);
 /* Reports whether the writer, a client or admission->deputy, may change the share of any namespace:
  * it may update resourcequotas in all namespaces. Returns false if there is no writer. */
 bool tt_capacity_is_administrator(struct tt_admission *admission);

@@ -605,7 +605,8 @@ static int reconcile_key(struct gc_pass *rec, struct tt_str key, struct tt_err *
     struct tt_pass *pass = rec->pass;
     const struct tt_item *item = tt_version_get(pass->version, key);
     struct tt_object_ref ref;
-    pass->is_essential = true; /* orphaning updates objects that are not being deleted */
+    /* Orphaning updates objects that are not being deleted. */
+    pass->is_essential = pass->is_bounded = true;
     if (!tt_key_parse(key, &ref)) {
         return uids_has(rec->self->uids, key) ? TT_OK : tt_effect_remove_all(pass, key, err);
     }

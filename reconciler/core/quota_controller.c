@@ -194,7 +194,7 @@ static int reconcile_quota(struct tt_controller *self, struct tt_pass *pass,
     struct quota_pass rec = {.pass = pass, .quota = *view, .nodes = tt_map_new(NODES_MAX, tt_free)};
     (void)self; /* the controller has no state */
     /* That quota limits nothing until it has a status, which a full share must not prevent. */
-    pass->is_essential = tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME);
+    pass->is_essential = pass->is_bounded = tt_str_eq_c(view->ref.name, TT_DEFAULT_QUOTA_NAME);
     int r = compute_usage(&rec, err);
     tt_map_free(TT_TAKE(rec.nodes));
     if (r == TT_OK) {

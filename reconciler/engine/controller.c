@@ -308,7 +308,7 @@ static int reconcile_view(struct tt_controller *controller, struct tt_pass *pass
         if (!controller->reconciles_deleting && controller->finalizer == NULL) {
             return TT_OK; /* the garbage collector deletes its dependents */
         }
-        pass->is_essential = true;
+        pass->is_essential = pass->is_teardown = true;
     } else if (controller->finalizer != NULL &&
                !tt_view_has_finalizer(view, controller->finalizer)) {
         return ensure_finalizer(controller, pass, view, err);

@@ -27,9 +27,8 @@ enum {
     TT_PASS_EVENTS_MAX = 128, /* further Events are dropped */
 };
 
-/* Decrypts and encrypts objects that are encrypted at rest (Secrets), so that their owner
- * references and finalizers work like those of other objects. The composition root connects it to
- * the key ring. */
+/* Decrypts and encrypts objects that are encrypted at rest (Secrets) with the server's key ring, so
+ * that their owner references and finalizers work like those of other objects. */
 struct tt_pass_seal {
     /* Decrypts `item` and returns its JSON text in the arena. */
     int (*open)(const struct tt_pass_seal *seal, const struct tt_item *item, struct tt_arena *arena,
@@ -68,7 +67,6 @@ struct tt_pass_replay_state {
 struct tt_contention_table;
 struct tt_pass_read;
 struct tt_round;
-
 struct tt_pass {
     struct tt_version *version;         /* referenced */
     struct tt_kinds *kinds;             /* referenced snapshot */
@@ -100,9 +98,11 @@ struct tt_pass {
     const char *controller;     /* static; recorded in effects */
     struct tt_str key;          /* borrowed; the key being reconciled */
     struct tt_str ns;           /* borrowed; the namespace charged for the pass; "": none */
-    bool is_essential;          /* a deletion may depend on it, so no limit blocks its commit */
-    uint64_t term;              /* the leader's Raft term; 0 in unit tests */
-    const char *component;      /* static; the source of Events */
+    bool is_essential;          /* only the ceiling of `ns` can block it (pass_capacity.h) */
+    bool is_teardown;           /* its object is being deleted, so it may add a little above that */
+    bool is_bounded;       /* it adds little to an object, and only once; ignores the ceiling */
+    uint64_t term;         /* the leader's Raft term; 0 in unit tests */
+    const char *component; /* static; the source of Events */
     struct tt_event_occurrence events[TT_PASS_EVENTS_MAX]; /* their strings are in event_arena */
     size_t event_count;
     struct tt_arena *event_arena;           /* owned; NULL before the first event */

@@ -9,6 +9,7 @@
 #include "store/write_rate.h"
 
 enum { DELETION_GROWTH_MAX = 1024 }; /* bytes per write, for a deletion mark or a condition */
+enum { DELETION_MARK_MAX = 512 };    /* bytes per object, for its mark and its owner's status */
 enum { ARENA_CHUNK = 64 << 10 };
 
 static struct tt_txn_op op_of(const struct tt_pass_write *write)
@@ -81,6 +82,27 @@ static bool is_deletion_overhead(const struct tt_pass *pass, int64_t growth)
     return growth <= (int64_t)pass->write_count * DELETION_GROWTH_MAX;
 }
 
+/* Returns the bytes that an exempt pass may add above the ceiling. A tenant can repeat a
+ * pass that writes a terminating object, but can delete each object only once. */
+static int64_t growth_above_ceiling(const struct tt_pass *pass)
+{
+    if (pass->is_teardown) {
+        return (int64_t)pass->write_count * DELETION_GROWTH_MAX;
+    }
+    int64_t growth = 0;
+    for (size_t i = 0; i < pass->write_count; i++) {
+        const struct tt_pass_write *write = &pass->writes[i];
+        const struct tt_item *old = tt_capacity_is_deleting(write->json, write->splice)
+                                        ? tt_version_get(pass->version, write->key)
+                                        : NULL;
+        if (old != NULL && old->value.codec == TT_CODEC_JSON &&
+            !tt_capacity_is_deleting(old->value.bytes, old->value.splice)) {
+            growth += DELETION_MARK_MAX;
+        }
+    }
+    return growth;
+}
+
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err)
 {
@@ -92,7 +114,12 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
     bool is_essential =
         pass->is_essential || (deletes && is_deletion_overhead(pass, request.growth));
     *ret_verb = is_essential ? TT_STR(TT_TXN_VERB_ESSENTIAL) : TT_STR("reconcile");
-    return is_essential ? TT_OK : tt_capacity_check(pass->version, &request, err);
+    if (!is_essential) {
+        return tt_capacity_check(pass->version, &request, err);
+    }
+    return pass->is_bounded || request.growth <= growth_above_ceiling(pass)
+               ? TT_OK
+               : tt_capacity_check_ceiling(pass->version, pass->ns, err);
 }
 
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)
@@ -167,7 +194,7 @@ void tt_pass_discard(struct tt_pass *pass)
     pass->reads = NULL;
     pass->edited = NULL;
     pass->deputy = NULL;
-    pass->is_pending = pass->is_essential = false;
+    pass->is_pending = pass->is_essential = pass->is_teardown = pass->is_bounded = false;
     tt_arena_free(TT_TAKE(pass->peeked));
     tt_arena_free(pass->arena); /* a reset would keep its count of failures */
     pass->arena = tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
@@ -201,7 +228,7 @@ bool tt_pass_is_store_filling(const struct tt_pass *pass, struct tt_str ns, size
     uint64_t usage = tt_usage_in(pass->version, ns), share = tt_capacity_share(pass->version, ns);
     uint64_t limit = tt_usage_limits(pass->version).total;
     return (share > 0 && usage > share / 4 * 3) ||
-           (limit > 0 && tt_usage_total(pass->version) > limit / 4 * 3 &&
+           (limit > 0 && tt_usage_counted(pass->version) > limit / 4 * 3 &&
             usage > limit / 2 / parts);
 }
 

@@ -4,7 +4,9 @@
  *   - The whole transaction is checked against the reserve before it is proposed. The engine
  *     reports a rejection and retries with backoff.
  * A pass that sets is_essential, or takes part in a deletion and adds little else, skips the second
- * step, and is also accepted when disk space is low.
+ * step, and is also accepted when disk space is low. Above the ceiling of pass->ns, such a pass is
+ * rejected nevertheless, unless it adds nothing, sets is_bounded, or adds only what a deletion
+ * needs (ADR 0875).
  *
  * Ownership: borrows the pass.
  * Thread: the engine's loop.
@@ -23,8 +25,8 @@ int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content,
                              struct tt_err *err) TT_MUST_USE;
 /* Checks the `count` puts and deletes of the pass's transaction against the store's limits, and
  * charges its internal rows to pass->ns. Sets *ret_verb to TT_TXN_VERB_ESSENTIAL or "reconcile".
- * Returns TT_EFORBIDDEN (the namespace's share) or TT_ENOSPACE (the store) if it does not fit. An
- * essential transaction, or a pass with an empty pass->ns, always fits. */
+ * Returns TT_EFORBIDDEN (the namespace's share) or TT_ENOSPACE (the store) if it does not fit. A
+ * pass with an empty pass->ns always fits. */
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err) TT_MUST_USE;
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first

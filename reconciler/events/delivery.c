@@ -516,7 +516,7 @@ int delivery_run(struct delivery *delivery, struct tt_err *err)
     }
     visit_pending(delivery, true);
     if (!delivery->is_saturated) {
-        /* The row lists the pending events, and the store's limits never reject it. */
+        /* The row lists the pending events, and is exempt from the namespace's share. */
         delivery->pending_max =
             tt_pass_is_store_filling(delivery->pass, delivery->view->ref.ns, STORE_PARTS)
                 ? PENDING_SHORT_MAX

@@ -10,6 +10,7 @@
 #include "base/siphash.h"
 #include "lib/json/build.h"
 #include "model/kinds/workflow/lookup.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_derive.h"
 
 enum { BLOCKED_RETRY_MS = 1000, CA_SIZE_MAX = 64 << 10, NAME_PREFIX_SIZE = 32 };
@@ -189,6 +190,11 @@ int delivery_resolve(struct delivery *delivery, struct tt_rbac **rbac, const cha
                      tt_pass_pause(delivery->pass, identity, &cause).ptr);
     }
     delivery->pass->deputy = identity->deputy;
+    /* A request whose progress is rejected at the ceiling would be repeated. */
+    if (tt_pass_exceeds_hard_limit(delivery->pass)) {
+        return block(delivery, "StoreLimitExceeded",
+                     "the namespace is far above its share of the store: delete objects");
+    }
     if (delivery->subscription.lanes[TT_LANE_TOPIC].item == NULL) {
         return block_missing(delivery, "TopicNotFound", "Topic", tt_view_str(view, "spec.topic"));
     }

@@ -690,7 +690,8 @@ static int save_identity(struct server_pass *server, struct tt_err *err)
  * record of a new machine. */
 static int stop(struct server_pass *server, struct tt_err *err)
 {
-    server->pass->is_essential = true; /* a full namespace must not keep its machines running */
+    /* A full namespace must not keep its machines running. The request replaces a similar one. */
+    server->pass->is_essential = server->pass->is_bounded = true;
     bool has_identity =
         server->state.has_succeeded && tt_json_get_str(server->run.result, "address").len > 0;
     bool ok = server->state.last == SERVER_RUN_STOP ||
@@ -755,7 +756,7 @@ static int reconcile_server(struct tt_controller *self, struct tt_pass *pass,
     if (r == TT_OK && left_ms(&server) == 0 &&
         (is_identity_unsaved(&server) || may_exist(&server) != has_flag(&server, PROVISIONED) ||
          (is_unconfirmed(&server) && !has_flag(&server, UNCONFIRMED)))) {
-        server.pass->is_essential = true; /* a stop and the ledger depend on it */
+        pass->is_essential = pass->is_bounded = true; /* a stop and the ledger depend on it */
         return save_identity(&server, err);
     }
     return r == TT_OK ? reconcile_machine(&server, err) : r;

@@ -103,6 +103,7 @@ int credential_begin(struct tt_pass *pass, const struct credential_call *call, s
                                  TT_IN(yyjson_obj_get(spec, "secretRef")), TT_IN(spec),
                                  TT_IN(call->input)),
         .timeout_ms = TIMEOUT_MS};
+    pass->is_bounded = true; /* no tenant may block a revocation, or edit the source */
     return effect.request != NULL ? tt_effect_begin(pass, call->about, &effect, err)
                                   : TT_TOO_LARGE(err, "the request for a credential");
 }

@@ -119,7 +119,8 @@ static int withdraw(struct placement_pass *run, const struct tt_view *view, stru
     if (r != TT_OK) {
         return r;
     }
-    run->pass->is_essential = true; /* write_changes adds nothing else to this pass */
+    /* write_changes adds nothing else to this pass. */
+    run->pass->is_essential = run->pass->is_bounded = true;
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
                ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");

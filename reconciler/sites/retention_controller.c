@@ -205,7 +205,7 @@ static int retention_reconcile(struct tt_controller *base, struct tt_pass *pass,
     if (r != TT_OK) {
         return r;
     }
-    pass->is_essential = true; /* a deletion may wait for the finalizer */
+    pass->is_essential = pass->is_teardown = true; /* a deletion may wait for the finalizer */
     retention.has_tenants = tt_pass_has_tenants(pass, ref.ns);
     retention.scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     r = update_deliveries(&retention, object.kind, err);

@@ -196,6 +196,16 @@ class Capacity(unittest.TestCase):
                                 message="denied")
                 self.assertEqual((status["state"], "message" in status), ("Refused", has_room))
 
+    def test_excess_of_a_tenant_does_not_count_against_other_namespaces(self):
+        with Cluster(count=1, options=["--store-limit", "4Mi"]) as self.cluster:
+            self.create(NAMESPACES, "shop", metadata={"annotations": {
+                "tutti.dev/tenants": "true", ANNOTATION: "1Gi"}})
+            self.assertEqual(self.fill("shop")["code"], 507)
+            self.assertEqual(self.annotate("shop", None).code, 200)
+            wait_for("a neighbour can write", lambda: self.create(
+                f"{NAMESPACES}/default/configmaps", "m", (201, 507),
+                data={"a": "x" * 900_000})["kind"] == "ConfigMap")
+
     def test_namespace_pays_for_the_state_of_its_executions(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             flow = "/apis/workflow.tutti.dev/v1/namespaces/default"

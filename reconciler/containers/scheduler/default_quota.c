@@ -486,7 +486,7 @@ static int write_quota(const struct quota_pass *rec, struct tt_err *err)
 {
     struct tt_pass *pass = rec->pass;
     struct tt_object object = {.arena = pass->arena};
-    pass->is_essential = true; /* a full share must not keep the quota out */
+    pass->is_essential = pass->is_bounded = true; /* a full share must not keep the quota out */
     if (rec->quota.item != NULL) {
         int r = tt_pass_edit(pass, &rec->quota, &object, err);
         if (r == TT_OK) {

@@ -365,7 +365,7 @@ static int record_protection(struct stack_pass *stack, struct tt_err *err)
             tt_buf_c(&json, ",\"protect\":true}");
             r = stack_check_capacity(stack, err);
             r = r ? r : tt_pass_put_row(pass, TT_STR(TT_STACK_TABLE), entry->id, &json, err);
-            pass->is_essential = true; /* a full store must not keep protection out */
+            pass->is_essential = pass->is_bounded = true; /* no limit may keep protection out */
         }
     }
     tt_arena_reset(stack->world.arena);
@@ -504,7 +504,7 @@ static int reconcile_view(struct stack_pass *stack, struct tt_err *err)
     }
     stack->is_rollback = tt_stack_is_rolling_back(stack->view.root);
     if (tt_view_is_deleting(&stack->view)) {
-        stack->pass->is_essential = true;
+        stack->pass->is_essential = stack->pass->is_teardown = true;
         r = stack_find_rollback_revisions(stack, err);
         return r == TT_OK ? reconcile_deletion(stack, err) : r;
     }

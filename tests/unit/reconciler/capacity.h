@@ -30,6 +30,14 @@ static inline void world_add_tenants(struct world *world, const char *ns)
     world_edit(world, world_ref("", "namespaces", "", ns), annotate_tenants);
 }
 
+/* Fills the store, and takes the namespace above its ceiling. */
+static inline void world_exceed_ceiling(struct world *world, const char *ns)
+{
+    world_fill(world, ns, 31);
+    world_add_tenants(world, ns);
+    tt_store_set_limits(world->store, (struct tt_store_limits){1, 1});
+}
+
 static inline void note_effect_code(struct tt_effect_call *call, const struct tt_effect_end *end)
 {
     *(int *)call->work = end->code;

@@ -4,7 +4,7 @@
 #include "reconciler/cost/instances.h"
 #include "reconciler/engine/cost/scheduled_field.h"
 #include "store/usage.h"
-#include "tests/unit/reconciler/settle.h"
+#include "tests/unit/reconciler/capacity.h"
 
 enum { BOUND_COUNT = 40, REASON_SIZE = 256 };
 
@@ -405,13 +405,8 @@ static void full_store_does_not_prevent_a_stop(void **state)
     const struct tt_object_ref ref = target();
     struct tt_view view;
     (void)state;
-    for (int i = 0; i < 6; i++) { /* beyond all reserves */
-        TT_AUTO_FREE char *json =
-            tt_xasprintf("{\"metadata\":{\"name\":\"m%d\"},\"data\":{\"a\":\"%0900000d\"}}", i, 0);
-        world_create(world, "v1", "ConfigMap", "shop", json);
-    }
     create_bound(world, "safety", "\"source\":\"Safety\",\"max\":0");
-    tt_store_set_limits(world->store, (struct tt_store_limits){1, 1});
+    world_exceed_ceiling(world, "shop");
     world_run(world);
     struct tt_pass *pass = world_pass(world);
     assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);

@@ -5,6 +5,7 @@
 
 #include "base/intmath.h"
 #include "reconciler/events/throttle.h"
+#include "tests/unit/reconciler/capacity.h"
 
 #define TO_OUT  "'topic':'in','target':{'topic':{'name':'out'}}"
 #define TO_FLOW "'topic':'in','target':{'workflow':{'stateMachine':'flow'}}"
@@ -209,6 +210,26 @@ static void a_drained_backlog_leaves_no_memory_behind(void **state)
     leader_free(&leader);
 }
 
+static void delivery_waits_above_the_hard_limit(void **state)
+{
+    struct leader leader;
+    leader_init(&leader, *state);
+    leader_create_targets(&leader, "shop");
+    leader_create(&leader, "Subscription", "shop", "s", TO_WEB);
+    leader_publish(&leader, "shop", (struct test_events){.count = 1});
+    world_fill(leader.world, "shop", 21);
+    world_add_tenants(leader.world, "shop");
+    tt_store_set_limits(leader.world->store, (struct tt_store_limits){.per_namespace = 1});
+    run_for(&leader, 2000);
+    assert_int_equal(leader.call_count, 0);
+    assert_true(has_reason(&leader, "shop", "s", "StoreLimitExceeded"));
+    world_delete(leader.world, world_ref("", "configmaps", "shop", "m0"));
+    run_for(&leader, 2000);
+    assert_int_equal(leader.call_count, 1);
+    leader_respond(&leader, 0);
+    leader_free(&leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +240,7 @@ int main(void)
         cmocka_unit_test(a_deleted_subscription_returns_its_turn),
         cmocka_unit_test(a_subscriber_that_hangs_leaves_requests_for_its_neighbour),
         cmocka_unit_test(a_drained_backlog_leaves_no_memory_behind),
+        cmocka_unit_test(delivery_waits_above_the_hard_limit),
     };
     return cmocka_run_group_tests(tests, leader_setup, leader_teardown);
 }

@@ -4,7 +4,7 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/infrastructure.h"
 #include "store/usage.h"
-#include "tests/unit/reconciler/outcome.h"
+#include "tests/unit/reconciler/capacity.h"
 
 #define INFRA      "infra.tutti.dev"
 #define CREATED    "{\"address\":\"10.0.0.1\",\"created\":true,\"firewall\":true,\"looks\":true}"
@@ -366,24 +366,11 @@ static void provider_without_refresh_is_not_polled(void **state)
     tt_pass_free(pass);
 }
 
-static void fill_store(struct world *world)
-{
-    char name[16];
-    for (int i = 0; i < 6; i++) { /* beyond all reserves */
-        (void)snprintf(name, sizeof name, "m%d", i);
-        char *text = tt_arena_printf(
-            world->scratch, "{\"metadata\":{\"name\":\"%s\"},\"data\":{\"a\":\"%0900000d\"}}", name,
-            0);
-        world_create(world, "v1", "ConfigMap", "default", text);
-    }
-    tt_store_set_limits(world->store, (struct tt_store_limits){1, 1});
-}
-
 static void server_is_deleted_when_the_store_is_full(void **state)
 {
     struct world *world = *state;
     end_run(world, TT_OK, CREATED);
-    fill_store(world);
+    world_exceed_ceiling(world, "default");
     world_delete(world, server_ref());
     world_settle(world);
     assert_runs(world, "delete", NULL);
@@ -528,7 +515,7 @@ static void server_is_stopped_when_the_store_is_full(void **state)
     end_run(world, TT_ETIMEOUT, "");
     end_run(world, TT_ETIMEOUT, "{\"stops\":true}");
     world_edit(world, server_ref(), set_stop);
-    fill_store(world);
+    world_exceed_ceiling(world, "default");
     assert_full_run(world, "stop");
 }
 
