@@ -63,12 +63,8 @@ static int begin(struct idle_pass *idle, const char *name, const char *what, yyj
         TT_IN((bool)(finding == NULL && yyjson_is_true(tt_json_get(view->root, "spec.aws.rds")))));
     const struct tt_effect effect = {
         .name = name, .class = "aws", .request = request, .timeout_ms = TIMEOUT_MS};
-    bool ok =
-        request != NULL && (finding != NULL || yyjson_mut_obj_add_sint(idle->object.doc, request,
-                                                                       TT_EFFECT_EXPECTED_SIZE,
-                                                                       TT_EFFECT_RESULT_SIZE_MAX));
-    return ok ? tt_effect_begin(idle->pass, view, &effect, err)
-              : TT_TOO_LARGE(err, "the AWS request");
+    return request != NULL ? tt_effect_begin(idle->pass, view, &effect, err)
+                           : TT_TOO_LARGE(err, "the AWS request");
 }
 
 /* Returns the request that a stored finding needs in AWS, or NULL. */

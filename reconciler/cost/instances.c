@@ -419,11 +419,8 @@ static int poll_aws(struct fleet *fleet, const char *name, const struct tt_effec
                                  TT_IN(tt_json_get_str(aws, "credentialsSecretRef.name")),
                                  TT_IN(yyjson_obj_get(aws, "tags")), TT_IN(has_service(aws, "EC2")),
                                  TT_IN(has_service(aws, "RDS")), TT_IN(actions))};
-    /* The next poll observes the outcome of the actions, so the result need not be stored. */
-    bool ok = yyjson_mut_obj_add_sint(doc, effect.request, TT_EFFECT_EXPECTED_SIZE,
-                                      TT_EFFECT_RESULT_SIZE_MAX);
-    return ok ? tt_effect_begin(fleet->pass, fleet->view, &effect, err)
-              : TT_TOO_LARGE(err, "the schedule status");
+    return effect.request != NULL ? tt_effect_begin(fleet->pass, fleet->view, &effect, err)
+                                  : TT_TOO_LARGE(err, "the schedule status");
 }
 
 static int sync_aws(struct fleet *fleet, struct tt_err *err)

@@ -290,6 +290,7 @@ struct tt_effector *tt_check_effector_new(const char *class, const struct tt_dom
                                           .running_max = RUNNING_MAX,
                                           .namespace_max = SHARE_MAX,
                                           .starts_per_s = STARTS_PER_S,
+                                          .keeps_results = true, /* a few bytes for each Server */
                                           .open = tt_web_effector_open,
                                           .start = start,
                                           .cancel = cancel,

@@ -783,6 +783,7 @@ struct tt_effector *tt_terraform_effector_new(const char *class, const struct tt
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
+                                      .keeps_results = true,
                                       .shared_owner = {.controller = "provider", .key_path = "by"},
                                       .open = open_effector,
                                       .start = start,

@@ -9,7 +9,8 @@
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/pass_capacity.h"
 
-enum { FAILURES_MAX = 5 }; /* the failure count saturates here */
+enum { FAILURES_MAX = 5 };             /* the failure count saturates here */
+enum { SMALL_RESULT_SIZE_MAX = 1024 }; /* stored even above the namespace's hard limit */
 
 static int row_id(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_str *ret_id, struct tt_err *err)
@@ -45,6 +46,7 @@ bool tt_effect_read(struct tt_arena *arena, const struct tt_item *item,
         .key = tt_json_get_str(root, "key"),
         .term = (uint64_t)tt_json_get_i64(root, "term", 0),
         .is_repeated = yyjson_is_true(yyjson_obj_get(root, "repeated")),
+        .is_teardown = yyjson_is_true(yyjson_obj_get(root, "teardown")),
         .timeout_ms = (uint32_t)tt_json_get_i64(root, "timeoutMs", 0),
         .failures = (uint32_t)tt_json_get_i64(root, "failures", 0),
         .request = yyjson_obj_get(root, "request"),
@@ -71,6 +73,9 @@ void tt_effect_write(const struct tt_effect_row *row, struct tt_str result, stru
     tt_json_str(&w, "key", row->key);
     tt_json_u64(&w, "term", row->term);
     tt_json_bool(&w, "repeated", row->is_repeated);
+    if (row->is_teardown) {
+        tt_json_bool(&w, "teardown", true);
+    }
     tt_json_u64(&w, "timeoutMs", row->timeout_ms);
     tt_json_u64(&w, "failures", row->failures);
     tt_json_raw(&w, "request", tt_buf_ok(&request) ? tt_buf_view(&request) : TT_STR("null"));
@@ -141,6 +146,7 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
                                 .controller = tt_str_c(pass->controller),
                                 .key = pass->key,
                                 .term = pass->term,
+                                .is_teardown = tt_view_is_deleting(about),
                                 .timeout_ms = effect->timeout_ms};
     tt_rng_uuid(&pass->rng, token);
     row.token = effect->token.len > 0 ? effect->token : tt_str_c(token);
@@ -160,12 +166,13 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_effect_write(&row, TT_STR_NONE, &text);
-    pass->is_essential |= tt_view_is_deleting(about);
+    pass->is_essential |= row.is_teardown;
+    pass->is_teardown |= row.is_teardown;
     pass_audit_effect(pass, about, row.request);
     return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 
-bool tt_effect_exceeds_hard_limit(const struct tt_effect_call *call)
+static bool exceeds_hard_limit(const struct tt_effect_call *call)
 {
     TT_AUTO(tt_version) version = tt_store_version(call->config->store);
     return tt_capacity_exceeds_hard_limit(version, call->ns);
@@ -180,7 +187,15 @@ static bool lacks_room(const struct tt_effect_call *call, const struct tt_effect
     }
     return end->result.len > (uint64_t)expected_size
                ? !tt_effect_has_room(call->config->store, call->ns)
-               : tt_effect_exceeds_hard_limit(call);
+               : exceeds_hard_limit(call);
+}
+
+/* Reports whether the result is too large for a namespace above its hard limit. The result of a
+ * successful teardown is kept, because it releases the object. */
+static bool is_excessive(const struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    return call->may_omit_result && end->result.len > SMALL_RESULT_SIZE_MAX &&
+           !(call->is_teardown && end->code == TT_OK) && exceeds_hard_limit(call);
 }
 
 /* Returns the message to store. A tenant's endpoint can choose the text of an error. */
@@ -190,7 +205,7 @@ static struct tt_str message_of(const struct tt_effect_call *call, struct tt_str
         TT_STR("the message was not stored, because the namespace has "
                "exceeded its size limit; delete objects or raise the limit");
     bool is_long = message.len > notice.len && call->ns.len > 0;
-    return is_long && tt_effect_exceeds_hard_limit(call) ? notice : message;
+    return is_long && exceeds_hard_limit(call) ? notice : message;
 }
 
 /* Reports whether the result would make its row unreadable. It is one level deeper there. */
@@ -212,12 +227,15 @@ void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end
         .code = TT_ENOSPACE,
         .message = TT_STR("the response was not stored, because the namespace or the store has "
                           "exceeded its size limit; delete objects or raise the limit")};
+    /* The call may have had its effect, and every controller handles that for a timeout. */
+    const struct tt_effect_end unknown = {.code = TT_ETIMEOUT, .message = dropped.message};
     const struct tt_effect_end unreadable = {
         .code = TT_ETOOLARGE,
         .message = TT_STR("the result is nested too deeply or is not valid JSON")};
     const struct tt_effect_end kept = {
         .code = end->code, .result = end->result, .message = message_of(call, end->message)};
     call->done(call, lacks_room(call, end)              ? &dropped
+                     : is_excessive(call, end)          ? &unknown
                      : is_unreadable(call, end->result) ? &unreadable
                                                         : &kept);
 }

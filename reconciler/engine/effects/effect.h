@@ -49,6 +49,7 @@ struct tt_effect_row {
     struct tt_str key;        /* its key to reconcile on completion */
     uint64_t term;            /* Raft term of the responsible leader */
     bool is_repeated;         /* an earlier leader may have executed it */
+    bool is_teardown;         /* its object was being deleted when it was requested */
     uint32_t timeout_ms;      /* per attempt */
     uint32_t failures;        /* consecutive earlier failures of the same request */
     yyjson_val *request;

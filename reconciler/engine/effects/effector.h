@@ -35,6 +35,8 @@ struct tt_effect_call {
     /* Private to the dispatcher. */
     const struct tt_effects_config *config; /* for decrypting and encrypting */
     struct tt_str key;                      /* of the row; encrypted state is bound to it */
+    bool may_omit_result;                   /* above the hard limit of `ns` */
+    bool is_teardown;                       /* as in the row */
     void (*done)(struct tt_effect_call *call, const struct tt_effect_end *end); /* any thread */
 };
 
@@ -53,6 +55,7 @@ struct tt_effector {
     uint32_t namespace_max; /* concurrent calls per namespace */
     uint32_t starts_per_s;  /* rate limit */
     bool waits_for_room;    /* no deletion needs its calls, so the store's limits may delay them */
+    bool keeps_results;     /* it bounds their size itself, as with tt_effect_has_room */
     struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
     struct tt_cpu_share *cpu; /* like `loop`; divides its CPU time among namespaces */
     /* The object that is responsible for work that calls share, such as a provider's startup. Its
@@ -86,7 +89,9 @@ struct tt_effect_end {
 /* Completes `call` with the outcome `end`, which the dispatcher processes later on its loop. Call
  * it exactly once per call, from any thread; the call and its arena must not be used afterwards.
  * Except in a preview, a result over TT_EFFECT_RESULT_SIZE_MAX is replaced by the error
- * TT_ETOOLARGE, and the middle of a message of TT_MESSAGE_SIZE (32 KiB) or more is omitted. */
+ * TT_ETOOLARGE, and the middle of a message of TT_MESSAGE_SIZE (32 KiB) or more is omitted. Above
+ * the namespace's hard limit, a result over 1 KiB is replaced by TT_ETIMEOUT, unless the effector
+ * sets waits_for_room or keeps_results. */
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
 /* Reads the key `entry` of the current Secret ns/name and stores its decoded value, allocated in
  * the call's arena, in *ret_value. Checks no permissions. Returns TT_ENOTFOUND if the Secret or key

@@ -282,6 +282,11 @@ static void start(struct run *run, uint64_t revision)
     run->call.config = &effects->config;
     run->call.key = run->key;
     run->call.ns = namespace_of(run);
+    /* The key of a cluster-scoped object can equal the name of a namespace. */
+    run->call.may_omit_result = run->call.ns.len < run->row.key.len &&
+                                !run->lane->effector->waits_for_room &&
+                                !run->lane->effector->keeps_results;
+    run->call.is_teardown = run->row.is_teardown;
     run->call.done = on_call_done;
     effect_crash_contexts_init(&run->call, run->lane->effector, &run->row, revision);
     atomic_fetch_add(&effects->running, 1);

@@ -54,8 +54,4 @@ struct tt_previewer *tt_effects_previewer(struct tt_effects *effects);
 /* Returns the number of effector calls in progress, excluding previews, for metrics. */
 size_t tt_effects_running(const struct tt_effects *effects);
 
-struct tt_effect_call;
-/* Reports whether the call's namespace is above its hard limit (api/admission/capacity.h). */
-bool tt_effect_exceeds_hard_limit(const struct tt_effect_call *call);
-
 #endif

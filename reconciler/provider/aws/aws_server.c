@@ -17,12 +17,10 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "lib/json/json.h"
-#include "reconciler/engine/effects/effects.h"
 #include "reconciler/provider/aws/aws.h"
 
 enum { UNSEEN_MAX = 3, STOP_POLL_MS = 3000, ID_SIZE_MAX = 64, USER_DATA_SIZE_MAX = 16 << 10 };
 
-enum { SMALL_RESULT_SIZE_MAX = 1024 }; /* stored even above the namespace's hard limit */
 enum { SPOT_NOTICE_MS = 120000 }; /* from the notice to the interruption; source: EC2 User Guide */
 
 enum lookup {
@@ -424,11 +422,6 @@ static void report_running(struct aws_work *work, const struct aws_instances *ob
         tt_json_bool(&w, "firewall", machine_of(work)->group.len > 0);
     }
     tt_json_object_end(&w);
-    if (text.len > SMALL_RESULT_SIZE_MAX && tt_effect_exceeds_hard_limit(aws_call(work))) {
-        aws_fail(work, TT_ENOSPACE,
-                 "the response was not stored, because the namespace has exceeded its size limit");
-        return;
-    }
     aws_done(work, tt_buf_view(&text));
 }
 

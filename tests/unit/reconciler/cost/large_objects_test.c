@@ -1,10 +1,9 @@
-/* Tests that a tenant's large objects do not prevent a stop by exhausting the memory of a pass,
- * and that the responses of its AWS endpoint do not fill the store. */
+/* Tests that a tenant's large objects do not prevent a stop by exhausting the memory of a pass. */
 #include "model/cost/scaling.h"
 #include "model/stack/inventory.h"
 #include "reconciler/cost/cost.h"
-#include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/large.h"
+#include "tests/unit/reconciler/settle.h"
 
 enum { COUNT = 20 }; /* as in large_create */
 
@@ -107,69 +106,10 @@ static void large_bounds_do_not_disable_their_schedule(void **state)
     world_free(world);
 }
 
-#define AWS                                                                                        \
-    "\"aws\":{\"region\":\"eu-central-1\",\"credentialsSecretRef\":{\"name\":\"aws\"},\"tags\":{"  \
-    "\"a\":\"b\"}}"
-
-static void aws_lists_are_not_stored_above_the_hard_limit(void **state)
-{
-    struct world *world = world_new();
-    const struct tt_object_ref schedule = world_ref(TT_COST_GROUP, "schedules", "default", "a");
-    const struct tt_object_ref policy = world_ref(TT_COST_GROUP, "idlepolicies", "default", "a");
-    const struct tt_str list = TT_STR("{}");
-    (void)state;
-    world_add(world, tt_schedule_controller_new());
-    world_add(world, tt_idle_controller_new(&(struct tt_domain_env){0}));
-    world_create(world, TT_COST_VERSION, "Schedule", "default",
-                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"timeZone\":\"UTC\",\"windows\":[{"
-                 "\"start\":\"08:00\",\"end\":\"18:00\"}],\"targets\":[{" AWS "}]}}");
-    world_create(world, TT_COST_VERSION, "IdlePolicy", "default",
-                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{" AWS "}}");
-    world_settle(world);
-    world_fill(world, "default", 21);
-    world_add_tenants(world, "default");
-    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1 << 20});
-    assert_int_equal(world_effect_code(world, schedule, "aws-0", list), TT_OK);
-    assert_int_equal(world_effect_code(world, policy, "scan", list), TT_OK);
-    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1});
-    assert_int_equal(world_effect_code(world, schedule, "aws-0", list), TT_ENOSPACE);
-    assert_int_equal(world_effect_code(world, policy, "scan", list), TT_ENOSPACE);
-    world_free(world);
-}
-
-static void note_message_size(struct tt_effect_call *call, const struct tt_effect_end *end)
-{
-    assert_int_equal(end->code, TT_EINVALID);
-    *(size_t *)call->work = end->message.len;
-}
-
-static void long_errors_are_not_stored_above_the_hard_limit(void **state)
-{
-    struct world *world = world_new();
-    TT_AUTO_FREE char *text = tt_xasprintf("%*s", 4096, "");
-    const struct tt_effect_end end = {.code = TT_EINVALID, .message = tt_str_c(text)};
-    const struct tt_effects_config config = {.store = world->store};
-    size_t size = 0;
-    struct tt_effect_call call = {
-        .ns = TT_STR("default"), .work = &size, .config = &config, .done = note_message_size};
-    (void)state;
-    world_fill(world, "default", 21);
-    world_add_tenants(world, "default");
-    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1 << 20});
-    tt_effect_done(&call, &end);
-    assert_int_equal(size, end.message.len);
-    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1});
-    tt_effect_done(&call, &end);
-    assert_in_range(size, 1, 128);
-    world_free(world);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_resources_do_not_prevent_the_stop_of_a_stack),
-        cmocka_unit_test(large_bounds_do_not_disable_their_schedule),
-        cmocka_unit_test(aws_lists_are_not_stored_above_the_hard_limit),
-        cmocka_unit_test(long_errors_are_not_stored_above_the_hard_limit)};
+        cmocka_unit_test(large_bounds_do_not_disable_their_schedule)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

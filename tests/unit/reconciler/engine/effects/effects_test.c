@@ -16,6 +16,7 @@
 #include "lib/json/build.h"
 #include "reconciler/engine/effects/preview.h"
 #include "store/direct.h"
+#include "store/usage.h"
 
 enum { WAIT_MS_MAX = 60000, CALLS_MAX = 64, RUNNING_MAX = 3, SHARE_MAX = 2 };
 
@@ -215,6 +216,59 @@ static void effect_is_executed_and_its_outcome_recorded(void **state)
     assert_true(row_contains(f, "a", "\"code\":0,\"message\":\"so\""));
     assert_true(row_contains(f, "a", "\"result\":{\"it\":\"is\"}"));
     assert_int_equal(count(f->fake, &f->fake->repeated), 0);
+}
+
+static void put_json(struct fixture *f, const char *key, const char *json)
+{
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = tt_str_c(key),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(json)}};
+    commit(f, &op, 1);
+}
+
+static void large_result_is_omitted_above_the_hard_limit(void **state)
+{
+    static const struct {
+        const char *class, *key, *is_teardown;
+        int size, code;
+        bool is_kept;
+    } cases[] = {{"fake", "shop/k", "false", 2000, TT_OK, false},
+                 {"fake", "shop/k", "false", 1000, TT_OK, true},
+                 {"fake", "shop/k", "true", 2000, TT_OK, true},
+                 {"fake", "shop/k", "true", 2000, TT_EINVALID, false},
+                 {"fake", "shop", "false", 2000, TT_OK, true},
+                 {"other", "shop/k", "false", 2000, TT_OK, true}};
+    struct fixture *f = *state;
+    TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
+    const char *padding = tt_arena_printf(arena, "{%*s}", 1 << 20, "");
+    for (int i = 0; i < 11; i++) {
+        put_json(f, tt_arena_printf(arena, "o/core/configmaps/shop/m%d", i), padding);
+    }
+    put_json(f, "o/core/namespaces//shop",
+             "{\"metadata\":{\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    tt_store_set_limits(f->store, (struct tt_store_limits){.per_namespace = 1});
+    f->other->base.keeps_results = true;
+    tt_effects_set_term(f->effects, 1);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct fake *fake = strcmp(cases[i].class, "fake") == 0 ? f->fake : f->other;
+        size_t started = count(fake, &fake->started);
+        const char *key = tt_arena_printf(arena, "t/effects/%zu", i), *id = strrchr(key, '/') + 1;
+        put_json(f, key,
+                 tt_arena_printf(arena,
+                                 "{\"token\":\"t\",\"class\":\"%s\",\"key\":\"%s\",\"term\":1,"
+                                 "\"teardown\":%s,\"timeoutMs\":60000,\"request\":{}}",
+                                 cases[i].class, cases[i].key, cases[i].is_teardown));
+        tt_effects_offer(f->effects, tt_str_c(key));
+        WAIT_UNTIL(count(fake, &fake->started) > started);
+        const struct tt_effect_end end = {
+            .code = cases[i].code,
+            .result = tt_str_c(tt_arena_printf(arena, "\"%*s\"", cases[i].size, ""))};
+        tt_effect_done(fake->open[started], &end);
+        WAIT_UNTIL(row_contains(f, id, "\"state\":\"done\""));
+        int code = cases[i].is_kept ? cases[i].code : TT_ETIMEOUT;
+        assert_true(row_contains(f, id, tt_arena_printf(arena, "\"code\":%d,", code)));
+        assert_int_equal(row_contains(f, id, "\"result\":null"), !cases[i].is_kept);
+    }
 }
 
 static void effect_is_cancelled_when_its_row_is_deleted(void **state)
@@ -657,6 +711,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(effect_is_executed_and_its_outcome_recorded),
+        TEST(large_result_is_omitted_above_the_hard_limit),
         TEST(effect_is_cancelled_when_its_row_is_deleted),
         TEST(effect_is_cancelled_when_its_row_is_recreated),
         TEST(quarantine_suspends_a_queued_effect),
