@@ -25,6 +25,7 @@
 #include "reconciler/containers/storage/external.h"
 #include "reconciler/containers/storage/storage.h"
 #include "reconciler/containers/storage/work_rate.h"
+#include "reconciler/engine/pass_capacity.h"
 #include "store/pause.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
@@ -34,6 +35,7 @@ enum {
     RETRY_MS = 30000,
     SHARED_VOLUMES_MAX = 1 << 16, /* every agent watches all volumes, and fails beyond 100,000 */
     RELEASED_MAX = 1000, /* per namespace; volumes do not count toward its share of the store */
+    SHARE_PER_VOLUME = 8 << 10,   /* so a tenant's volumes take about an eighth of its share */
     NAMESPACE_SIZE_MAX = 8 << 20, /* arena bytes after which a namespace waits for the next pass */
     TURN_WORK_MAX = 256 << 20,    /* likewise for its work */
     CANDIDATE_WORK = 4,           /* of comparing a claim with a volume, without the selector */
@@ -386,7 +388,10 @@ static int maybe_provision(struct volume_pass *rec, const struct claim *claim, s
         return TT_OK;
     }
     const struct usage *usage = usage_of(rec, claim->ns);
-    if (!tt_share_fits(usage->count + 1, tt_map_count(rec->volumes_by_name) + 1,
+    uint64_t share =
+        tt_pass_has_tenants(rec->pass, claim->ns) ? tt_pass_store_share(rec->pass, claim->ns) : 0;
+    if ((share > 0 && usage->count >= share / SHARE_PER_VOLUME) ||
+        !tt_share_fits(usage->count + 1, tt_map_count(rec->volumes_by_name) + 1,
                        SHARED_VOLUMES_MAX)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "the namespace has too many volumes: delete some claims");

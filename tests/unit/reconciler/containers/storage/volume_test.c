@@ -5,6 +5,7 @@
 #include "model/kinds/storage/volume.h"
 #include "model/object/deletion.h"
 #include "reconciler/containers/containers.h"
+#include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/large.h"
 
 #define NS "default"
@@ -589,6 +590,21 @@ static void released_volumes_of_a_namespace_are_limited(void **state)
     assert_true(world_has_event(world, "ProvisioningSucceeded"));
 }
 
+static void volumes_of_a_tenant_are_limited_by_its_share(void **state)
+{
+    struct world *world = *state;
+    add_class(world, "Delete");
+    world_create(world, "v1", "PersistentVolumeClaim", NS, CLAIM(""));
+    add_pod(world, "p", "c");
+    add_volume(world, "v", "1Gi",
+               "\"hostPath\":{\"path\":\"/v\"},"
+               "\"claimRef\":{\"namespace\":\"" NS "\",\"name\":\"old\",\"uid\":\"1\"}");
+    world_add_tenants(world, NS);
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 15 << 10});
+    world_settle(world);
+    assert_true(world_has_event(world, "the namespace has too many volumes"));
+}
+
 /* Stores `count` volumes that are reserved for the namespace "flood", without admission. */
 static void store_reserved(struct world *world, size_t count)
 {
@@ -773,6 +789,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(namespace_cannot_fill_the_volume_caches_of_agents, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(released_volumes_of_a_namespace_are_limited, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(volumes_of_a_tenant_are_limited_by_its_share, setup,
                                         teardown),
         cmocka_unit_test(limit_range_bounds_the_claims_of_controllers),
     };
