@@ -97,7 +97,8 @@ static bool is_unconfirmed(const struct server_pass *server)
                        ? yyjson_is_true(yyjson_obj_get(run->result, "running"))
                        : !run->is_repeated;
     return tt_view_str(&server->view, "status.address").len == 0 &&
-           (has_flag(server, UNCONFIRMED) || (has_failed && may_run));
+           (has_flag(server, UNCONFIRMED) ||
+            (has_failed && (may_run || tt_effect_is_omitted(run))));
 }
 
 static bool set_provisioned(struct server_pass *server)
@@ -600,7 +601,8 @@ static bool report_failure(struct server_pass *server)
     yyjson_val *known = tt_view_condition(&server->view, "Ready");
     bool was_running = known != NULL && !tt_str_eq_c(tt_json_get_str(known, "status"), "False");
     bool is_refresh = server->state.last == SERVER_RUN_REFRESH;
-    bool is_certain = yyjson_is_obj(server->run.result) && !server->run.is_repeated;
+    bool is_certain = yyjson_is_obj(server->run.result) && !server->run.is_repeated &&
+                      !tt_effect_is_omitted(&server->run);
     /* Without a refresh, a failed apply is the only evidence of a lost machine. */
     bool is_update = server->state.last == SERVER_RUN_APPLY && was_running &&
                      !server->state.is_down && (aws_of(server) != NULL || knows_refresh(server));

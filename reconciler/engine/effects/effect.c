@@ -11,6 +11,7 @@
 
 enum { FAILURES_MAX = 5 };             /* the failure count saturates here */
 enum { SMALL_RESULT_SIZE_MAX = 1024 }; /* stored even above the namespace's hard limit */
+#define OMITTED "omitted"
 
 static int row_id(struct tt_pass *pass, const struct tt_view *about, const char *name,
                   struct tt_str *ret_id, struct tt_err *err)
@@ -198,6 +199,34 @@ static bool is_excessive(const struct tt_effect_call *call, const struct tt_effe
            !(call->is_teardown && end->code == TT_OK) && exceeds_hard_limit(call);
 }
 
+/* Writes the replacement of an excessive result: the member OMITTED, and the members with the value
+ * true that fit. A controller may depend on such a flag even after a failure. */
+static void write_flags(struct tt_str result, struct tt_buf *text)
+{
+    enum { ESCAPE_SIZE = 6, SYNTAX_SIZE = sizeof ",\"\":true}" };
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 8 << 20);
+    struct tt_json_writer w;
+    yyjson_doc *doc = NULL;
+    yyjson_obj_iter members = yyjson_obj_iter_with(
+        tt_json_read(arena, result, &doc, NULL) == TT_OK ? yyjson_doc_get_root(doc) : NULL);
+    tt_json_begin(&w, text);
+    tt_json_object(&w, NULL);
+    tt_json_bool(&w, OMITTED, true);
+    for (yyjson_val *key; (key = yyjson_obj_iter_next(&members)) != NULL;) {
+        if (yyjson_is_true(yyjson_obj_iter_get_val(key)) &&
+            strcmp(yyjson_get_str(key), OMITTED) != 0 &&
+            text->len + ESCAPE_SIZE * yyjson_get_len(key) + SYNTAX_SIZE <= SMALL_RESULT_SIZE_MAX) {
+            tt_json_bool(&w, yyjson_get_str(key), true);
+        }
+    }
+    tt_json_object_end(&w);
+}
+
+bool tt_effect_is_omitted(const struct tt_effect_row *row)
+{
+    return row->code == TT_ETIMEOUT && yyjson_is_true(yyjson_obj_get(row->result, OMITTED));
+}
+
 /* Returns the message to store. A tenant's endpoint can choose the text of an error. */
 static struct tt_str message_of(const struct tt_effect_call *call, struct tt_str message)
 {
@@ -227,15 +256,21 @@ void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end
         .code = TT_ENOSPACE,
         .message = TT_STR("the response was not stored, because the namespace or the store has "
                           "exceeded its size limit; delete objects or raise the limit")};
+    TT_AUTO_BUF struct tt_buf flags;
+    tt_buf_init(&flags, SMALL_RESULT_SIZE_MAX);
+    if (is_excessive(call, end)) {
+        write_flags(end->result, &flags);
+    }
     /* The call may have had its effect, and every controller handles that for a timeout. */
-    const struct tt_effect_end unknown = {.code = TT_ETIMEOUT, .message = dropped.message};
+    const struct tt_effect_end unknown = {
+        .code = TT_ETIMEOUT, .result = tt_buf_view(&flags), .message = dropped.message};
     const struct tt_effect_end unreadable = {
         .code = TT_ETOOLARGE,
         .message = TT_STR("the result is nested too deeply or is not valid JSON")};
     const struct tt_effect_end kept = {
         .code = end->code, .result = end->result, .message = message_of(call, end->message)};
     call->done(call, lacks_room(call, end)              ? &dropped
-                     : is_excessive(call, end)          ? &unknown
+                     : flags.len > 0                    ? &unknown
                      : is_unreadable(call, end->result) ? &unreadable
                                                         : &kept);
 }

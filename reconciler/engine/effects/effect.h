@@ -71,6 +71,9 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
 /* Returns the delay before a failed effect is retried: first_ms, doubled row->failures times, up to
  * 32 times first_ms. */
 uint64_t tt_effect_backoff_ms(const struct tt_effect_row *row, uint64_t first_ms);
+/* Reports whether the result was too large for a namespace above its hard limit. The call may have
+ * succeeded, and the stored result has only those of its members that are true. */
+bool tt_effect_is_omitted(const struct tt_effect_row *row);
 /* Adds the deletion of the stored record of the object's effect (external operation) `name`, if it
  * exists. After the commit an unfinished effect is cancelled, but work that it has started may
  * still complete. */

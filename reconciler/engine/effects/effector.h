@@ -91,7 +91,7 @@ struct tt_effect_end {
  * Except in a preview, a result over TT_EFFECT_RESULT_SIZE_MAX is replaced by the error
  * TT_ETOOLARGE, and the middle of a message of TT_MESSAGE_SIZE (32 KiB) or more is omitted. Above
  * the namespace's hard limit, a result over 1 KiB is replaced by TT_ETIMEOUT, unless the effector
- * sets waits_for_room or keeps_results. */
+ * sets waits_for_room or keeps_results. See tt_effect_is_omitted. */
 void tt_effect_done(struct tt_effect_call *call, const struct tt_effect_end *end);
 /* Reads the key `entry` of the current Secret ns/name and stores its decoded value, allocated in
  * the call's arena, in *ret_value. Checks no permissions. Returns TT_ENOTFOUND if the Secret or key

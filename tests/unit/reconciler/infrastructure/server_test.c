@@ -569,6 +569,48 @@ static void machine_is_unconfirmed_from_a_timeout_until_a_success(void **state)
     assert_false(is_unconfirmed(*state));
 }
 
+static void end_server_run(struct tt_effect_call *call, const struct tt_effect_end *end)
+{
+    struct world *world = call->work;
+    TT_AUTO_FREE char *result = tt_xasprintf("%.*s", TT_STR_ARG(end->result));
+    assert_int_equal(end->code, TT_ETIMEOUT);
+    assert_in_range(end->result.len, 0, 1024);
+    tt_store_set_limits(world->store, (struct tt_store_limits){0});
+    end_run(world, end->code, result);
+}
+
+/* Ends the run with a result that the dispatcher omits, and then removes the store's limits. */
+static void end_run_above_the_hard_limit(struct world *world)
+{
+    const struct tt_effects_config config = {.store = world->store};
+    struct tt_effect_call call = {.ns = TT_STR("default"),
+                                  .work = world,
+                                  .config = &config,
+                                  .may_omit_result = true,
+                                  .done = end_server_run};
+    TT_AUTO_FREE char *result =
+        tt_xasprintf("{\"address\":\"10.0.0.1\",\"%02000d\":true,\"stops\":true}", 0);
+    world_exceed_ceiling(world, "default");
+    tt_effect_done(&call, &(struct tt_effect_end){.result = tt_str_c(result)});
+}
+
+static void machine_with_an_omitted_result_is_counted_and_stopped(void **state)
+{
+    end_run_above_the_hard_limit(*state);
+    assert_true(is_unconfirmed(*state));
+    world_edit(*state, server_ref(), set_stop);
+    assert_full_run(*state, "stop");
+}
+
+static void omitted_result_does_not_fail_a_running_machine(void **state)
+{
+    end_run(*state, TT_OK, "{\"address\":\"10.0.0.1\"}");
+    world_delete(*state, rule_ref("a"));
+    world_settle(*state);
+    end_run_above_the_hard_limit(*state);
+    assert_reason(*state, server_ref(), "Unreachable");
+}
+
 static void rejected_machine_is_stopped_only_once(void **state)
 {
     struct world *world = *state;
@@ -659,6 +701,8 @@ int main(void)
         TEST(server_is_stopped_when_the_store_is_full),
         TEST(forged_pool_does_not_exempt_a_server_from_its_bounds),
         TEST(machine_is_unconfirmed_from_a_timeout_until_a_success),
+        TEST(machine_with_an_omitted_result_is_counted_and_stopped),
+        TEST(omitted_result_does_not_fail_a_running_machine),
         TEST(rejected_machine_is_stopped_only_once),
         TEST(unconfirmed_machine_is_stopped_and_later_created),
         TEST(oversized_request_does_not_hide_an_unconfirmed_machine),

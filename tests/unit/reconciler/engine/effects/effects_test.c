@@ -267,7 +267,7 @@ static void large_result_is_omitted_above_the_hard_limit(void **state)
         WAIT_UNTIL(row_contains(f, id, "\"state\":\"done\""));
         int code = cases[i].is_kept ? cases[i].code : TT_ETIMEOUT;
         assert_true(row_contains(f, id, tt_arena_printf(arena, "\"code\":%d,", code)));
-        assert_int_equal(row_contains(f, id, "\"result\":null"), !cases[i].is_kept);
+        assert_int_equal(row_contains(f, id, "{\"omitted\":true}"), !cases[i].is_kept);
     }
 }
 
