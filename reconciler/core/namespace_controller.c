@@ -254,6 +254,7 @@ static bool put_denial(struct namespace_pass *rec, const struct tt_view *ns,
 static int write_status(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
+    rec->pass->is_bounded = true; /* an administrator needs the conditions to free the space */
     int r = tt_pass_edit(rec->pass, ns, &object, err);
     if (r != TT_OK) {
         return r;

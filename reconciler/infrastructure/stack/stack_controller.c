@@ -207,6 +207,11 @@ static int reconcile_deletion(struct stack_pass *stack, struct tt_err *err)
         r = r == TT_OK ? stack_delete_history(stack, err) : r;
         return r == TT_OK ? remove_finalizer(stack, err) : r;
     }
+    /* The status may grow by more than the ceiling allows, which would reject the deletions too. */
+    if (stack->pass->write_count > 0 &&
+        tt_capacity_check_ceiling(stack->pass->version, stack->id.ns, NULL) != TT_OK) {
+        return TT_FAIL(err, TT_EBUSY, "the namespace is full: continuing in the next pass");
+    }
     stack->pass->requeue_after_ms = STACK_POLL_MS;
     return stack_write_status(stack, TT_STR(""), err);
 }

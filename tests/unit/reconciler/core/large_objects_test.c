@@ -1,7 +1,8 @@
 /* Tests that large objects, many owners and deleted objects do not exhaust the core controllers. */
 #include "reconciler/core/core.h"
+#include "reconciler/engine/condition.h"
+#include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/large.h"
-#include "tests/unit/reconciler/settle.h"
 
 enum { OWNER_COUNT = 20 };
 
@@ -414,10 +415,44 @@ static void the_deletion_of_a_namespace_is_charged_to_it(void **state)
     world_free(world);
 }
 
+static void add_long_finalizer(struct tt_object *map)
+{
+    yyjson_mut_val *list = yyjson_mut_arr(map->doc);
+    const char *name =
+        tt_arena_printf(map->arena, "a.dev/%.*s%050d", TT_STR_ARG(tt_object_name(map)), 0);
+    assert_true(yyjson_mut_arr_add_str(map->doc, list, name) &&
+                tt_json_set(map->doc, map->root, "metadata.finalizers", list));
+}
+
+static void namespace_names_its_finalizers_above_the_ceiling(void **state)
+{
+    struct world *world = world_new();
+    const struct tt_object_ref shop = world_ref("", "namespaces", "", "shop");
+    struct tt_view view;
+    (void)state;
+    world_exceed_ceiling(world, "shop");
+    for (int i = 0; i < 31; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("m%d", i);
+        world_edit(world, world_ref("", "configmaps", "shop", name), add_long_finalizer);
+    }
+    world_add(world, tt_namespace_controller_new());
+    world_delete(world, shop);
+    for (int i = 0; i < 3; i++) {
+        world->now_ms += 2000;
+        world_settle(world);
+    }
+    struct tt_pass *pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &shop, &view, NULL), TT_OK);
+    assert_true(tt_view_condition_true(&view, "NamespaceFinalizersRemaining", NULL));
+    tt_pass_free(pass);
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_namespace_with_large_objects_is_deleted),
+        cmocka_unit_test(namespace_names_its_finalizers_above_the_ceiling),
         cmocka_unit_test(a_blocked_deletion_of_large_objects_is_polled_less_often),
         cmocka_unit_test(an_object_that_keeps_changing_does_not_block_other_kinds),
         cmocka_unit_test(a_controller_cannot_create_a_pod_without_room_for_its_status),

@@ -2,6 +2,7 @@
  * The JSON in this file uses single quotes. */
 #include "api/admission/review.h"
 #include "model/patch/three_way.h"
+#include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 
 /* Empty strings take the most memory per stored byte. */
@@ -491,9 +492,34 @@ static void renames_that_fill_the_pass_keep_the_record_of_adoption(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void status_does_not_block_a_deletion_above_the_ceiling(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf spec;
+    tt_buf_init(&spec, 1 << 20);
+    tt_buf_c(&spec, "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[{\"name\":\"base\","
+                    "\"forEach\":[\"k\"");
+    for (int i = 0; i < 80; i++) {
+        tt_buf_printf(&spec, ",\"k%d\"", i);
+    }
+    tt_buf_c(&spec,
+             "],\"object\":{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\"}},{\"name\":\"top\","
+             "\"dependsOn\":[\"base\"],\"object\":{\"apiVersion\":\"v1\",\"kind\":"
+             "\"ConfigMap\",\"metadata\":{\"finalizers\":[\"a.dev/b\"]}}}]}}");
+    world_create(world, STACK, "Stack", "default", spec.ptr);
+    world_settle(world);
+    world_exceed_ceiling(world, "default");
+    world_settle(world);
+    world_delete(world, stack_ref());
+    assert_true(world_step(world, 0));
+    assert_string_not_equal(text_at(world, map_ref("top"), "metadata.deletionTimestamp"), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(status_does_not_block_a_deletion_above_the_ceiling, setup,
+                                        teardown),
         TEST(rejected_large_objects_fail_alone_and_are_checked_again_in_turns),
         TEST(cached_rejections_do_not_starve_later_resources),
         TEST(many_rejected_objects_fail_alone),
