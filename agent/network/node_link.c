@@ -16,6 +16,8 @@
 
 enum { LOOPBACK_INDEX = 1, HOST_PREFIX_LEN = 32, VXLAN_OVERHEAD = 50, MTU_DEFAULT = 1500 };
 enum { NEIGHBOURS_SPARE = 768, NEIGHBOURS_MAX = 1 << 18, SYSCTL_SIZE_MAX = 64 };
+/* With the limits in throttle.c, one namespace can fill about a third of this memory. */
+enum { REASSEMBLY_SIZE_MIN = 64 << 20, REASSEMBLY_S_MAX = 3 };
 
 int node_link_set_sysctl(const char *path, char digit, unsigned *changes, struct tt_err *err)
 {
@@ -68,9 +70,24 @@ void node_link_remove_address(uint32_t address)
     }
 }
 
+/* Changes a sysctl to the nearest value from `min` to `max`, if it exists and is writable. */
+static void clamp_sysctl(const char *path, uint64_t min, uint64_t max)
+{
+    TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
+    uint64_t current = 0;
+    bool is_outside = tt_file_read(path, SYSCTL_SIZE_MAX, &text, NULL) == TT_OK &&
+                      tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &current) &&
+                      (current < min || current > max);
+    int fd = is_outside ? open(path, O_WRONLY | O_TRUNC | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        (void)dprintf(fd, "%u", (unsigned)(current < min ? min : max));
+        (void)close(fd); /* the write has taken effect */
+    }
+}
+
 void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *path)
 {
-    uint64_t needed = NEIGHBOURS_SPARE, current = 0;
+    uint64_t needed = NEIGHBOURS_SPARE;
     for (const struct ifaddrs *one = interfaces; one != NULL; one = one->ifa_next) {
         struct sockaddr_in mask;
         if (one->ifa_netmask != NULL && one->ifa_netmask->sa_family == AF_INET &&
@@ -79,15 +96,7 @@ void node_link_size_neighbours(const struct ifaddrs *interfaces, const char *pat
             needed += (uint64_t)~ntohl(mask.sin_addr.s_addr) + 1;
         }
     }
-    needed = tt_u64_min(needed, NEIGHBOURS_MAX);
-    TT_AUTO_BUF struct tt_buf text = {.ptr = NULL};
-    bool is_low = tt_file_read(path, SYSCTL_SIZE_MAX, &text, NULL) == TT_OK &&
-                  tt_str_to_u64(tt_str_trim(tt_buf_view(&text)), &current) && current < needed;
-    int fd = is_low ? open(path, O_WRONLY | O_TRUNC | O_CLOEXEC) : -1;
-    if (fd >= 0) {
-        (void)dprintf(fd, "%u", (unsigned)needed);
-        (void)close(fd); /* the write has taken effect */
-    }
+    clamp_sysctl(path, tt_u64_min(needed, NEIGHBOURS_MAX), UINT64_MAX);
 }
 
 int node_link_set_up(struct netlink *netlink, uint32_t gateway, uint32_t dns_address,
@@ -98,6 +107,8 @@ int node_link_set_up(struct netlink *netlink, uint32_t gateway, uint32_t dns_add
         node_link_size_neighbours(all, "/proc/sys/net/ipv4/neigh/default/gc_thresh3");
         freeifaddrs(all);
     }
+    clamp_sysctl("/proc/sys/net/ipv4/ipfrag_high_thresh", REASSEMBLY_SIZE_MIN, UINT64_MAX);
+    clamp_sysctl("/proc/sys/net/ipv4/ipfrag_time", 0, REASSEMBLY_S_MAX);
     int r = node_link_set_sysctl("/proc/sys/net/ipv4/ip_forward", '1', &netlink->changes, err);
     if (r == TT_OK) {
         r = change_address(netlink, gateway, true, err);

@@ -13,7 +13,7 @@ enum { NODE_LINK_MTU_MIN = 1280 };
 struct netlink;
 /* Enables IP forwarding and adds the gateway and DNS addresses to the loopback interface, where
  * changes to other interfaces cannot affect them. Both are IPv4 addresses in host byte order. Also
- * sizes the neighbour table. */
+ * sizes the neighbour table and the memory for IP reassembly. */
 int node_link_set_up(struct netlink *netlink, uint32_t gateway, uint32_t dns_address,
                      struct tt_err *err) TT_MUST_USE;
 struct ifaddrs;

@@ -6,8 +6,11 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <linux/filter.h>
+#include <linux/if_ether.h>
 #include <linux/if_link.h>
 #include <linux/neighbour.h>
+#include <linux/pkt_cls.h>
 #include <linux/veth.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
@@ -17,6 +20,7 @@
 #include "agent/network/node_link.h"
 
 enum { MAC_SIZE = 6, HOST_PREFIX_LEN = 32, LOOPBACK_INDEX = 1 };
+enum { IP_LENGTH_OFFSET = 2, IP_FRAGMENT_OFFSET = 6, IP_FRAGMENT_MASK = 0x3fff };
 
 /* Derives a locally administered MAC from `address`. */
 static void mac_of(uint32_t address, uint8_t out[MAC_SIZE])
@@ -186,6 +190,49 @@ static int set_sysctls(const char *name, unsigned *changes, struct tt_err *err)
     return r;
 }
 
+/* Drops the pod's fragments that have trailing bytes. The kernel removes those bytes before
+ * nftables measures a fragment, but charges them to the reassembly memory (ADR 0879). Also drops
+ * frames with nested VLAN tags, which could hide such a fragment. */
+static int add_fragment_filter(struct netlink *node, int index, struct tt_err *err)
+{
+    static const struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_PROTOCOL)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_8021Q, 9, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_8021AD, 8, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_IP, 0, 8),
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + IP_FRAGMENT_OFFSET),
+        BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, IP_FRAGMENT_MASK, 0, 6),
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + IP_LENGTH_OFFSET),
+        BPF_STMT(BPF_ALU | BPF_ADD | BPF_K, ETH_ZLEN), /* the header and the padding */
+        BPF_STMT(BPF_MISC | BPF_TAX, 0),
+        BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
+        BPF_JUMP(BPF_JMP | BPF_JGT | BPF_X, 0, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, TC_ACT_SHOT),
+        BPF_STMT(BPF_RET | BPF_K, (uint32_t)TC_ACT_UNSPEC),
+    };
+    const uint16_t count = sizeof code / sizeof code[0];
+    const struct tcmsg qdisc = {
+        .tcm_ifindex = index, .tcm_handle = TC_H_MAKE(TC_H_CLSACT, 0), .tcm_parent = TC_H_CLSACT};
+    const struct tcmsg filter = {.tcm_ifindex = index,
+                                 .tcm_handle = 1,
+                                 .tcm_parent = TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_INGRESS),
+                                 .tcm_info = TC_H_MAKE(1U << 16, htons(ETH_P_ALL))};
+    netlink_begin(node, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_REPLACE, &qdisc, sizeof qdisc);
+    netlink_text(node, TCA_KIND, "clsact");
+    int r = netlink_create(node, "add a qdisc to the pod's veth pair", err);
+    if (r != TT_OK) {
+        return r;
+    }
+    netlink_begin(node, RTM_NEWTFILTER, NLM_F_CREATE | NLM_F_REPLACE, &filter, sizeof filter);
+    netlink_text(node, TCA_KIND, "bpf");
+    size_t options = netlink_nest(node, TCA_OPTIONS, NULL, 0);
+    netlink_attr(node, TCA_BPF_OPS_LEN, &count, sizeof count);
+    netlink_attr(node, TCA_BPF_OPS, code, sizeof code);
+    netlink_u32(node, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
+    netlink_nest_end(node, options);
+    return netlink_create(node, "add a filter to the pod's veth pair", err);
+}
+
 int pod_link_configure_host(struct netlink *node, const struct pod_link *link, struct tt_err *err)
 {
     int index = 0;
@@ -193,6 +240,7 @@ int pod_link_configure_host(struct netlink *node, const struct pod_link *link, s
     if (r != TT_OK || index == 0) {
         return r;
     }
+    TT_IGNORE(add_fragment_filter(node, index, NULL)); /* the kernel may lack its modules */
     r = set_sysctls(link->name, &node->changes, err);
     if (r == TT_OK &&
         (!node->keeps_existing || netlink_lacks_neighbour(node, index, link->address))) {

@@ -1,5 +1,8 @@
 /* Chains, in the order in which a packet traverses them:
- *   spoofed     drops pod packets with a forged source or a loopback destination
+ *   reassembling
+ *               limits each namespace's fragments (throttle.c) before the kernel queues them
+ *   spoofed     drops pod packets with a forged source or a loopback destination, and those that
+ *               would lower a path MTU
  *   untracked   exempts outgoing VXLAN packets from conntrack, as `spoofed` does incoming ones
  *   wrapped     drops VXLAN packets that do not come from a cluster node
  *   wrapping    drops VXLAN packets that pods send: after SNAT they would come from a node
@@ -40,6 +43,16 @@
 #define UNSPECIFIED                                                                                \
     ("rule spoofed ip saddr 0.0.0.0/8 iifname { \"" POD_LINK_PREFIX "*\", \"" OVERLAY_LINK         \
      "\" } drop")
+
+/* The message can name any destination, such as another node (ADR 0879). */
+#define PATH_MTU                                                                                   \
+    ("rule spoofed iifname \"" POD_LINK_PREFIX                                                     \
+     "*\" icmp type destination-unreachable icmp code frag-needed drop")
+
+/* Reassembly has the priority -400, so these rules cannot rely on the chain `spoofed`. */
+#define POD_FRAGMENTS                                                                              \
+    ("rule reassembling ip frag-off & 0x3fff != 0 iifname \"" POD_LINK_PREFIX "*\" jump "          \
+     "pod_fragments")
 
 #define REJECT_EXTERNAL_DNS ("rule to_dns iifname != { \"lo\", \"" POD_LINK_PREFIX "*\" } reject")
 #define TO_DNS              ("rule knowing ip daddr " TT_SERVICE_DNS_TEXT " jump to_dns")
@@ -124,9 +137,17 @@ static const char *const base_lines[] = {
     "set selves { type ipv4_addr . ipv4_addr; }",
     "map ports { type inet_proto . inet_service : ipv4_addr . inet_service; }",
     ADDRESS_PORTS,
+    "map fragments { type ipv4_addr : verdict; }",
+    "chain pod_fragments",
+    "rule pod_fragments fib saddr . iif oif missing drop",
+    "rule pod_fragments ip saddr 0.0.0.0/8 drop",
+    "rule pod_fragments ip saddr vmap @fragments",
+    "chain reassembling { type filter hook prerouting priority -450; }",
+    POD_FRAGMENTS,
     "chain spoofed { type filter hook prerouting priority -300; }",
     SPOOFED,
     UNSPECIFIED,
+    PATH_MTU,
     "chain untracked { type filter hook output priority -300; }",
     "chain wrapped { type filter hook input priority 0; }",
     "chain wrapping { type filter hook forward priority 0; }",

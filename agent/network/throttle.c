@@ -46,6 +46,10 @@ enum {
     DNS_CONNECTIONS_PER_S = 2000,
     DNS_CONNECTIONS_BURST = 256,
     DNS_DATAGRAM_SIZE_MAX = 1500,
+    /* These rates bound a namespace's part of the reassembly memory (node_link.c). */
+    FRAGMENTS_PER_S = 2000,
+    FRAGMENTS_BURST = 1000,
+    FRAGMENT_BYTES_PER_S = 3 << 20,
     /* Fractions of the connection tracking table: */
     RATE_DIVISOR = 8,    /* new connections of a namespace per second, and their burst */
     FLOOR_DIVISOR = 16,  /* entries that a namespace may always hold */
@@ -57,8 +61,8 @@ enum {
     SNAT_RATES_SIZE = 512,    /* of a namespace's set of token buckets, with a margin */
 };
 static const char *const limit_names[THROTTLE_LIMITS] = {
-    "dns_rate", "connection_rate", "conntrack",      "snat_ports",
-    "dns_cpu",  "dns_forwards",    "dns_connections"};
+    "dns_rate",   "connection_rate", "conntrack",    "fragment_rate",
+    "snat_ports", "dns_cpu",         "dns_forwards", "dns_connections"};
 
 /* The sections of a namespace, in the order of their removal. They are separate so that a tenant
  * cannot refill the rate limits' buckets by creating pods. */
@@ -338,6 +342,19 @@ static void write_limits(const struct throttle *throttle, const struct account *
     }
 }
 
+/* Appends the rules of the chain fragments/NAMESPACE. */
+static void write_fragment_limits(const char *table, const char *ns, struct tt_buf *out)
+{
+    tt_buf_printf(out,
+                  "add rule ip %s fragments/%s limit rate over %d/second burst %d packets "
+                  "counter name \"fragment_rate/%s\" drop\n",
+                  table, ns, FRAGMENTS_PER_S, FRAGMENTS_BURST, ns);
+    tt_buf_printf(out,
+                  "add rule ip %s fragments/%s limit rate over %d bytes/second "
+                  "counter name \"fragment_rate/%s\" drop\n",
+                  table, ns, FRAGMENT_BYTES_PER_S, ns);
+}
+
 /* Appends the pods' entries in the verdict map `kind`, and the commands that remove them. */
 static void write_pods(const struct throttle *throttle, const struct account *account,
                        const char *kind, struct tt_buf *add, struct tt_buf *remove)
@@ -371,7 +388,8 @@ static void write_section(const struct throttle *throttle, const struct account 
     static const struct {
         const char *name;
         enum section rules; /* the section that fills the chain */
-    } kinds[] = {{"dns", LIMITS}, {"connections", LIMITS}, {"snat_limits", SNAT}};
+    } kinds[] = {
+        {"dns", LIMITS}, {"connections", LIMITS}, {"fragments", LIMITS}, {"snat_limits", SNAT}};
     const char *table = throttle->table, *ns = account->usage.name;
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         /* Each section adds the chains, because sections are added in any order. */
@@ -393,6 +411,7 @@ static void write_section(const struct throttle *throttle, const struct account 
             write_counter(table, limit, ns, add, remove);
         }
         write_limits(throttle, account, add);
+        write_fragment_limits(table, ns, add);
     } else if (section == SNAT) {
         write_counter(table, THROTTLE_SNAT_PORTS, ns, add, remove);
         snat_write_namespace(table, ns, account->id, &throttle->snat, add);

@@ -1,5 +1,5 @@
-/* Limits each namespace's use of the node's DNS server, connection tracking table (ADR 0486) and
- * SNAT ports (snat.h).
+/* Limits each namespace's use of the node's DNS server, connection tracking table (ADR 0486),
+ * SNAT ports (snat.h) and memory for IP reassembly (ADR 0879).
  *
  * A pod is identified by its IPv4 address, in host byte order. All other addresses, such as the
  * node's own, share one account, which has no nftables limits.
@@ -22,6 +22,7 @@ enum throttle_limit {
     THROTTLE_DNS_RATE,
     THROTTLE_CONNECTION_RATE,
     THROTTLE_CONNTRACK,
+    THROTTLE_FRAGMENT_RATE,
     THROTTLE_SNAT_PORTS,
     THROTTLE_DNS_CPU, /* the first limit that nftables does not enforce */
     THROTTLE_DNS_FORWARDS,

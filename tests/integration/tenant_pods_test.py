@@ -37,16 +37,26 @@ LOGIN = base64.b64encode(b"user:secret").decode()
 DNS = ("10.96.0.10", 53)
 QUERY = b"\0\7\1\0\0\1\0\0\0\0\0\0\7cluster\5local\0\0\1\0\1"
 OVERLAY = 8473  # the UDP port and the VXLAN network identifier
+MORE_FRAGMENTS = 0x2000
 SNAT_RESERVED = range(1024, 32768)
+
+
+def with_checksum(data, offset):
+    checksum = -sum(struct.unpack(f"!{len(data) // 2}H", data)) % 0xFFFF
+    return data[:offset] + struct.pack("!H", checksum) + data[offset + 2 :]
+
+
+def ip_packet(source, target, protocol, payload, fragment=0):
+    """Returns an IPv4 packet. `fragment` holds the identification, flags and fragment offset."""
+    header = struct.pack("!BBHIBBH4s4s", 0x45, 0, 20 + len(payload), fragment, 64, protocol, 0,
+                         socket.inet_aton(source), socket.inet_aton(target))  # fmt: skip
+    return with_checksum(header, 10) + payload
 
 
 def udp_packet(source, target, port, payload):
     """Returns an IPv4 packet with a UDP datagram."""
-    header = struct.pack("!BBHIBBH4s4s", 0x45, 0, 28 + len(payload), 0, 64, 17, 0,
-                         socket.inet_aton(source), socket.inet_aton(target))  # fmt: skip
-    checksum = struct.pack("!H", -sum(struct.unpack("!10H", header)) % 0xFFFF)
     udp = struct.pack("!4H", port, port, 8 + len(payload), 0)
-    return header[:10] + checksum + header[12:] + udp + payload
+    return ip_packet(source, target, socket.IPPROTO_UDP, udp + payload)
 
 
 class Registry(socketserver.BaseRequestHandler):
@@ -271,6 +281,51 @@ class TenantPodsTest(unittest.TestCase):
             raw.sendto(udp_packet(source, "255.255.255.255", 9, b""),
                        ("eth0", 0x800, 0, 0, b"\xff" * 6))  # fmt: skip
         self.assertEqual(server.recvfrom(100)[1][0], self.attacker.address)
+
+    def test_pod_cannot_lower_the_path_mtu_between_nodes(self):
+        node, peer = self.nodes["n1"], self.nodes["n2"].address
+        with self.attacker.inside():
+            raw = self.enterContext(socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_ICMP))
+        raw.settimeout(HANG_S)
+        echo_reply = ip_packet(node.address, peer, socket.IPPROTO_ICMP, bytes(8))
+        too_big = struct.pack("!BBHHH", 3, 4, 0, 0, 600) + echo_reply
+        for message in (too_big, b"\x08" + bytes(7)):  # the ping shows that both were processed
+            raw.sendto(with_checksum(message, 2), (node.address, 0))
+        raw.recv(100)
+        self.assertNotIn("mtu", lan.sh(f"ip route get {peer}", node.enter))
+
+    def test_incomplete_fragments_do_not_drop_the_datagrams_of_other_namespaces(self):
+        self.create("tenant", pod("fragmenter", "n2", SLEEP))
+        attacker, node = self.wait_running("tenant", "fragmenter"), self.nodes["n2"]
+        with attacker.inside():
+            raw = self.enterContext(socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_RAW))
+        server = self.udp_socket(node.place)
+        server.bind((node.address, 0))
+        for source in (attacker.address, self.victim.address):
+            for i in range(1, 5000):
+                fragment = ip_packet(source, node.address, socket.IPPROTO_UDP, bytes(1400),
+                                     i << 16 | MORE_FRAGMENTS)  # fmt: skip
+                raw.sendto(fragment, (node.address, 0))
+        self.udp_socket(self.victim).sendto(bytes(60000), server.getsockname())
+        self.assertEqual(len(server.recv(65536)), 60000)
+        wait_for("the drops are reported",
+                 lambda: ("fragment_rate", "tenant") in self.throttled("n2"), HANG_S, 0.1)
+        self.assertNotIn(("fragment_rate", "default"), self.throttled("n2"))
+
+    def test_pod_cannot_queue_fragments_with_trailing_bytes(self):
+        node = self.nodes["n1"]
+        with self.attacker.inside():
+            raw = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
+        server = self.udp_socket(node.place)
+        server.bind(("", 9))
+        header, vlan = struct.pack("!4H", 9, 9, 9, 0), b"\x81\0\0\0"
+        frames = (b"", 1000), (vlan, 1000), (2 * vlan, 1000), (b"", 0)
+        for i, (tags, trailer) in enumerate(frames):
+            for fragment, payload in ((MORE_FRAGMENTS, header), (1, bytes([i]))):
+                packet = ip_packet(self.attacker.address, "255.255.255.255", socket.IPPROTO_UDP,
+                                   payload, i << 16 | fragment)  # fmt: skip
+                raw.sendto(b"\xff" * 12 + tags + b"\x08\0" + packet + bytes(trailer), ("eth0", 0))
+        self.assertEqual(server.recv(100), b"\3")
 
     def udp_socket(self, place):
         with place.inside():
