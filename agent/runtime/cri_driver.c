@@ -181,11 +181,11 @@ static void prepared(struct cri_op *op, const struct tt_err *err)
     }
 }
 
-static void raise_kernel_limits(void)
+static void raise_kernel_limits(const struct cri_driver *driver)
 {
     struct tt_err cause;
     tt_err_init(&cause);
-    if (kernel_limits_raise(&cause) != TT_OK) {
+    if (kernel_limits_raise("/proc/sys", driver->is_unified, &cause) != TT_OK) {
         TT_LOG(TT_LOG_WARN, "agent", "cannot raise the limits that pods share; see --kernel-limits",
                TT_F_ERR(&cause));
     }
@@ -733,7 +733,7 @@ int cri_driver_new(struct tt_loop *loop, const struct cri_driver_config *config,
     driver->devices = config->devices;
     driver->is_unified = pids_limit_is_unified();
     if (config->raises_limits) {
-        raise_kernel_limits();
+        raise_kernel_limits(driver);
         (void)snprintf(driver->limits_socket, sizeof driver->limits_socket, "%s", path.ptr);
     }
     if (config->pids_limit > 0) {

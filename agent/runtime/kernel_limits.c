@@ -11,7 +11,20 @@
 
 #include "base/mem.h"
 
-int kernel_limits_raise(struct tt_err *err)
+/* Writes a sysctl, unless the kernel lacks it. */
+static int write_sysctl(const char *root, const char *name, const char *value, struct tt_err *err)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", root, name);
+    int fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
+    bool has_failed = fd < 0 ? errno != ENOENT : dprintf(fd, "%s", value) < 0;
+    int r = has_failed ? TT_FAIL_ERRNO(err, errno, "write %s", path) : TT_OK;
+    if (fd >= 0) {
+        (void)close(fd); /* the write has taken effect */
+    }
+    return r;
+}
+
+int kernel_limits_raise(const char *root, bool is_unified, struct tt_err *err)
 {
     static const struct {
         const char *name;
@@ -25,19 +38,16 @@ int kernel_limits_raise(struct tt_err *err)
         {"fs/file-max", LONG_MAX},
         {"fs/pipe-user-pages-soft", 0}, /* unlimited */
     };
-    int r = TT_OK;
+    /* Only cgroup v2 charges socket buffers. The three thresholds are in pages. */
+    int first =
+        is_unified ? write_sysctl(root, "net/ipv4/udp_mem", "2147483647 2147483647 2147483647", err)
+                   : TT_OK;
     for (size_t i = 0; i < sizeof sysctls / sizeof sysctls[0]; i++) {
-        TT_AUTO_FREE char *path = tt_xasprintf("/proc/sys/%s", sysctls[i].name);
-        int fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
-        bool has_failed = fd < 0 ? errno != ENOENT : dprintf(fd, "%ld", sysctls[i].value) < 0;
-        if (has_failed && r == TT_OK) {
-            r = TT_FAIL_ERRNO(err, errno, "write %s", path);
-        }
-        if (fd >= 0) {
-            (void)close(fd); /* the write has taken effect */
-        }
+        TT_AUTO_FREE char *value = tt_xasprintf("%ld", sysctls[i].value);
+        int r = write_sysctl(root, sysctls[i].name, value, first == TT_OK ? err : NULL);
+        first = first == TT_OK ? r : first;
     }
-    return r;
+    return first;
 }
 
 /* Stores the credentials of the process that listens on the Unix socket `path` in `out`. */

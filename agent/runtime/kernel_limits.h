@@ -10,8 +10,9 @@
 
 #include "base/err.h"
 
-/* Raises the sysctls that the kernel has. */
-int kernel_limits_raise(struct tt_err *err) TT_MUST_USE;
+/* Raises the sysctls that exist under `root`, normally /proc/sys. `is_unified` is set on a node
+ * with cgroup v2. */
+int kernel_limits_raise(const char *root, bool is_unified, struct tt_err *err) TT_MUST_USE;
 /* Removes the limit on POSIX message queues from the container runtime that listens on
  * `socket_path`. New pods inherit the runtime's limit. See ADR 0698. */
 int kernel_limits_raise_runtime(const char *socket_path, struct tt_err *err) TT_MUST_USE;
