@@ -3,6 +3,7 @@
  *               limits each namespace's fragments (throttle.c) before the kernel queues them
  *   spoofed     drops pod packets with a forged source or a loopback destination, and those that
  *               would lower a path MTU
+ *   icmp_errors drops a pod's ICMP errors about the connections of others
  *   untracked   exempts outgoing VXLAN packets from conntrack, as `spoofed` does incoming ones
  *   wrapped     drops VXLAN packets that do not come from a cluster node
  *   wrapping    drops VXLAN packets that pods send: after SNAT they would come from a node
@@ -48,6 +49,12 @@
 #define PATH_MTU                                                                                   \
     ("rule spoofed iifname \"" POD_LINK_PREFIX                                                     \
      "*\" icmp type destination-unreachable icmp code frag-needed drop")
+
+/* Conntrack relates an error to the quoted connection regardless of its sender, and policies admit
+ * related packets. */
+#define POD_ERRORS                                                                                 \
+    ("rule icmp_errors icmp type { destination-unreachable, source-quench, redirect, "             \
+     "time-exceeded, parameter-problem } iifname \"" POD_LINK_PREFIX "*\" jump pod_errors")
 
 /* Reassembly has the priority -400, so these rules cannot rely on the chain `spoofed`. */
 #define POD_FRAGMENTS                                                                              \
@@ -148,6 +155,12 @@ static const char *const base_lines[] = {
     SPOOFED,
     UNSPECIFIED,
     PATH_MTU,
+    "chain pod_errors",
+    "rule pod_errors ip saddr . ct original ip saddr @selves accept",
+    "rule pod_errors ip saddr . ct reply ip saddr @selves accept",
+    "rule pod_errors drop",
+    "chain icmp_errors { type filter hook prerouting priority -150; }",
+    POD_ERRORS,
     "chain untracked { type filter hook output priority -300; }",
     "chain wrapped { type filter hook input priority 0; }",
     "chain wrapping { type filter hook forward priority 0; }",

@@ -50,6 +50,8 @@ enum {
     FRAGMENTS_PER_S = 2000,
     FRAGMENTS_BURST = 1000,
     FRAGMENT_BYTES_PER_S = 3 << 20,
+    ICMP_FRAGMENTS_PER_S = 200, /* the largest ping has about 50 in each direction */
+    ICMP_FRAGMENTS_BURST = 400,
     /* Fractions of the connection tracking table: */
     RATE_DIVISOR = 8,    /* new connections of a namespace per second, and their burst */
     FLOOR_DIVISOR = 16,  /* entries that a namespace may always hold */
@@ -345,6 +347,11 @@ static void write_limits(const struct throttle *throttle, const struct account *
 /* Appends the rules of the chain fragments/NAMESPACE. */
 static void write_fragment_limits(const char *table, const char *ns, struct tt_buf *out)
 {
+    /* Replies to the large pings of other namespaces must not exhaust the limits below. */
+    tt_buf_printf(out,
+                  "add rule ip %s fragments/%s ip protocol icmp limit rate over %d/second "
+                  "burst %d packets counter name \"fragment_rate/%s\" drop\n",
+                  table, ns, ICMP_FRAGMENTS_PER_S, ICMP_FRAGMENTS_BURST, ns);
     tt_buf_printf(out,
                   "add rule ip %s fragments/%s limit rate over %d/second burst %d packets "
                   "counter name \"fragment_rate/%s\" drop\n",

@@ -294,6 +294,41 @@ class TenantPodsTest(unittest.TestCase):
         raw.recv(100)
         self.assertNotIn("mtu", lan.sh(f"ip route get {peer}", node.enter))
 
+    def test_pod_can_send_icmp_errors_only_about_its_own_connections(self):
+        node, server = self.nodes["n1"], self.udp_socket(self.victim)
+        with self.attacker.inside():
+            raw = self.enterContext(socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_ICMP))
+        server.bind((self.victim.address, 0))
+        client = self.udp_socket(node.place)
+        client.connect(server.getsockname())
+        client.send(b"query")
+        source = server.recvfrom(100)[1]
+        udp = struct.pack("!4H", source[1], server.getsockname()[1], 8, 0)
+        quoted = ip_packet(source[0], self.victim.address, socket.IPPROTO_UDP, udp)
+        raw.sendto(with_checksum(b"\3\3" + bytes(6) + quoted, 2), (source[0], 0))
+        server.sendto(b"response", source)
+        self.assertEqual(client.recv(100), b"response")
+
+        client.connect((self.attacker.address, 7))  # the pod is the server
+        client.send(b"")
+        self.assertRaises(ConnectionRefusedError, client.recv, 100)
+        with self.udp_socket(self.attacker) as closed:  # the pod is the client
+            closed.sendto(b"", server.getsockname())
+        server.connect(server.recvfrom(100)[1])
+        server.send(b"")
+        self.assertRaises(ConnectionRefusedError, server.recv, 100)
+
+    def test_large_ping_replies_do_not_use_up_the_fragments_of_a_namespace(self):
+        node, client = self.nodes["n1"], self.udp_socket(self.attacker)
+        with self.attacker.inside():
+            raw = self.enterContext(socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_ICMP))
+        server = self.udp_socket(node.place)
+        server.bind((node.address, 0))
+        for _ in range(100):
+            raw.sendto(bytes(60000), (node.address, 0))  # type 0 is an echo reply
+        client.sendto(bytes(60000), server.getsockname())
+        self.assertEqual(len(server.recv(65536)), 60000)
+
     def test_incomplete_fragments_do_not_drop_the_datagrams_of_other_namespaces(self):
         self.create("tenant", pod("fragmenter", "n2", SLEEP))
         attacker, node = self.wait_running("tenant", "fragmenter"), self.nodes["n2"]
