@@ -39,6 +39,7 @@ QUERY = b"\0\7\1\0\0\1\0\0\0\0\0\0\7cluster\5local\0\0\1\0\1"
 OVERLAY = 8473  # the UDP port and the VXLAN network identifier
 MORE_FRAGMENTS = 0x2000
 SNAT_RESERVED = range(1024, 32768)
+PRESERVED_PORT = 20000
 
 
 def with_checksum(data, offset):
@@ -445,7 +446,9 @@ class TenantPodsTest(unittest.TestCase):
 
     def check_snat_flood(self, protocol, kind):
         target, flooder = (lan.OUTSIDE, 7000), self.start_tenant_pod(f"{protocol}-flooder")
-        self.hold_snat_ports(flooder, kind, target, range(65535, 1023, -1))
+        # The kernel reuses the mapping of a source port for other destinations.
+        ports = (port for port in range(65535, 1023, -1) if port != PRESERVED_PORT)
+        self.hold_snat_ports(flooder, kind, target, ports)
         self.wait_crowded(protocol, target)
         self.assert_reserved_ports(self.victim, kind, target)
         self.assert_reserved_ports(self.nodes["n2"].place, kind, target)
@@ -454,10 +457,10 @@ class TenantPodsTest(unittest.TestCase):
         self.assert_port_preserved(flooder, kind, (lan.HUB, 7000))
 
     def assert_port_preserved(self, place, kind, target):
-        self.hold_snat_ports(place, kind, target, [20000])
-        flow = f"src={place.address} dst={target[0]} sport=20000 dport={target[1]} "
+        self.hold_snat_ports(place, kind, target, [PRESERVED_PORT])
+        flow = f"src={place.address} dst={target[0]} sport={PRESERVED_PORT} dport={target[1]} "
         tracked = lan.sh(f"grep '{flow}' /proc/net/nf_conntrack", self.nodes["n2"].enter)
-        self.assertIn(f"sport={target[1]} dport=20000 ", tracked)
+        self.assertIn(f"sport={target[1]} dport={PRESERVED_PORT} ", tracked)
 
     @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     def test_busiest_namespace_keeps_its_source_ports(self):
