@@ -86,9 +86,13 @@ int admission_keep_field(struct tt_object *object, const struct tt_object *old, 
 struct tt_graph;
 /* Checks that admission->subject may get, create, update and delete each resource of a Stack and
  * its nested Stacks, grant the access that they grant, use the providers and Secrets that they
- * name, and get the external objects that they or `outputs` (may be NULL) reference. */
+ * name, and get the external objects that they or `outputs` (may be NULL) reference.
+ *
+ * `admitted` is the graph of the stored spec, which may be `graph` itself, or NULL. Its Roles and
+ * RoleBindings in other namespaces may be checked only when they are written (ADR 0881). */
 int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
-                       yyjson_val *outputs, struct tt_err *err) TT_MUST_USE;
+                       const struct tt_graph *admitted, yyjson_val *outputs,
+                       struct tt_err *err) TT_MUST_USE;
 /* Parses the spec of a Stack in the namespace `ns` and checks that admission->subject may manage
  * its resources and read what they and spec.outputs reference (tt_authorize_stack). Returns
  * TT_EINVALID if the spec is invalid. */

@@ -262,6 +262,51 @@ class Isolation(DeputyTest):
         self.assertIn("limited to", self.wait_reason(self.web, "Failed"))
         self.assertEqual(self.value(self.other), "2")
 
+    def run_as_admin(self):
+        """Returns the spec fields for an identity that has neither escalate nor bind."""
+        self.call("POST", f"{RBAC}/clusterrolebindings", named(
+            self.ns, roleRef={"kind": "ClusterRole", "name": "admin"},
+            subjects=[self.account("deployer")]))  # fmt: skip
+        return {"serviceAccountName": "deployer"}
+
+    def bound_role(self):
+        """Returns a Role in `hostile` that the Stack does not manage, and a binding to it."""
+        own, access = role(self.hostile, "configmaps")["object"], binding(self.hostile)
+        access["object"]["roleRef"] = {"kind": "Role", "name": "configmaps"}
+        self.call("POST", f"{RBAC}/namespaces/{self.hostile}/roles", own)
+        return f"{RBAC}/namespaces/{self.hostile}/roles/configmaps", access
+
+    def test_deleted_role_does_not_block_a_revocation_elsewhere(self):
+        role_path, access = self.bound_role()
+        self.create(access, binding(self.other), **self.run_as_admin())
+        self.call("DELETE", role_path, None, "ann")
+        self.update(access)
+        self.wait_gone(binding_path(self.other))
+
+    def test_binding_is_not_restored_to_a_role_that_the_identity_lacks(self):
+        role_path, access = self.bound_role()
+        self.create(access, settings(self.other), **self.run_as_admin())
+        self.call("PATCH", role_path, {"rules": role("", "resourcequotas")["object"]["rules"]})
+        self.call("DELETE", binding_path(self.hostile), None, "ann")
+        self.update(access, settings(self.other, "2"))
+        wait_for("the update", lambda: self.value(self.other) == "2", PROMPT_S)
+        wait_for("the failure", lambda: "not currently held" in str(self.call("GET", self.web)))
+        self.assertFalse(self.exists(binding_path(self.hostile)))
+        access["object"]["subjects"][0]["name"] = "eve"
+        self.forbidden("not currently held", "PATCH", self.web, {"spec": {"resources": [access]}},
+                       "admin")  # fmt: skip
+
+    def test_many_rules_do_not_exhaust_the_checks_of_other_namespaces(self):
+        bindings = [binding(self.hostile) for _ in range(20)]
+        for i, item in enumerate(bindings):
+            item["name"] = item["object"]["metadata"]["name"] = f"access-{i}"
+        self.create(*bindings, **self.run_as_admin())
+        large = role(self.hostile, "configmaps")["object"]
+        self.call("POST", f"{RBAC}/namespaces/{self.hostile}/roles",
+                  large | {"rules": large["rules"] * 1990}, "ann")  # fmt: skip
+        self.update(*bindings, binding(self.other))
+        wait_for("the binding", lambda: self.exists(binding_path(self.other)), PROMPT_S)
+
     def test_edited_nested_stack_does_not_pause(self):
         """ann adds a kind to the nested Stack that the outer Stack's identity may not delete."""
         rules = [{"apiGroups": ["", INFRA], "resources": ["configmaps", "stacks"], "verbs": ["*"]}]

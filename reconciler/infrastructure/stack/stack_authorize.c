@@ -75,7 +75,7 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     if (is_cacheable && *stack->authorized_at == revision) {
         return TT_OK;
     }
-    int r = tt_authorize_stack(&identity->admission, &stack->graph,
+    int r = tt_authorize_stack(&identity->admission, &stack->graph, &stack->graph,
                                yyjson_obj_get(stack->spec, "outputs"), err);
     r = r == TT_OK ? authorize_pruning(stack, identity, err) : r;
     if (r == TT_OK && is_cacheable) {
@@ -104,7 +104,7 @@ static int authorize_rollback(struct stack_pass *stack, struct tt_identity *iden
     tt_err_init(&why);
     int r = tt_pass_author(stack->pass, stack->rbac, author, identity, &why);
     if (r == TT_OK && identity->is_restricted) {
-        r = tt_authorize_stack(&identity->admission, &stack->graph,
+        r = tt_authorize_stack(&identity->admission, &stack->graph, &stack->graph,
                                yyjson_obj_get(stack->spec, "outputs"), &why);
     }
     return r == TT_OK ? r

@@ -15,6 +15,7 @@
  * a single step, and every permission check may visit all of their rules. */
 #include "api/admission/plugins/auth/roles.h"
 
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
@@ -461,6 +462,37 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
     return r;
 }
 
+static bool changes_grant(const struct tt_object *object, const struct tt_object *old)
+{
+    static const char *const fields[] = {"rules", "roleRef", "subjects"};
+    bool is_changed = old == NULL;
+    for (size_t i = 0; !is_changed && i < sizeof fields / sizeof fields[0]; i++) {
+        is_changed = !tt_json_equal(yyjson_mut_obj_get(old->root, fields[i]),
+                                    yyjson_mut_obj_get(object->root, fields[i]));
+    }
+    return is_changed;
+}
+
+/* Admits a controller's write. A Stack's grant in another namespace is checked as the Stack's
+ * identity, because admission_reauthorize_grant may have deferred that check. */
+static int admit_controller(struct checker *checker, const struct tt_object *old)
+{
+    struct tt_admission *admission = checker->admission;
+    const struct tt_deputy *deputy = admission->deputy;
+    if (deputy == NULL || deputy->rbac == NULL || deputy->stack_name.len == 0 ||
+        checker->ref.ns.len == 0 || tt_str_eq(checker->ref.ns, deputy->stack_ns) ||
+        !changes_grant(checker->object, old)) {
+        return TT_OK;
+    }
+    admission->subject = &deputy->subject;
+    admission->rbac = deputy->rbac;
+    int r = is_role_resource(checker->ref.resource) ? admit_role(checker, checker->object, false)
+                                                    : admit_binding(checker, checker->object);
+    admission->subject = NULL;
+    /* The controller would take TT_ENOTFOUND for the concurrent deletion of the binding. */
+    return r == TT_ENOTFOUND ? forbid(checker, "its role does not exist") : r;
+}
+
 /* Admits a write. The writer grants all rules, including those that `old` already has. */
 static int admit(struct tt_admission *admission, const struct tt_object *object,
                  const struct tt_object *old, bool ignores_limits, struct tt_err *err)
@@ -476,7 +508,7 @@ static int admit(struct tt_admission *admission, const struct tt_object *object,
     bool is_exempt = admission->subject != NULL && !tt_auth_uses_rbac(admission->subject);
     int r = tt_object_namespace(object).len > 0 && !is_exempt ? check_limits(&checker, old) : TT_OK;
     if (r != TT_OK || !admission->subject) {
-        return r; /* built-in roles are created without a subject */
+        return r != TT_OK ? r : admit_controller(&checker, old);
     }
     return is_role_resource(object->kind->plural) ? admit_role(&checker, object, old != NULL)
                                                   : admit_binding(&checker, object);
@@ -486,6 +518,23 @@ int admission_authorize_grant(struct tt_admission *admission, const struct tt_ob
                               struct tt_err *err)
 {
     return admit(admission, object, NULL, true, err);
+}
+
+int admission_reauthorize_grant(struct tt_admission *admission, const struct tt_object *object,
+                                size_t *work, struct tt_err *err)
+{
+    if (*work > WORK_MAX ||
+        tt_str_eq_c(tt_json_mut_get_str(object->root, "roleRef.kind"), "Role")) {
+        return TT_OK;
+    }
+    struct tt_err why;
+    tt_err_init(&why);
+    const size_t other_work = admission->grant_work;
+    admission->grant_work = *work;
+    int r = admit(admission, object, NULL, true, &why);
+    *work = admission->grant_work;
+    admission->grant_work = other_work;
+    return r == TT_OK || *work > WORK_MAX ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
 static int rbac_update(struct tt_admission *admission, struct tt_object *object,

@@ -12,6 +12,11 @@
  * not check that it fits within the limits of its namespace. */
 int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
                               struct tt_err *err) TT_MUST_USE;
+/* Repeats admission_authorize_grant for a Role or RoleBinding outside its Stack's namespace, and
+ * defers to the controller's write what the users of that namespace can make fail: a binding to a
+ * Role, and every check once *work, which the calls of a request share, exceeds the limit. */
+int admission_reauthorize_grant(struct tt_admission *admission, const struct tt_object *object,
+                                size_t *work, struct tt_err *err) TT_MUST_USE;
 /* Checks that admission->subject has the permissions of the stored role `ref`, or the verb
  * escalate, if a Stack or Placement manages it. Accepts any other object of the RBAC group. */
 int admission_authorize_role_removal(struct tt_admission *admission,

@@ -74,7 +74,9 @@ static int authorize_write(void *ctx, struct tt_err *err)
     const struct write *write = ctx;
     const struct tt_graph *graph = write->removals.after;
     int r = owner_of(write->object).len == 0 ? tt_graph_check_top_level(graph, err) : TT_OK;
-    r = r ? r : tt_authorize_stack(write->admission, graph, write->outputs, err);
+    r = r ? r
+          : tt_authorize_stack(write->admission, graph, write->removals.before, write->outputs,
+                               err);
     return r || !write->old
                ? r
                : admission_authorize_stack_removals(write->admission, &write->removals, err);

@@ -27,6 +27,8 @@ struct checker {
     struct tt_graph graph;
     struct admission_stack_walk *walk;    /* borrowed; NULL at first in the outermost stack */
     const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
+    const struct tt_graph *before;        /* of the stored spec, for an update; may be NULL */
+    bool is_admitted;                     /* an earlier request has authorized the whole spec */
     bool is_foreign;                      /* it or an outer stack is outside walk->ns */
     bool ignores_protection;              /* authorizes a deletion that may happen later */
     bool ignores_permissions;             /* checks only the protection of removed resources */
@@ -46,6 +48,17 @@ struct tt_arena *admission_stack_scratch_new(void)
 static bool is_foreign(const struct checker *checker, const struct tt_stack_resource *part)
 {
     return checker->is_foreign || !tt_str_eq(part->ref.ns, checker->graph.ns);
+}
+
+/* Reports whether an earlier request has authorized the resource as it is now. */
+static bool is_admitted(const struct checker *checker, const struct tt_stack_resource *part)
+{
+    if (checker->is_admitted || checker->before == NULL) {
+        return checker->is_admitted;
+    }
+    const struct tt_stack_resource *old = tt_graph_find_object(checker->before, &part->ref);
+    return old != NULL && tt_json_iequal(old->object, part->object) &&
+           !tt_has_references(part->object);
 }
 
 static int forbid(const struct checker *checker, const char *verb, const struct tt_object_ref *ref,
@@ -218,7 +231,13 @@ static int authorize_content(const struct checker *checker, struct tt_object *ob
     if (admission_plugin_applies(&admission_webhook_configuration_plugin, kind)) {
         return admission_policy_authorize(checker->admission, object, err);
     }
-    /* The users of another namespace can use up its limits, which must fail only this resource. */
+    /* The users of another namespace can change its Roles and use up its limits, which must fail
+     * only this resource. */
+    if (checker->part->ref.ns.len > 0 && is_foreign(checker, checker->part) &&
+        is_admitted(checker, checker->part)) {
+        return admission_reauthorize_grant(checker->admission, object, &checker->walk->grant_work,
+                                           err);
+    }
     return tt_str_eq(checker->part->ref.ns, checker->graph.ns)
                ? admission_roles_plugin.on_create(checker->admission, object, err)
                : admission_authorize_grant(checker->admission, object, err);
@@ -392,6 +411,7 @@ static int authorize_stack(const struct checker *outer, const struct tt_stack_re
     struct checker checker = {.admission = outer->admission,
                               .scratch = scratch,
                               .walk = outer->walk,
+                              .is_admitted = is_admitted(outer, part),
                               .is_foreign = is_foreign(outer, part),
                               .err = err};
     int r = read_nested(&checker, &outer->graph, part, err);
@@ -400,11 +420,15 @@ static int authorize_stack(const struct checker *outer, const struct tt_stack_re
 }
 
 int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
-                       yyjson_val *outputs, struct tt_err *err)
+                       const struct tt_graph *admitted, yyjson_val *outputs, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
-    struct checker checker = {
-        .admission = admission, .scratch = scratch, .graph = *graph, .err = err};
+    struct checker checker = {.admission = admission,
+                              .scratch = scratch,
+                              .graph = *graph,
+                              .before = admitted,
+                              .is_admitted = admitted == graph,
+                              .err = err};
     return authorize_graph(&checker, outputs, err);
 }
 

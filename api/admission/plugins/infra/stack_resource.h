@@ -16,6 +16,7 @@ struct admission_stack_walk {
     struct tt_str ns;     /* of the outermost Stack */
     size_t work;          /* the cost of expanding nested Stacks */
     size_t manifest_work; /* the cost of interpolating manifests */
+    size_t grant_work;    /* for admission_reauthorize_grant */
     bool is_searched;     /* has_deliveries is valid */
     bool has_deliveries;  /* from `ns` */
 };
