@@ -18,6 +18,9 @@ struct tt_deputy {
     const struct tt_rbac *rbac; /* borrowed; NULL if the subject does not use RBAC */
     /* The Stack that is writing, whose identity the written objects inherit; "" for others. */
     struct tt_str stack_ns, stack_name, stack_uid;
+    /* Borrowed; may be NULL. Maps a namespace to a size_t, which it owns: the work that admission
+     * has spent on the Stack's Roles and RoleBindings there in this pass. */
+    struct tt_map *grant_work;
     bool
         may_take_over; /* the controller replaces the whole spec, so it may send a takeover token */
 };

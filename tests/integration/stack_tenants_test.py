@@ -296,6 +296,22 @@ class Isolation(DeputyTest):
         self.forbidden("not currently held", "PATCH", self.web, {"spec": {"resources": [access]}},
                        "admin")  # fmt: skip
 
+    def test_many_granting_roles_do_not_block_the_transaction(self):
+        role_path, access = self.bound_role()
+        self.create(access, settings(self.other), **self.run_as_admin())
+        rules = [role("", f"kind{i}")["object"]["rules"][0] for i in range(80)]
+        for i, rule in enumerate(rules):
+            self.call("POST", f"{RBAC}/namespaces/{self.hostile}/roles",
+                      named(f"r{i}", rules=[rule]))
+            self.call("POST", f"{RBAC}/namespaces/{self.hostile}/rolebindings", named(
+                f"r{i}", roleRef={"kind": "Role", "name": f"r{i}"},
+                subjects=[{"kind": "Group", "name": "system:serviceaccounts"}]))  # fmt: skip
+        self.call("PATCH", role_path, {"rules": rules})
+        self.call("DELETE", binding_path(self.hostile), None, "ann")
+        self.update(access, settings(self.other, "2"))
+        wait_for("the update", lambda: self.value(self.other) == "2", PROMPT_S)
+        wait_for("the repair", lambda: self.exists(binding_path(self.hostile)), PROMPT_S)
+
     def test_many_rules_do_not_exhaust_the_checks_of_other_namespaces(self):
         bindings = [binding(self.hostile) for _ in range(20)]
         for i, item in enumerate(bindings):

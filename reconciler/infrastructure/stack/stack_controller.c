@@ -284,7 +284,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_pass *pass = stack->pass;
     struct tt_identity identity;
-    struct tt_deputy deputy;
+    struct tt_deputy deputy = {0};
     struct stack_deleter deleter = {0};
     struct tt_err cause;
     tt_err_init(&cause);
@@ -308,12 +308,14 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
         deputy.stack_ns = stack->id.ns;
         deputy.stack_name = stack->id.name;
         deputy.stack_uid = tt_view_uid(&stack->view);
+        deputy.grant_work = tt_map_new(stack->graph.resource_count + 1, tt_free);
         pass->deputy = &deputy;
     }
     stack_read_repair(stack);
     stack->deleter = &deleter;
     r = reconcile_resources(stack, err);
     stack_deleter_fini(TT_TAKE(stack->deleter));
+    tt_map_free(deputy.grant_work);
     pass->deputy = NULL;
     if (r == TT_OK && !stack->is_replacing && tt_repair_request(stack->view.root).len > 0) {
         r = stack_finish_repair(stack, err);

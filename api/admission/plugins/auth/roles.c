@@ -19,6 +19,7 @@
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
 #include "api/auth/rbac.h"
+#include "base/map.h"
 #include "model/kinds/site/placed.h"
 #include "model/stack/inventory.h"
 
@@ -462,15 +463,29 @@ static int check_limits(struct checker *checker, const struct tt_object *old)
     return r;
 }
 
+/* Reports whether the write changes the grant, or the labels by which Placements select it. */
 static bool changes_grant(const struct tt_object *object, const struct tt_object *old)
 {
-    static const char *const fields[] = {"rules", "roleRef", "subjects"};
+    static const char *const fields[] = {"rules", "roleRef", "subjects", "metadata.labels"};
     bool is_changed = old == NULL;
     for (size_t i = 0; !is_changed && i < sizeof fields / sizeof fields[0]; i++) {
-        is_changed = !tt_json_equal(yyjson_mut_obj_get(old->root, fields[i]),
-                                    yyjson_mut_obj_get(object->root, fields[i]));
+        is_changed = !tt_json_equal(tt_json_mut_get(old->root, fields[i]),
+                                    tt_json_mut_get(object->root, fields[i]));
     }
     return is_changed;
+}
+
+/* Returns the work that the pass has spent on the grants in `ns`, or NULL if it is not counted. */
+static size_t *work_in(const struct tt_deputy *deputy, struct tt_str ns)
+{
+    size_t *work = deputy->grant_work != NULL ? tt_map_get(deputy->grant_work, ns) : NULL;
+    if (deputy->grant_work != NULL && work == NULL) {
+        work = tt_xcalloc(1, sizeof *work);
+        if (tt_map_set(deputy->grant_work, ns, work, NULL) != TT_OK) {
+            tt_free(TT_TAKE(work));
+        }
+    }
+    return work;
 }
 
 /* Admits a controller's write. A Stack's grant in another namespace is checked as the Stack's
@@ -484,11 +499,19 @@ static int admit_controller(struct checker *checker, const struct tt_object *old
         !changes_grant(checker->object, old)) {
         return TT_OK;
     }
+    const size_t compare_count = admission->compare_count;
+    size_t *work = work_in(deputy, checker->ref.ns);
+    admission->grant_work = work != NULL ? *work : 0;
     admission->subject = &deputy->subject;
     admission->rbac = deputy->rbac;
     int r = is_role_resource(checker->ref.resource) ? admit_role(checker, checker->object, false)
                                                     : admit_binding(checker, checker->object);
     admission->subject = NULL;
+    /* A tenant can add more granting rows than a pass can compare. */
+    admission->compare_count = compare_count;
+    if (work != NULL) {
+        *work = admission->grant_work;
+    }
     /* The controller would take TT_ENOTFOUND for the concurrent deletion of the binding. */
     return r == TT_ENOTFOUND ? forbid(checker, "its role does not exist") : r;
 }
