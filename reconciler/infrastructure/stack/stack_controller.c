@@ -314,7 +314,8 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     stack_read_repair(stack);
     stack->deleter = &deleter;
     r = reconcile_resources(stack, err);
-    stack_deleter_fini(TT_TAKE(stack->deleter));
+    stack->deleter = NULL;
+    stack_deleter_fini(&deleter);
     tt_map_free(deputy.grant_work);
     pass->deputy = NULL;
     if (r == TT_OK && !stack->is_replacing && tt_repair_request(stack->view.root).len > 0) {
