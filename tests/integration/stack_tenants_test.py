@@ -296,6 +296,20 @@ class Isolation(DeputyTest):
         self.forbidden("not currently held", "PATCH", self.web, {"spec": {"resources": [access]}},
                        "admin")  # fmt: skip
 
+    def test_rollback_does_not_lend_the_earlier_identity(self):
+        """ann makes her edit fail, so that the administrator's spec restores a deleted binding."""
+        self.grant_admin()
+        role_path, access = self.bound_role()
+        self.call("PATCH", role_path, {"rules": role("", "resourcequotas")["object"]["rules"]})
+        access["object"]["subjects"][0]["name"] = "ann"
+        self.create(access, failurePolicy="Rollback", driftPolicy="Report")
+        self.call("DELETE", binding_path(self.hostile))
+        self.call("POST", self.maps, named("taken"), "ann")
+        self.call("PATCH", self.web, {"spec": {
+            "resources": [config_map("taken")], "driftPolicy": "Repair"}}, "ann")  # fmt: skip
+        self.assertIn("not currently held", self.wait_reason(self.web, "Paused"))
+        self.assertFalse(self.exists(binding_path(self.hostile)))
+
     def test_many_granting_roles_do_not_block_the_transaction(self):
         role_path, access = self.bound_role()
         self.create(access, settings(self.other), **self.run_as_admin())

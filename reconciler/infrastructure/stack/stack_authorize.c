@@ -65,6 +65,23 @@ static int authorize_pruning(struct stack_pass *stack, struct tt_identity *ident
     return r;
 }
 
+/* Returns the identity of the last ready spec if a rollback must switch to it, or else NULL. The
+ * identity of the failed spec has not accepted that content, and must not lend it its
+ * permissions. */
+static yyjson_val *rollback_author(const struct stack_pass *stack,
+                                   const struct tt_identity *identity)
+{
+    yyjson_val *author = tt_json_get(stack->view.root, "status.lastReadyIdentity");
+    if (stack->failure.len == 0 || author == NULL) {
+        return NULL;
+    }
+    bool is_same = identity->author != NULL
+                       ? tt_author_may_restore(identity->author, author)
+                       : identity->deputy != NULL && tt_str_eq(identity->deputy->subject.user,
+                                                               tt_json_get_str(author, "username"));
+    return is_same ? NULL : author;
+}
+
 /* Checks that the identity may apply the active spec, unless the same roles allowed it before. */
 static int authorize(struct stack_pass *stack, struct tt_identity *identity, struct tt_err *err)
 {
@@ -75,8 +92,11 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     if (is_cacheable && *stack->authorized_at == revision) {
         return TT_OK;
     }
-    int r = tt_authorize_stack(&identity->admission, &stack->graph, &stack->graph,
-                               yyjson_obj_get(stack->spec, "outputs"), err);
+    /* Admission checks a deferred grant only for the identity that writes it. */
+    bool is_writer = rollback_author(stack, identity) == NULL;
+    int r =
+        tt_authorize_stack(&identity->admission, &stack->graph, is_writer ? &stack->graph : NULL,
+                           yyjson_obj_get(stack->spec, "outputs"), err);
     r = r == TT_OK ? authorize_pruning(stack, identity, err) : r;
     if (r == TT_OK && is_cacheable) {
         *stack->authorized_at = revision;
@@ -84,20 +104,12 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     return r;
 }
 
-/* Switches a rollback to the identity of the last ready spec. The identity of the failed spec has
- * not accepted that content, and must not lend it its permissions. */
+/* Switches a rollback to the identity of the last ready spec, and authorizes that identity. */
 static int authorize_rollback(struct stack_pass *stack, struct tt_identity *identity,
                               struct tt_err *err)
 {
-    yyjson_val *author = tt_json_get(stack->view.root, "status.lastReadyIdentity");
-    if (stack->failure.len == 0 || author == NULL) {
-        return TT_OK;
-    }
-    bool is_same = identity->author != NULL
-                       ? tt_author_may_restore(identity->author, author)
-                       : identity->deputy != NULL && tt_str_eq(identity->deputy->subject.user,
-                                                               tt_json_get_str(author, "username"));
-    if (is_same) {
+    yyjson_val *author = rollback_author(stack, identity);
+    if (author == NULL) {
         return TT_OK;
     }
     struct tt_err why;
