@@ -81,9 +81,7 @@ static bool has_expression(yyjson_val *val)
     return tt_str_find_str(tt_json_str_of(val), TT_STR("${")) >= 0;
 }
 
-/* Reports whether interpolation may change `val`, which may be NULL. Unlike tt_has_references, also
- * finds the escape "$${". */
-static bool may_interpolate(yyjson_val *val)
+bool tt_may_interpolate(yyjson_val *val)
 {
     for (yyjson_val *end = val != NULL ? unsafe_yyjson_get_next(val) : NULL; val != end; val++) {
         if (has_expression(val)) {
@@ -115,7 +113,7 @@ bool tt_may_vary(yyjson_val *entry)
            (metadata != NULL && (has_expression(yyjson_obj_get(metadata, "name")) ||
                                  has_expression(yyjson_obj_get(metadata, "namespace")))) ||
            (yyjson_equals_str(yyjson_obj_get(object, "kind"), "Stack") &&
-            may_interpolate(tt_json_get(object, "spec.parameters")));
+            tt_may_interpolate(tt_json_get(object, "spec.parameters")));
 }
 
 void tt_issues_name_instance(struct tt_issues *issues, size_t first,
@@ -556,7 +554,7 @@ int tt_nested_source(const struct tt_graph *outer, const struct tt_stack_resourc
     source->kinds = outer->kinds;
     source->ns = resource->ref.ns;
     source->spec = yyjson_obj_get(resource->object, "spec");
-    if (!may_interpolate(yyjson_obj_get(source->spec, "parameters"))) {
+    if (!tt_may_interpolate(yyjson_obj_get(source->spec, "parameters"))) {
         return TT_OK;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, 4 * SCRATCH_MAX);

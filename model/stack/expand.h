@@ -61,6 +61,9 @@ bool tt_is_template(yyjson_val *entry);
 bool tt_may_vary(yyjson_val *entry);
 /* Reports whether `val`, which may be NULL, contains a reference or an expression. */
 bool tt_has_references(yyjson_val *val);
+/* Reports whether interpolation may change `val`, which may be NULL. Unlike tt_has_references, also
+ * finds the escape "$${". */
+bool tt_may_interpolate(yyjson_val *val);
 /* Returns the graph's template (an item of spec.resources with forEach or when) with this name, or
  * NULL if there is none. */
 struct tt_stack_template *tt_template_find(const struct tt_graph *graph, struct tt_str name);

@@ -471,6 +471,23 @@ class Applications(PlacementTest):
         self.create(placement(kinds=["Stack"], overrides=[override]))
         self.wait_condition("Paused", '"planted" in default')
 
+    def test_override_cannot_compute_the_rules_of_a_role(self):
+        """The site receives the objects of an expanded Stack, so it cannot reject the reference."""
+        account = {"kind": "ServiceAccount", "name": "author"}
+        self.create(manifest("ServiceAccount", "author"),
+                    manifest("RoleBinding", "author", subjects=[account],
+                             roleRef={"kind": "ClusterRole", "name": "admin"}),
+                    stack("shop", suspend=True, serviceAccountName="author"))  # fmt: skip
+        role = {"name": "all", "object": manifest("Role", "all", rules="${parameters.rules}")}
+        rules = [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}]
+        # Admission leaves a patch with a ServiceAccount to the controller.
+        patch = {"resources": [role], "parameters": {"rules": rules}}
+        patch["serviceAccountName"] = "author"
+        self.create(placement(kinds=["Stack"], expandStacks=True,
+                              overrides=[{"sites": {}, "spec": patch}]))  # fmt: skip
+        self.wait_condition("Paused", "rules of resource all must be literal")
+        self.assertEqual(self.deliveries(), {})
+
     def test_former_field_name_in_a_computed_spec_is_authorized(self):
         pool = {**manifest("ServerPool", "pool", spec="${locals.pool}"),
                 "apiVersion": "infra.tutti.dev/v1"}  # fmt: skip

@@ -310,6 +310,14 @@ class Isolation(DeputyTest):
         self.assertIn("not currently held", self.wait_reason(self.web, "Paused"))
         self.assertFalse(self.exists(binding_path(self.hostile)))
 
+    def test_escaped_role_name_is_rejected(self):
+        """The check would read the Role "$${a}", whereas the Stack would bind "${a}"."""
+        self.grant_admin()
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/roles", named("$${a}"), "ann")
+        access = binding(self.ns, "ann")
+        access["object"]["roleRef"] = {"kind": "Role", "name": "$${a}"}
+        self.forbidden("must be literal", "POST", self.stacks, stack("web", access), "ann")
+
     def test_many_granting_roles_do_not_block_the_transaction(self):
         role_path, access = self.bound_role()
         self.create(access, settings(self.other), **self.run_as_admin())

@@ -192,6 +192,22 @@ static int check_specified(const struct checker *checker, struct tt_err *err)
                          TT_STR_ARG(part->name), field);
 }
 
+/* Rejects a role or binding whose permissions interpolation may change. Validation is not
+ * sufficient: it accepts the escape "$${", and does not run for a Placement's overrides. */
+static int check_literal_rbac(const struct tt_stack_resource *part, struct tt_err *err)
+{
+    static const char *const fields[] = {"rules", "aggregationRule", "roleRef"};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        if (tt_may_interpolate(yyjson_obj_get(part->object, fields[i]))) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "stacks." TT_STACK_GROUP ": %s of resource %.*s must be literal, "
+                           "without \"${\", so that it can be authorized",
+                           fields[i], TT_STR_ARG(part->name));
+        }
+    }
+    return TT_OK;
+}
+
 /* Checks that the fields through which the resource grants access are literal. */
 static int check_literal_grants(const struct checker *checker, struct tt_err *err)
 {
@@ -199,6 +215,9 @@ static int check_literal_grants(const struct checker *checker, struct tt_err *er
     static const char *const of_providers[] = {"secrets", "workloadIdentity", "hostIdentity",
                                                "secretRef", NULL};
     const struct tt_kind *kind = checker->part->kind;
+    if (tt_str_eq_c(kind->group, TT_RBAC_GROUP)) {
+        return check_literal_rbac(checker->part, err);
+    }
     if (is_placement(kind)) {
         int r = check_literal(checker, "kinds", err);
         if (r != TT_OK) {
