@@ -91,11 +91,10 @@ struct tt_graph;
  * its nested Stacks, grant the access that they grant, use the providers and Secrets that they
  * name, and get the external objects that they or `outputs` (may be NULL) reference.
  *
- * `admitted` is the graph of the stored spec, which may be `graph` itself, or NULL. Its Roles and
- * RoleBindings in other namespaces may be checked only when they are written (ADR 0881). */
-int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
-                       const struct tt_graph *admitted, yyjson_val *outputs,
-                       struct tt_err *err) TT_MUST_USE;
+ * Set `is_stored` if the subject is about to apply this stored spec. Its Roles and RoleBindings in
+ * other namespaces may then be checked only when they are written (ADR 0881). */
+int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph, bool is_stored,
+                       yyjson_val *outputs, struct tt_err *err) TT_MUST_USE;
 /* Parses the spec of a Stack in the namespace `ns` and checks that admission->subject may manage
  * its resources and read what they and spec.outputs reference (tt_authorize_stack). Returns
  * TT_EINVALID if the spec is invalid. */

@@ -283,6 +283,19 @@ class Isolation(DeputyTest):
         self.update(access)
         self.wait_gone(binding_path(self.other))
 
+    def test_plan_ignores_a_deleted_role(self):
+        """A plan omits the unchanged resources after the first from the stored spec."""
+        role_path, access = self.bound_role()
+        account, first = self.run_as_admin(), settings(self.other)
+        disabled = binding(self.hostile) | {"name": "later", "when": "${parameters.on}"}
+        disabled["object"] = access["object"] | {"metadata": {"namespace": self.hostile}}
+        self.create(first, access, disabled, parameters={"on": False}, **account)
+        self.call("DELETE", role_path, None, "ann")
+        for is_on in (False, True):
+            response = self.plan(stack("web", first, access, disabled, config_map("new"),
+                                       parameters={"on": is_on}, **account))  # fmt: skip
+            self.assertEqual(response.json["summary"]["refuse"], int(is_on), response.text)
+
     def test_binding_is_not_restored_to_a_role_that_the_identity_lacks(self):
         role_path, access = self.bound_role()
         self.create(access, settings(self.other), **self.run_as_admin())

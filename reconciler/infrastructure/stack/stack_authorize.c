@@ -94,9 +94,8 @@ static int authorize(struct stack_pass *stack, struct tt_identity *identity, str
     }
     /* Admission checks a deferred grant only for the identity that writes it. */
     bool is_writer = rollback_author(stack, identity) == NULL;
-    int r =
-        tt_authorize_stack(&identity->admission, &stack->graph, is_writer ? &stack->graph : NULL,
-                           yyjson_obj_get(stack->spec, "outputs"), err);
+    int r = tt_authorize_stack(&identity->admission, &stack->graph, is_writer,
+                               yyjson_obj_get(stack->spec, "outputs"), err);
     r = r == TT_OK ? authorize_pruning(stack, identity, err) : r;
     if (r == TT_OK && is_cacheable) {
         *stack->authorized_at = revision;
@@ -116,7 +115,7 @@ static int authorize_rollback(struct stack_pass *stack, struct tt_identity *iden
     tt_err_init(&why);
     int r = tt_pass_author(stack->pass, stack->rbac, author, identity, &why);
     if (r == TT_OK && identity->is_restricted) {
-        r = tt_authorize_stack(&identity->admission, &stack->graph, &stack->graph,
+        r = tt_authorize_stack(&identity->admission, &stack->graph, true,
                                yyjson_obj_get(stack->spec, "outputs"), &why);
     }
     return r == TT_OK ? r

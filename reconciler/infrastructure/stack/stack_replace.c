@@ -353,7 +353,7 @@ static bool is_authorized(const struct planning *nested, yyjson_val *root)
     int r =
         tt_pass_identity(stack->pass, stack->rbac, nested->world.stack.ns, root, &identity, &cause);
     if (r == TT_OK && identity.is_restricted) {
-        r = tt_authorize_stack(&identity.admission, nested->world.graph, NULL,
+        r = tt_authorize_stack(&identity.admission, nested->world.graph, false,
                                tt_json_get(root, "spec.outputs"), &cause);
     }
     return r == TT_OK;

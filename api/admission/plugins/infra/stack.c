@@ -41,6 +41,7 @@ struct write {
     struct tt_object *object;
     const struct tt_object *old; /* NULL for a new stack */
     yyjson_val *outputs;         /* may be NULL */
+    const bool *is_edited;       /* see tt_edit_find; NULL means all resources */
     struct admission_stack_removals removals;
 };
 
@@ -48,13 +49,11 @@ struct write {
  * edit. */
 static int check(const struct write *write, struct tt_err *err)
 {
-    const struct tt_graph *before = write->removals.before, *graph = write->removals.after;
-    const bool *is_edited = /* NULL means all */
-        before ? tt_edit_find(write->object, before, graph, write->scratch) : NULL;
     struct tt_issues issues;
     size_t work;
     tt_issues_init(&issues, write->scratch);
-    int r = tt_graph_check(graph, write->outputs, is_edited, &issues, &work, err);
+    int r = tt_graph_check(write->removals.after, write->outputs, write->is_edited, &issues, &work,
+                           err);
     admission_count_work(write->admission, work);
     return r;
 }
@@ -75,8 +74,8 @@ static int authorize_write(void *ctx, struct tt_err *err)
     const struct tt_graph *graph = write->removals.after;
     int r = owner_of(write->object).len == 0 ? tt_graph_check_top_level(graph, err) : TT_OK;
     r = r ? r
-          : tt_authorize_stack(write->admission, graph, write->removals.before, write->outputs,
-                               err);
+          : admission_authorize_stack_edit(write->admission, graph, write->removals.before,
+                                           write->is_edited, write->outputs, err);
     return r || !write->old
                ? r
                : admission_authorize_stack_removals(write->admission, &write->removals, err);
@@ -254,6 +253,7 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
         .object = object,
         .old = old,
         .outputs = edit->outputs,
+        .is_edited = is_known ? tt_edit_find(object, &before, edit->graph, scratch) : NULL,
         .removals = {.stack = id, .before = is_known ? &before : NULL, .after = edit->graph}};
     r = r ? r : check(&write, err);
     /* A nested stack's resources were authorized with those of the outer stack. */

@@ -28,6 +28,7 @@ struct checker {
     struct admission_stack_walk *walk;    /* borrowed; NULL at first in the outermost stack */
     const struct tt_stack_resource *part; /* current resource; NULL for spec.outputs */
     const struct tt_graph *before;        /* of the stored spec, for an update; may be NULL */
+    const bool *is_edited;                /* see tt_edit_find; may be NULL */
     bool is_admitted;                     /* an earlier request has authorized the whole spec */
     bool is_foreign;                      /* it or an outer stack is outside walk->ns */
     bool ignores_protection;              /* authorizes a deletion that may happen later */
@@ -56,8 +57,11 @@ static bool is_admitted(const struct checker *checker, const struct tt_stack_res
     if (checker->is_admitted || checker->before == NULL) {
         return checker->is_admitted;
     }
+    /* A plan omits unchanged resources from `before`, except those with forEach or when. */
+    bool is_unedited = checker->is_edited != NULL && !part->is_computed &&
+                       !checker->is_edited[part - checker->graph.resources];
     const struct tt_stack_resource *old = tt_graph_find_object(checker->before, &part->ref);
-    return old != NULL && tt_json_iequal(old->object, part->object) &&
+    return (is_unedited || (old != NULL && tt_json_iequal(old->object, part->object))) &&
            !tt_has_references(part->object);
 }
 
@@ -438,15 +442,28 @@ static int authorize_stack(const struct checker *outer, const struct tt_stack_re
                       : r;
 }
 
-int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph,
-                       const struct tt_graph *admitted, yyjson_val *outputs, struct tt_err *err)
+int tt_authorize_stack(struct tt_admission *admission, const struct tt_graph *graph, bool is_stored,
+                       yyjson_val *outputs, struct tt_err *err)
 {
     TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
     struct checker checker = {.admission = admission,
                               .scratch = scratch,
                               .graph = *graph,
-                              .before = admitted,
-                              .is_admitted = admitted == graph,
+                              .is_admitted = is_stored,
+                              .err = err};
+    return authorize_graph(&checker, outputs, err);
+}
+
+int admission_authorize_stack_edit(struct tt_admission *admission, const struct tt_graph *graph,
+                                   const struct tt_graph *before, const bool *is_edited,
+                                   yyjson_val *outputs, struct tt_err *err)
+{
+    TT_AUTO(tt_arena) scratch = admission_stack_scratch_new();
+    struct checker checker = {.admission = admission,
+                              .scratch = scratch,
+                              .graph = *graph,
+                              .before = before,
+                              .is_edited = is_edited,
                               .err = err};
     return authorize_graph(&checker, outputs, err);
 }

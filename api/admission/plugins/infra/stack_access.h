@@ -29,5 +29,10 @@ struct admission_stack_removals {
 int admission_authorize_stack_removals(struct tt_admission *admission,
                                        const struct admission_stack_removals *removals,
                                        struct tt_err *err) TT_MUST_USE;
+/* Authorizes the new spec `graph` as tt_authorize_stack does, and treats its unchanged resources as
+ * stored. `before`, the stored graph, and `is_edited` are as in tt_edit_find, or NULL. */
+int admission_authorize_stack_edit(struct tt_admission *admission, const struct tt_graph *graph,
+                                   const struct tt_graph *before, const bool *is_edited,
+                                   yyjson_val *outputs, struct tt_err *err) TT_MUST_USE;
 
 #endif
