@@ -40,7 +40,7 @@ class Shell(ConsoleTest):
         cls.add_user("dana", "view", "team")
 
     def search(self, words, user="admin", code=200):
-        with self.cluster.client(user=user) as client:
+        with self.cluster.pooled_client(user=user) as client:
             response = client.call("GET", "/tutti/v1/search?q=" + urllib.parse.quote(words))
         self.assertEqual(response.code, code, response.text)
         return [item["name"] for item in response.json.get("items", [])]

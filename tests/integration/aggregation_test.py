@@ -93,7 +93,7 @@ class AggregationTest(unittest.TestCase):
             cls.cluster.issue("user", user)
 
     def request(self, user, *args, **kwargs):
-        with self.cluster.client(user=user) as client:
+        with self.cluster.pooled_client(user=user) as client:
             return client.call(*args, **kwargs)
 
     def create(self, path, body):

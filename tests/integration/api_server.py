@@ -21,6 +21,7 @@ class Server:
         self.process = None
         self.port = 0
         self.agent_port = 0
+        self.contexts = {}
 
     def __enter__(self):
         with open(self.path("log"), "wb") as log:
@@ -84,10 +85,12 @@ class Server:
             return handle.read()
 
     def context(self, user):
-        context = client_context(self.path("ca.crt"))
-        if user:
-            context.load_cert_chain(self.path(user + ".crt"), self.path(user + ".key"))
-        return context
+        if user not in self.contexts:
+            context = client_context(self.path("ca.crt"))
+            if user:
+                context.load_cert_chain(self.path(user + ".crt"), self.path(user + ".key"))
+            self.contexts[user] = context
+        return self.contexts[user]
 
     def connect(self, user="admin"):
         """Returns a new connection, without a client certificate if `user` is None."""

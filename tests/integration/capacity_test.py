@@ -61,7 +61,7 @@ class Capacity(unittest.TestCase):
         body = {"metadata": {"name": name, **fields.pop("metadata", {})}, **fields}
 
         def attempt():
-            with self.cluster.client() as client:
+            with self.cluster.pooled_client() as client:
                 response = client.call("POST", path, body)
             return None if response.code in (503, 504) else response
 
@@ -82,7 +82,7 @@ class Capacity(unittest.TestCase):
 
     def annotate(self, namespace, value, user="admin", subresource=""):
         patch = {"metadata": {"annotations": {ANNOTATION: value}}}
-        with self.cluster.client(user=user) as client:
+        with self.cluster.pooled_client(user=user) as client:
             return client.call("PATCH", f"{NAMESPACES}/{namespace}{subresource}", patch, MERGE)
 
     def wait_gone(self, path):

@@ -14,6 +14,7 @@ import ctypes
 import glob
 import http.client
 import json
+import math
 import os
 import random
 import select
@@ -34,6 +35,7 @@ READY_S = 30
 SLOWDOWN_MAX = 4  # how much slower a busy machine may be
 HANG_S = READY_S * SLOWDOWN_MAX  # for any timeout whose expiry fails the test
 PROBE_S = 5  # for a request that may get no response and is then retried
+KEEP_ALIVE_S = 3  # how long a connection is reused
 TRIES = 3  # attempts for checks that a busy host may disturb
 SKIP = 77
 CRASH_SIGNALS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
@@ -91,32 +93,26 @@ def free_ports(count):
 
 
 class KeepAlive(threading.local):
-    """Keeps a thread's connections open between the polls of one wait_for().
+    """Keeps a thread's connections open for its next requests.
 
-    A TLS handshake costs more than ten requests. Connections never outlive the outermost wait, so
-    each step of a test still proves that the server accepts a new connection.
+    A TLS handshake costs more than ten requests. A connection is not reused after KEEP_ALIVE_S, so
+    a test still detects a server that no longer accepts new connections.
     """
 
-    clients = None
+    def __init__(self):
+        self.clients = {}  # (client, expiry time)
 
-    @contextlib.contextmanager
-    def scope(self):
-        if self.clients is not None:
-            yield
-            return
-        self.clients = {}
-        try:
-            yield
-        finally:
-            for client in self.clients.values():
-                client.close()
-            self.clients = None
+    def close(self, now=math.inf):
+        """Closes the connections that have expired at `now`, by default all."""
+        for key in [key for key, (_, expiry) in self.clients.items() if expiry <= now]:
+            self.clients.pop(key)[0].close()
 
     def reuse(self, client):
-        """Returns a context manager for `client`, or for an equivalent one of an earlier poll."""
-        if self.clients is None:
-            return client
-        client = self.clients.setdefault((client.port, client.context, client.timeout_s), client)
+        """Returns a context manager for `client`, or for an equivalent one that is connected."""
+        now = time.monotonic()
+        self.close(now)
+        key = (client.port, client.context, client.timeout_s)
+        client, _ = self.clients.setdefault(key, (client, now + KEEP_ALIVE_S))
         if client.connection and not is_idle(client.connection.sock):
             client.close()
         return contextlib.nullcontext(client)
@@ -157,15 +153,14 @@ def wait_for(what, condition, timeout_s=READY_S, step_s=None, strict=False):
     """
     timeout_s *= 1 if strict else SLOWDOWN_MAX
     start = time.monotonic()
-    with KEEP_ALIVE.scope():
-        while True:
-            value = condition()
-            if value:
-                return value
-            elapsed_s = time.monotonic() - start
-            if elapsed_s >= timeout_s:
-                raise AssertionError(f"waited {timeout_s} s for: {what}")
-            time.sleep(min(max(elapsed_s / 10, 0.02), 0.1) if step_s is None else step_s)
+    while True:
+        value = condition()
+        if value:
+            return value
+        elapsed_s = time.monotonic() - start
+        if elapsed_s >= timeout_s:
+            raise AssertionError(f"waited {timeout_s} s for: {what}")
+        time.sleep(min(max(elapsed_s / 10, 0.02), 0.1) if step_s is None else step_s)
 
 
 def preload(library):
@@ -336,6 +331,7 @@ class Server:
         """Waits for the server to exit and returns its exit code (negative for a signal)."""
         code = self.process.wait(timeout_s * SLOWDOWN_MAX)
         self.process = None
+        KEEP_ALIVE.close()  # a socket keeps its network namespace alive
         return code
 
     def kill(self):
@@ -524,6 +520,10 @@ class Cluster:
         server = self.servers[name] if name else next(s for s in self.running())
         return server.client(user, timeout_s)
 
+    def pooled_client(self, name=None, user="admin"):
+        """Returns a context manager for a client that may reuse a recent connection."""
+        return KEEP_ALIVE.reuse(self.client(name, user))
+
     def start_pods(self, namespace):
         """Reports the pending pods of a namespace as running, in a cluster without nodes."""
         path = f"/api/v1/namespaces/{namespace}/pods"
@@ -539,7 +539,7 @@ class Cluster:
 
         def done():
             try:
-                with KEEP_ALIVE.reuse(self.client()) as client:
+                with self.pooled_client() as client:
                     response = client.call(method, path, body, headers)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed

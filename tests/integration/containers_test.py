@@ -188,7 +188,7 @@ class ContainersTest(unittest.TestCase):
         return cls.ctl.ok("apply", "-f", "-", stdin=text.replace("POLITE", cls.graceful_dir))
 
     def get(self, path):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             response = client.call("GET", path)
         self.assertEqual(response.code, 200, response.text)
         return response.json
@@ -242,14 +242,14 @@ class ContainersTest(unittest.TestCase):
         return f"{data}/pods/{pod_object['metadata']['uid']}/volumes/{name}"
 
     def delete(self, path, **options):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             response = client.call("DELETE", path, options)
         self.assertIn(response.code, (200, 202), response.text)
         return response.json
 
     def wait_deleted(self, name, timeout_s=30):
         def is_deleted():
-            with self.cluster.client() as client:
+            with self.cluster.pooled_client() as client:
                 return client.call("GET", f"{PODS}/{name}").code == 404
 
         wait_for(f"pod {name} is gone", is_deleted, timeout_s, 0.02)
@@ -534,7 +534,7 @@ class ContainersTest(unittest.TestCase):
         at = "/api/v1/nodes/n1"
         endpoints = self.get(at)["status"]["daemonEndpoints"]
         wrong = {"status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": 0}}}}
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             response = client.call("PATCH", f"{at}/status", wrong,
                                  {"Content-Type": "application/merge-patch+json"})  # fmt: skip
         self.assertEqual(response.code, 200, response.text)

@@ -43,7 +43,7 @@ class Controllers(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(1, options=["--providers", str(cls.providers)]))
 
     def scrape(self):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             return client.call("GET", "/metrics").text
 
     def wait_metric(self, series, condition):

@@ -101,7 +101,7 @@ class Cost(unittest.TestCase):
 
     def wait_metrics(self, *lines):
         def scrape():
-            with self.cluster.client() as client:
+            with self.cluster.pooled_client() as client:
                 return client.call("GET", "/metrics").text
 
         for line in lines:

@@ -178,7 +178,7 @@ class Base(unittest.TestCase):
         wait_for(str(lines), lambda: set(lines) <= set(self.metrics()), step_s=0.2)
 
     def metrics(self):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             return client.call("GET", "/metrics").text.splitlines()
 
     def starting_session(self, secret):

@@ -2,7 +2,7 @@
 import json
 import unittest
 
-from cluster import KEEP_ALIVE, Cluster, wait_for
+from cluster import Cluster, wait_for
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 INFRA, FLOW, SITE = (f"{group}.tutti.dev" for group in ("infra", "workflow", "site"))
@@ -71,7 +71,7 @@ class DeputyTest(unittest.TestCase):
 
     def send(self, method, path, body=None, user="admin"):
         def done():
-            with KEEP_ALIVE.reuse(self.cluster.client(user=user)) as client:
+            with self.cluster.pooled_client(user=user) as client:
                 response = client.call(method, path, body, MERGE if method == "PATCH" else None)
             return response if response.code < 500 else None
 

@@ -168,7 +168,7 @@ class IngressTest(unittest.TestCase):
             for event in self.cluster.call("GET", path)["items"]), HANG_S, 0.1)  # fmt: skip
 
     def node_reads(self, path):
-        with self.cluster.client(user="n1") as client:
+        with self.cluster.pooled_client(user="n1") as client:
             return client.call("GET", f"/api/v1/namespaces/{path}").code
 
     def processes(self):

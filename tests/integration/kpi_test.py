@@ -142,7 +142,7 @@ class Kpi(unittest.TestCase):
         self.assertIn("not found", self.ctl.fails(1, *gate, "up", "typo"))
 
         def has_metric():
-            with self.cluster.client() as client:
+            with self.cluster.pooled_client() as client:
                 return 'tutti_kpis{status="Missed"} 1' in client.call("GET", "/metrics").text
 
         wait_for("the metric", has_metric, step_s=0.2)

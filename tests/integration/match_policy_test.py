@@ -47,7 +47,7 @@ class MatchPolicy(unittest.TestCase):
                 "caBundle": cls.webhook.bundle}  # fmt: skip
 
     def call(self, method, path, body=None, headers=None):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             return client.call(method, path, body, headers)
 
     def configure(self, resource, **fields):

@@ -115,7 +115,7 @@ class MemoryIsolation(unittest.TestCase):
         """Waits until the processes of `hold` have their memory or were killed."""
 
         def is_done():
-            with cls.cluster.client() as client:
+            with cls.cluster.pooled_client() as client:
                 log = client.call("GET", f"/api/v1/namespaces/{name}/pods/{name}/log").text
             return log.count("allocated") == count or cls.status(name)["phase"] == "Failed"
 

@@ -143,7 +143,7 @@ class NetworkTest(unittest.TestCase):
         return cls.ctl.ok("apply", "-f", "-", stdin=text)
 
     def get(self, path):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             answer = client.call("GET", path)
         self.assertEqual(answer.code, 200, answer.text)
         return answer.json

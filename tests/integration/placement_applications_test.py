@@ -143,7 +143,7 @@ class PlacementTest(unittest.TestCase):
         self.hub.issue("user", self.namespace)
         self.create(manifest("RoleBinding", "edit", roleRef={"kind": "ClusterRole", "name": "edit"},
                              subjects=[{"kind": "User", "name": self.namespace}]))  # fmt: skip
-        with self.hub.client(user=self.namespace) as client:
+        with self.hub.pooled_client(user=self.namespace) as client:
             return [client.call("POST", self.path(one["kind"]), one) for one in objects]
 
 

@@ -64,7 +64,7 @@ class Base(unittest.TestCase):
     def request(self, method, path, body=None, user="admin"):
         def done():
             try:
-                with self.cluster.client(user=user) as client:
+                with self.cluster.pooled_client(user=user) as client:
                     response = client.call(method, path, body, MERGE if method == "PATCH" else None)
             except (OSError, http.client.HTTPException):
                 return None

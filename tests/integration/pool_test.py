@@ -312,7 +312,7 @@ class Pools(unittest.TestCase):
     def history(self, path, revision=None):
         """Returns (event type, object) for each change since `revision` or the start of the test.
         """
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             output = client.call("GET", f"{path}?watch=1&timeoutSeconds=1&resourceVersion="
                                       f"{revision or self.revision}").text  # fmt: skip
         return [(event["type"], event["object"]) for event in map(json.loads, output.splitlines())]

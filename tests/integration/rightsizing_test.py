@@ -54,7 +54,7 @@ class Rightsizing(unittest.TestCase):
 
     def resize(self, name, resources, code=200, path="/resize"):
         body = {"spec": {"containers": [{"name": "main", "resources": resources}]}}
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             response = client.call("PATCH", f"{PODS}/{name}{path}", body, PATCH)
         self.assertEqual(response.code, code, response.text)
         return response.text

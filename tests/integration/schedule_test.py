@@ -97,7 +97,7 @@ class Schedules(unittest.TestCase):
         path = f"{base}/namespaces/{self.ns}/{kind.lower()}s/{name}".rstrip("/")
 
         def done():
-            with self.cluster.client(user=user) as client:
+            with self.cluster.pooled_client(user=user) as client:
                 response = client.call(method, path, body, MERGE if method == "PATCH" else None)
             return response if response.code < 500 else None
 

@@ -16,7 +16,7 @@ class Scope(DeputyTest):
 
     def within(self, scope, method, path, body=None, user="admin", code=None, **headers):
         headers |= {"Tutti-Scope": scope} | (MERGE if method == "PATCH" else {})
-        with self.cluster.client(user=user) as client:
+        with self.cluster.pooled_client(user=user) as client:
             response = client.call(method, path, body, headers)
         self.assertIn(response.code, (code,) if code else (200, 201), response.text)
         return response.json

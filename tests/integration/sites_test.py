@@ -350,7 +350,7 @@ class Sites(unittest.TestCase):
             events.close()
 
     def hub_post(self, path):
-        with self.hub.client() as client:
+        with self.hub.pooled_client() as client:
             return client.call("POST", path, BODY)
 
     def test_lists_of_large_objects_are_paginated(self):
@@ -418,7 +418,7 @@ class Sites(unittest.TestCase):
         wait_for("the site agent reconnects", lambda: self.hub_get(there).code == 200)
 
     def hub_get(self, path, user="admin"):
-        with self.hub.client(user=user) as client:
+        with self.hub.pooled_client(user=user) as client:
             return client.call("GET", path)
 
     def impersonate(self, name):

@@ -116,7 +116,7 @@ class Expressions(unittest.TestCase):
         path = f"/api/v1/namespaces/{self.ns}/configmaps/{name}"
         edited = self.maps()[name]
         edited["data"].update(data)
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             self.assertEqual(client.call("PUT", path, edited).code, 200)
 
     def test_instances_are_identified_by_key(self):

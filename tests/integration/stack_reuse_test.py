@@ -103,7 +103,7 @@ class Reuse(unittest.TestCase):
 
     def environment(self, name, values=""):
         """Creates a namespace and a values file, and returns the options that select them."""
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
             self.assertEqual(client.call("POST", "/api/v1/namespaces", body).code, 201)
         self.write(f"{name}.yaml", f"environment: {name}\n{values}")

@@ -67,7 +67,7 @@ class Stacks(unittest.TestCase):
 
         def done():
             try:
-                with self.cluster.client(user=user) as client:
+                with self.cluster.pooled_client(user=user) as client:
                     response = client.call(method, path, body)
             except (OSError, http.client.HTTPException):
                 return None  # the server was just killed

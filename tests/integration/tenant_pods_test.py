@@ -156,7 +156,7 @@ class TenantPodsTest(unittest.TestCase):
 
     @classmethod
     def call(cls, method, path, body=None, headers=None):
-        with cls.cluster.client() as client:
+        with cls.cluster.pooled_client() as client:
             response = client.call(method, path, body, headers)
         assert response.code < 300, response.text
         return response.json
@@ -371,7 +371,7 @@ class TenantPodsTest(unittest.TestCase):
 
     def throttled(self, node):
         """Returns the pairs of limit and namespace for which the node has dropped traffic."""
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             text = client.call("GET", f"/api/v1/nodes/{node}/proxy/metrics/resource").text
         return set(re.findall(r'throttled_total{limit="(.*)",namespace="(.*)"}', text))
 

@@ -480,7 +480,7 @@ class Providers(ProvidersTest):
                      part("second", "${first.status.attributes.id}",
                           argumentSecrets="${jsondecode(list.data.text)}")]}}  # fmt: skip
         self.write("plans", "")
-        with self.cluster.client(user=user) as client:
+        with self.cluster.pooled_client(user=user) as client:
             changes = client.call("POST", "/tutti/v1/plan", {"objects": [stack]}).json["changes"]
         requests = self.read("plans")
         os.unlink(f"{self.files}/plans")

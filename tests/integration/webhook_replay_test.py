@@ -32,7 +32,7 @@ class WebhookReplay(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(1, options=["--egress", f"127.0.0.1:{port}"]))
 
     def create(self, obj):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             response = client.call("POST", collection(obj), obj)
         self.assertEqual(response.code, 201, response.text)
 

@@ -157,7 +157,7 @@ class Webhooks(unittest.TestCase):
         self.addCleanup(self.cluster.call, "DELETE", f"{at}/{name}", codes=(200, 404))
 
     def call(self, method, path, body=None, headers=None):
-        with self.cluster.client() as client:
+        with self.cluster.pooled_client() as client:
             return client.call(method, path, body, headers)
 
     def test_webhook_responses_take_effect(self):
