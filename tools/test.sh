@@ -9,7 +9,7 @@
 # TT_STALL=controllers (./dev test --lag) delays only the controllers.
 # TT_SANITIZED=1 (./dev test --sanitize) runs the integration tests against the asan preset.
 
-TEST_STAGES=(lint unit simulator fuzz integration delivery)
+TEST_STAGES=(lint unit simulator fuzz apiserver integration delivery)
 
 tally() {
     echo "$@" >>"$TT_TALLY"
@@ -77,10 +77,12 @@ integration_jobs() {
     echo $((3 * $(nproc)))
 }
 
-# Sets EXCLUDED to the ctest options that leave out the long tests, unless --full was given.
+# set_excluded [LABEL]: sets EXCLUDED to the ctest options that exclude the tests with LABEL, and
+# the long tests unless --full was given.
 set_excluded() {
-    EXCLUDED=(-LE '^full$')
-    ! is_full || EXCLUDED=()
+    local labels=("$@")
+    is_full || labels+=(full)
+    EXCLUDED=(-LE "$(any_of "${labels[@]}")")
 }
 
 # install_peer NAME: installs a program that integration tests declare with NEEDS. Tests skip
@@ -187,9 +189,9 @@ stage_lint() {
     return "$status"
 }
 
-# Builds the programs of the stages unit and fuzz ahead of them.
+# Builds the programs of the stages unit, fuzz and apiserver ahead of them.
 stage_prebuild() {
-    build_preset asan unit_tests sim fuzzers
+    build_preset asan unit_tests sim fuzzers integration_programs
 }
 
 stage_unit() {
@@ -216,10 +218,16 @@ stage_fuzz() {
     build_preset "$preset" fuzzers && run_ctest "$preset" "$(nproc)" -L '^fuzz$'
 }
 
+# Runs the integration tests of the API server without Raft, under AddressSanitizer.
+stage_apiserver() {
+    set_excluded
+    build_preset asan integration_programs && run_integration asan -L '^apiserver$' "${EXCLUDED[@]}"
+}
+
 stage_integration() {
     local preset
     preset=$(preset_or_asan release)
-    set_excluded
+    set_excluded apiserver
     build_preset "$preset" integration_programs &&
         run_integration "$preset" -L '^integration$' "${EXCLUDED[@]}"
 }
@@ -278,10 +286,10 @@ run_all_stages() {
     local -x TT_CONFIGURED=release
     run_concurrently 19 "lint prebuild" integration delivery && TT_CONFIGURED+=" asan" || status=1
     if is_full; then
-        run_stages unit fuzz simulator || status=1
+        run_stages unit fuzz apiserver simulator || status=1
     else
         # The simulator and fuzz stages each have one long test, which would leave a core idle.
-        run_concurrently 0 simulator fuzz unit || status=1
+        run_concurrently 0 simulator fuzz apiserver unit || status=1
     fi
     return "$status"
 }
@@ -382,7 +390,7 @@ dev_test() {
         *) words+=("$word") ;;
         esac
     done
-    [ -z "${TT_SANITIZED:-}" ] || [ ${#words[@]} -gt 0 ] || words=(integration)
+    [ -z "${TT_SANITIZED:-}" ] || [ ${#words[@]} -gt 0 ] || words=(apiserver integration)
     need build test
     if [ ${#words[@]} -eq 0 ]; then
         with_tally run_all_stages

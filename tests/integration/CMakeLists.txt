@@ -1,9 +1,13 @@
 # Tests against running processes. They wait most of the time, so they run in parallel.
-add_custom_target(integration_programs DEPENDS tuttid tuttictl aws_codec api_testd git_fetch stall crash)
+add_custom_target(integration_programs DEPENDS tuttid tuttictl aws_codec git_fetch stall crash)
+# Linking api_testd with LTO takes minutes, so the stage apiserver uses the asan preset (ADR 0887).
+if(NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+  add_dependencies(integration_programs api_testd)
+endif()
 
 # tt_integration_test(NAME SECONDS [options]) registers NAME_test.py. SECONDS is its typical duration:
 # the longest tests start first. The timeout only detects hangs.
-#   API_SERVER  passes api_testd, an API server without Raft, as --server
+#   API_SERVER  passes api_testd, an API server without Raft, as --server (stage apiserver)
 #   ISOLATED    uses fixed ports, bridges or named network namespaces (tests/support/isolate.sh)
 #   FULL        runs only by name and in ./dev test --full
 #   NEEDS       programs to install first (install_peer in tools/test.sh)
@@ -13,6 +17,7 @@ function(tt_integration_test name seconds)
   list(TRANSFORM T_NEEDS PREPEND needs: OUTPUT_VARIABLE labels)
   if(T_API_SERVER)
     list(APPEND command --server $<TARGET_FILE:api_testd>)
+    list(APPEND labels apiserver)
   endif()
   if(T_ISOLATED)
     list(PREPEND command ${CMAKE_SOURCE_DIR}/tests/support/isolate.sh)

@@ -17,11 +17,13 @@ add_test(NAME sim/more_sanitized_seeds COMMAND sim --seeds 4..10 --chaos-ms 2000
 set_tests_properties(sim/more_sanitized_seeds PROPERTIES LABELS "sanitizer;full" TIMEOUT 1800 COST 100)
 add_test(NAME sim/seeds COMMAND sim --seeds 1..50)
 add_test(NAME sim/many_seeds COMMAND sim --seeds 1..1000 --days-min 14 --faults-min 500000)
-add_test(NAME sim/corruption_matrix COMMAND sim --matrix)
+add_test(NAME sim/corruption_matrix COMMAND sim --matrix 2)
+add_test(NAME sim/long_corruption_matrix COMMAND sim --matrix 6)
 add_test(NAME sim/planted_bugs COMMAND sim --find-bugs)
 add_test(NAME sim/same_seed_same_run COMMAND ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim>
   -P ${CMAKE_CURRENT_SOURCE_DIR}/replay.cmake)
 set_tests_properties(sim/seeds sim/corruption_matrix sim/same_seed_same_run PROPERTIES
   LABELS sim TIMEOUT 1800)
+set_tests_properties(sim/long_corruption_matrix PROPERTIES LABELS "sim;full" TIMEOUT 1800)
 set_tests_properties(sim/many_seeds sim/planted_bugs PROPERTIES
   LABELS "sim;full" TIMEOUT 7200 PROCESSORS 2)

@@ -5,7 +5,7 @@
  *       [--days-min N] [--faults-min N]                  fail if they simulated less
  *   sim --find-bugs [--bug NAME] [--jobs N]              check that each injected bug violates
  *                                                        an expected invariant
- *   sim --matrix                                         corrupt files on one member of three
+ *   sim --matrix SEEDS                                   corrupt files on one member of three
  *
  * Exit codes: 0 for success, 1 for a violation or an undetected bug, 2 for a usage error. A worker
  * that crashes (on an assertion) counts as a violation in the seed that it was running. */
@@ -61,7 +61,7 @@ struct arguments {
     const char *bug;
     bool many;
     bool find;
-    bool matrix;
+    uint64_t matrix_seeds; /* for each cell; 0 without --matrix */
     uint64_t jobs;
 };
 
@@ -91,6 +91,9 @@ static bool parse_value(struct arguments *args, const char *name, const char *va
     if (strcmp(name, "--jobs") == 0) {
         return tt_str_to_u64(text, &args->jobs) && args->jobs > 0 && args->jobs <= SIM_JOBS_MAX;
     }
+    if (strcmp(name, "--matrix") == 0) {
+        return tt_str_to_u64(text, &args->matrix_seeds) && args->matrix_seeds <= UINT16_MAX;
+    }
     if (strcmp(name, "--days-min") == 0) {
         return tt_str_to_u64(text, &args->floor.days);
     }
@@ -107,29 +110,27 @@ static bool parse(int argc, char **argv, struct arguments *args)
             args->options.trace = true;
         } else if (strcmp(argv[i], "--find-bugs") == 0) {
             args->find = true;
-        } else if (strcmp(argv[i], "--matrix") == 0) {
-            args->matrix = true;
         } else if (i + 1 == argc || !parse_value(args, argv[i], argv[i + 1])) {
             return false;
         } else {
             i++;
         }
     }
-    return args->find || args->matrix || args->many || args->options.seed != 0;
+    return args->find || args->matrix_seeds > 0 || args->many || args->options.seed != 0;
 }
 
 int main(int argc, char **argv)
 {
     struct arguments args = {.jobs = 2};
     if (!parse(argc, argv, &args)) {
-        (void)fprintf(stderr, "usage: sim --seed N | --seeds FROM..TO | --find-bugs | --matrix  "
+        (void)fprintf(stderr, "usage: sim --seed N | --seeds FROM..TO | --find-bugs | --matrix N  "
                               "[--bug NAME] [--jobs N] [--trace] [--chaos-ms N] [--days-min N] "
                               "[--faults-min N]\n");
         return 2;
     }
     tt_log_set_level(args.options.trace ? TT_LOG_INFO : TT_LOG_ERROR);
-    if (args.matrix) {
-        return sim_matrix();
+    if (args.matrix_seeds > 0) {
+        return sim_matrix((unsigned)args.matrix_seeds);
     }
     if (args.find) {
         return sim_find_bugs(&args.options, args.bug, (size_t)args.jobs);

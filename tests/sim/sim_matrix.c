@@ -15,13 +15,7 @@
 #include "tests/sim/sim_nemesis.h"
 #include "tests/sim/sim_run.h"
 
-enum {
-    FILL_STEPS = 24,
-    FILL_STEP_MS = 400,
-    CATCH_UP_STEPS = 40,
-    FILES_MAX = 64,
-    SEEDS_PER_CELL = 6
-};
+enum { FILL_STEPS = 24, FILL_STEP_MS = 400, CATCH_UP_STEPS = 40, FILES_MAX = 64 };
 
 enum file_kind {
     FILE_SEGMENT_FIRST,
@@ -269,11 +263,11 @@ static bool must_quarantine(enum file_kind file, enum damage_kind damage)
            (damage != DAMAGE_SWAP || log);
 }
 
-int sim_matrix(void)
+int sim_matrix(unsigned seeds_per_cell)
 {
     struct sums sums = {.cells = 0};
-    for (unsigned i = 0; i < FILE_KINDS * DAMAGE_KINDS * PLACES * SEEDS_PER_CELL; i++) {
-        unsigned n = i / SEEDS_PER_CELL;
+    for (unsigned i = 0; i < FILE_KINDS * DAMAGE_KINDS * PLACES * seeds_per_cell; i++) {
+        unsigned n = i / seeds_per_cell;
         const struct cell cell = {.file = n / PLACES / DAMAGE_KINDS,
                                   .damage = n / PLACES % DAMAGE_KINDS,
                                   .place = n % PLACES};

@@ -7,6 +7,6 @@
 #ifndef TESTS_SIM_SIM_MATRIX_H
 #define TESTS_SIM_SIM_MATRIX_H
 
-int sim_matrix(void); /* returns 0, or 1 if any case failed */
+int sim_matrix(unsigned seeds_per_cell); /* returns 0, or 1 if any case failed */
 
 #endif
