@@ -36,6 +36,7 @@
 #include "agent/network/throttle.h"
 #include "api/client/informer.h"
 #include "base/log.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/service_range.h"
 
 enum {
@@ -424,7 +425,8 @@ static void node_changed(void *ctx, enum tt_informer_change change,
     }
     if (!is_own) {
         bool is_routable = has_range && peers_read_address(root, &node.address);
-        network->is_dirty |= peers_set(network->peers, object->name, is_routable ? &node : NULL);
+        network->is_dirty |= peers_set(network->peers, object->name, is_routable ? &node : NULL,
+                                       tt_node_dedicated_to(root).len > 0);
         sync_network(network);
     }
 }

@@ -1,6 +1,7 @@
 /* Each peer is either applied to the kernel or marked as changed. peers_apply first removes the old
  * routes of changed peers, then adds the new ones whose CIDR is free. A peer whose CIDR or address
- * conflicts stays marked and is rechecked on every apply. */
+ * conflicts stays marked and is rechecked on every apply. A shared node takes its address from a
+ * dedicated one, because a tenant may have written that Node's status. */
 #include "agent/network/peers.h"
 
 #include <pthread.h>
@@ -18,6 +19,7 @@ struct peer {
     struct overlay_node desired; /* valid if has_desired */
     struct overlay_node applied; /* kernel state; valid if is_applied */
     bool has_desired;            /* the Node has a CIDR and an address */
+    bool is_dedicated;           /* to a namespace */
     bool is_applied;             /* the route exists */
     bool is_changed;             /* desired differs from applied, or apply failed */
     bool is_rejected;            /* the conflict has been logged */
@@ -36,7 +38,8 @@ static bool is_same(const struct overlay_node *a, const struct overlay_node *b)
            a->address == b->address;
 }
 
-bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node)
+bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node,
+               bool is_dedicated)
 {
     struct peer *peer = tt_map_get(peers->all, name);
     if (peer == NULL && node != NULL) {
@@ -51,6 +54,7 @@ bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_nod
         return false;
     }
     peer->has_desired = node != NULL;
+    peer->is_dedicated = is_dedicated;
     peer->desired = node != NULL ? *node : peer->desired;
     peer->is_changed = node == NULL || !peer->is_applied || !is_same(node, &peer->applied);
     return peer->is_changed;
@@ -123,6 +127,25 @@ static void remove_peer(struct tt_str name, struct peer *peer, const struct peer
     }
     ruleset_drop(own->rules, "node", name);
     peer->is_applied = false;
+}
+
+/* Removes the dedicated node, if any, that holds the address of the shared node `peer`. */
+static void reclaim_address(struct peers *peers, const struct peer *peer,
+                            const struct peers_local *own)
+{
+    struct tt_str name;
+    void *value;
+    if (peer->is_dedicated || peer->desired.address == own->node.address) {
+        return;
+    }
+    for (size_t cursor = 0; tt_map_next(peers->all, &cursor, &name, &value);) {
+        struct peer *other = value;
+        if (other->is_dedicated && other->is_applied &&
+            other->applied.address == peer->desired.address) {
+            remove_peer(name, other, own);
+            other->is_changed = true;
+        }
+    }
 }
 
 static void reject_peer(struct tt_str name, struct peer *peer, struct tt_str owner)
@@ -204,6 +227,7 @@ void peers_apply(struct peers *peers, const struct peers_local *own, bool is_new
         if (!peer->has_desired) {
             (void)tt_map_remove(peers->all, name); /* safe during iteration */
         } else if (peer->is_changed) {
+            reclaim_address(peers, peer, own);
             struct tt_str owner = find_conflict(peers, own, peer);
             if (owner.len > 0) {
                 reject_peer(name, peer, owner);

@@ -19,8 +19,9 @@ struct peers *peers_new(void);
 void peers_free(struct peers *peers);
 /* Records the pod CIDR and address of the other node `name`. `node` is copied; it is NULL if the
  * Node was deleted or has no CIDR or address yet. Returns true if this node's routes need an update
- * by peers_apply. */
-bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node);
+ * by peers_apply. A node that `is_dedicated` to a namespace yields its address to a shared node. */
+bool peers_set(struct peers *peers, struct tt_str name, const struct overlay_node *node,
+               bool is_dedicated);
 
 struct peers_local {
     struct overlay_node node; /* this node */

@@ -10,6 +10,8 @@ import collections
 import contextlib
 import ctypes
 import os
+import socket
+import struct
 import subprocess
 
 from cluster import HANG_S, wait_for
@@ -17,6 +19,7 @@ from cluster import HANG_S, wait_for
 HUB = "10.200.0.254"
 OUTSIDE = "192.0.2.1"  # an address outside the nodes' subnet
 CLONE_NEWNET = 0x40000000
+ETH_P_ARP = 0x806
 PROBE = """
 ip link add hub type bridge && ip link add probe type vxlan id 1 dstport 4789 nolearning &&
 ip link add one type veth peer name two && nft -f - <<'RULES'
@@ -63,6 +66,28 @@ class Place(collections.namedtuple("Place", "name address enter")):
 
     def heal(self):
         sh("nft delete table inet cut", self.enter)
+
+
+def send_arp_requests(interface, address, count=1):
+    """Broadcasts ARP requests for `address`. Returns the socket, which receives the replies."""
+    raw = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM)
+    raw.bind((interface, ETH_P_ARP))
+    request = struct.pack("!HHBBH6s4s6x4s", 1, 0x800, 6, 4, 1, raw.getsockname()[4],
+                          socket.inet_aton(HUB), socket.inet_aton(address))  # fmt: skip
+    for _ in range(count):
+        raw.sendto(request, (interface, ETH_P_ARP, 0, 0, b"\xff" * 6))
+    return raw
+
+
+def read_arp_reply(raw, address, timeout_s):
+    """Returns the MAC address in the next ARP reply for `address`, or None. Closes the socket."""
+    raw.settimeout(timeout_s)
+    with raw, contextlib.suppress(TimeoutError):
+        while True:
+            operation, mac, sender = struct.unpack_from("!6xH6s4s", raw.recv(100))
+            if operation == 2 and sender == socket.inet_aton(address):
+                return mac.hex(":")
+    return None
 
 
 def move(namespace):

@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import lan  # noqa: E402
 from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
-from network_test import PODS, pod  # noqa: E402
+from network_test import MERGE, PODS, pod  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
 
 
@@ -49,6 +49,19 @@ class NetworkFilesTest(unittest.TestCase):
         self.assertEqual(self.start("next"), f"{subnet}.204")
         wait_for("the sandbox is collected", lambda: "deadx" not in os.listdir(files))
         self.assertLess({"livex", "oldx"}, set(os.listdir(files)))
+
+    def test_1b_dedicated_node_cannot_keep_the_address_of_a_shared_node(self):
+        status = {"status": {"addresses": [{"type": "InternalIP", "address": "10.200.0.77"}]}}
+        dedicated = {"tutti.dev/dedicated-namespace": "a"}
+        for name, subnet, labels in (("own", "10.251.0.0/24", dedicated),
+                                     ("shared", "10.251.1.0/24", {})):  # fmt: skip
+            body = {"metadata": {"name": name, "labels": labels}, "spec": {"podCIDR": subnet}}
+            self.cluster.call("POST", "/api/v1/nodes", body, codes=(201,))
+            self.addCleanup(self.cluster.call, "DELETE", f"/api/v1/nodes/{name}")
+            self.cluster.call("PATCH", f"/api/v1/nodes/{name}/status", status, MERGE)
+            wait_for(f"{name} has rules", lambda s=subnet: s in self.sh("nft list ruleset"))
+        self.assertEqual(self.sh("ip route show root 10.251.0.0/16").split()[0], "10.251.1.0/24")
+        self.assertIn("10.200.0.77", self.sh("bridge fdb"))
 
     def test_2_removed_files_are_restored(self):
         network, cni = f"{self.node.data_dir}/network", f"{self.node.runtime_dir}/cni"

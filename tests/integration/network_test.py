@@ -23,7 +23,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 
 import lan  # noqa: E402
-from cluster import HANG_S, READY_S, SKIP, Cluster, run_tests, wait_for  # noqa: E402
+from cluster import HANG_S, READY_S, SKIP, Cluster, is_suspended, run_tests, wait_for  # noqa: E402
 from ctl_test import Ctl  # noqa: E402
 from name_server import NameServer  # noqa: E402
 from nodes import Nodes, skip_reason  # noqa: E402
@@ -625,6 +625,30 @@ class NetworkTest(unittest.TestCase):
         self.ctl.ok("delete", "service/pooled")
         self.wait_balancer("next", "AddressPool", [address])
         self.wait_pods(address, 80, "edge-1", "edge-2")
+
+    def test_34_tenant_cannot_attract_or_block_arp_requests(self):
+        def dedicate(node, namespace):
+            labels = {"tutti.dev/dedicated-namespace": namespace}
+            self.patch(f"/api/v1/nodes/{node}", {"metadata": {"labels": labels}})
+
+        address = "10.200.0.100"
+        for own, foreign in (("n2", "n1"), ("n1", "n2")):
+            mac = lan.sh("ip -brief link show eth0", self.nodes[own].enter).split()[2]
+            dedicate(own, "default")
+            dedicate(foreign, "tenant")
+            self.addCleanup(dedicate, own, None)
+            wait_for(f"{own} announces the address", lambda m=mac: m == lan.read_arp_reply(
+                lan.send_arp_requests("hub", address), address, 0.2))
+        node, status = self.nodes["n1"], self.get(f"{PODS}/edge-1")["status"]
+        pid = node.tasks()[status["containerStatuses"][0]["containerID"].split("//")[1]]
+        node.agent.process.send_signal(signal.SIGSTOP)  # the agent's socket buffer can now fill
+        self.addCleanup(node.agent.process.send_signal, signal.SIGCONT)
+        wait_for("the agent is suspended", lambda: is_suspended(node.agent.process.pid))
+        with lan.Place("edge-1", "", ["nsenter", f"--net=/proc/{pid}/ns/net"]).inside():
+            lan.send_arp_requests("eth0", address, 20000).close()
+        request = lan.send_arp_requests("hub", address)
+        node.agent.process.send_signal(signal.SIGCONT)
+        self.assertEqual(lan.read_arp_reply(request, address, READY_S), mac)
 
     def test_35_session_affinity_lasts_until_its_timeout(self):
         self.apply(service("sticky", "edge", 80, sessionAffinity="ClientIP"))

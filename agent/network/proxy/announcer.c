@@ -1,10 +1,13 @@
-/* One packet socket receives the ARP packets of all interfaces. It is opened for the first address.
- * An address is announced only on interfaces whose subnet contains it. */
+/* One packet socket receives the ARP packets of all interfaces that have an IPv4 subnet. It is
+ * opened for the first address. A socket filter drops the packets of other interfaces, so that a
+ * pod cannot fill the receive buffer. An address is announced only on interfaces whose subnet
+ * contains it. */
 #include "agent/network/proxy/announcer.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>
+#include <linux/filter.h>
 #include <net/if.h>
 #include <netinet/if_ether.h>
 #include <netpacket/packet.h>
@@ -15,23 +18,29 @@
 #include "base/log.h"
 #include "base/mem.h"
 
-enum { BROADCASTS = 3, READS_MAX = 64 };
+enum { BROADCASTS = 3, READS_MAX = 64, SUBNETS_MAX = 256 };
 
 struct announcement {
     unsigned broadcasts_left;
 };
+/* An IPv4 subnet of an interface, in host byte order. */
+struct announcer_subnet {
+    char interface[IFNAMSIZ];
+    unsigned index; /* of the interface */
+    uint32_t address, mask;
+};
 
 /* Sends `packet` from `address` and the interface's hardware address to packet->arp_tha. */
-static void send_arp(const struct announcer *announcer, const char *interface, uint32_t address,
-                     struct ether_arp *packet)
+static void send_arp(const struct announcer *announcer, const struct announcer_subnet *subnet,
+                     uint32_t address, struct ether_arp *packet)
 {
     struct ifreq request = {.ifr_mtu = 0};
     struct sockaddr_ll to = {.sll_family = AF_PACKET,
                              .sll_protocol = htons(ETH_P_ARP),
-                             .sll_ifindex = (int)if_nametoindex(interface),
+                             .sll_ifindex = (int)subnet->index,
                              .sll_halen = ETH_ALEN};
     const uint32_t bytes = htonl(address);
-    (void)snprintf(request.ifr_name, sizeof request.ifr_name, "%s", interface);
+    (void)snprintf(request.ifr_name, sizeof request.ifr_name, "%s", subnet->interface);
     if (ioctl(announcer->fd, SIOCGIFHWADDR, &request) != 0 ||
         request.ifr_hwaddr.sa_family != ARPHRD_ETHER) {
         return;
@@ -50,22 +59,59 @@ static uint32_t address_of(const struct sockaddr *address)
     return ntohl(in.sin_addr.s_addr);
 }
 
-/* Sends `packet` on each interface in the subnet of `address`, or only on the interface `index`. */
-static void send_on_subnet(const struct announcer *announcer, uint32_t address, unsigned index,
-                           struct ether_arp *packet)
+/* Makes the socket accept only the packets of the interfaces in announcer->subnets. */
+static void attach_filter(const struct announcer *announcer)
+{
+    struct sock_filter code[2 * SUBNETS_MAX + 2] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_IFINDEX))};
+    struct sock_fprog program = {.len = 1, .filter = code};
+    for (size_t i = 0; i < announcer->subnet_count; i++) {
+        code[program.len++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K,
+                                                           announcer->subnets[i].index, 0, 1);
+        code[program.len++] =
+            (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, sizeof(struct ether_arp));
+    }
+    code[program.len++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0);
+    if (setsockopt(announcer->fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) != 0) {
+        TT_LOG(TT_LOG_WARN, "network", "failed to filter ARP requests by interface; will retry",
+               TT_F_C("err", strerror(errno)));
+    }
+}
+
+/* Reads the subnets of the node's interfaces. Keeps the previous ones on failure. */
+static void read_subnets(struct announcer *announcer)
 {
     struct ifaddrs *all = NULL;
     if (getifaddrs(&all) != 0) {
         return;
     }
-    for (const struct ifaddrs *at = all; at != NULL; at = at->ifa_next) {
+    announcer->subnet_count = 0;
+    for (const struct ifaddrs *at = all; at != NULL && announcer->subnet_count < SUBNETS_MAX;
+         at = at->ifa_next) {
         if (at->ifa_addr != NULL && at->ifa_netmask != NULL && at->ifa_addr->sa_family == AF_INET &&
-            ((address_of(at->ifa_addr) ^ address) & address_of(at->ifa_netmask)) == 0 &&
-            (index == 0 || index == if_nametoindex(at->ifa_name))) {
-            send_arp(announcer, at->ifa_name, address, packet);
+            address_of(at->ifa_netmask) != UINT32_MAX) {
+            struct announcer_subnet *subnet = &announcer->subnets[announcer->subnet_count++];
+            (void)snprintf(subnet->interface, sizeof subnet->interface, "%s", at->ifa_name);
+            subnet->index = if_nametoindex(at->ifa_name);
+            subnet->address = address_of(at->ifa_addr);
+            subnet->mask = address_of(at->ifa_netmask);
         }
     }
     freeifaddrs(all);
+    attach_filter(announcer);
+}
+
+/* Sends `packet` on each interface in the subnet of `address`, or only on the interface `index`. */
+static void send_on_subnet(const struct announcer *announcer, uint32_t address, unsigned index,
+                           struct ether_arp *packet)
+{
+    for (size_t i = 0; i < announcer->subnet_count; i++) {
+        const struct announcer_subnet *subnet = &announcer->subnets[i];
+        if (((subnet->address ^ address) & subnet->mask) == 0 &&
+            (index == 0 || index == subnet->index)) {
+            send_arp(announcer, subnet, address, packet);
+        }
+    }
 }
 
 static void answer(const struct announcer *announcer, struct ether_arp *packet, unsigned index)
@@ -116,6 +162,8 @@ static void open_socket(struct announcer *announcer)
     TT_ASSERT(r == 0);
     (void)uv_poll_start(&announcer->poll, UV_READABLE, readable); /* the descriptor is new */
     announcer->is_open = true;
+    announcer->subnets = tt_xcalloc(SUBNETS_MAX, sizeof *announcer->subnets);
+    read_subnets(announcer);
 }
 
 /* Broadcasts each address that has at least `left_min` broadcasts left. */
@@ -172,6 +220,9 @@ void announcer_set(struct announcer *announcer, struct tt_map *addresses)
 
 void announcer_tick(struct announcer *announcer)
 {
+    if (announcer->is_open) {
+        read_subnets(announcer);
+    }
     broadcast(announcer, 1);
 }
 
@@ -181,6 +232,7 @@ void announcer_close(struct announcer *announcer)
         uv_close((uv_handle_t *)&announcer->poll, NULL);
         (void)close(announcer->fd); /* no longer polled */
         announcer->is_open = false;
+        tt_free(TT_TAKE(announcer->subnets));
     }
     tt_map_free(TT_TAKE(announcer->addresses));
 }

@@ -16,6 +16,8 @@ struct announcer {
     struct tt_map *addresses; /* owned; a key is an address in host byte order; NULL = none */
     uv_poll_t poll;           /* valid if is_open */
     int fd;                   /* valid if is_open */
+    struct announcer_subnet *subnets; /* owned; valid if is_open */
+    size_t subnet_count;
     bool is_open;
 };
 enum { ANNOUNCER_ADDRESSES_MAX = 1 << 16 };
@@ -26,7 +28,8 @@ void announcer_add(struct tt_map *addresses, uint32_t address);
  * section 3). Each address is announced only on interfaces whose subnet contains it. Takes
  * ownership of `addresses`, which announcer_add fills; it may be empty but not NULL. */
 void announcer_set(struct announcer *announcer, struct tt_map *addresses);
-/* Repeats the broadcasts of recently added addresses, in case a neighbour missed them. */
+/* Reads the interfaces again, and repeats the broadcasts of recently added addresses in case a
+ * neighbour missed them. */
 void announcer_tick(struct announcer *announcer);
 void announcer_close(struct announcer *announcer);
 

@@ -7,6 +7,7 @@
 #include "agent/network/proxy/flows.h"
 #include "agent/network/proxy/health.h"
 #include "base/log.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/network/service_address.h"
 #include "model/object/condition.h"
 
@@ -18,7 +19,8 @@ enum {
 struct service_proxy {
     struct tt_loop *loop;      /* borrowed */
     struct services *services; /* borrowed */
-    struct tt_map *candidates; /* owned; the keys are the name hashes of eligible nodes */
+    /* Owned; name hash of an eligible node -> the namespace to which it is dedicated, or "". */
+    struct tt_map *candidates;
     struct announcer announcer;
     struct health_server health;
     struct tt_timer sweep_pause;
@@ -75,7 +77,8 @@ static uint64_t score_of(uint64_t node, uint32_t address)
 }
 
 /* Reports whether this node announces the Service's address. With externalTrafficPolicy: Local,
- * only a node with an endpoint can, and a ready endpoint outranks a terminating one. */
+ * only a node with an endpoint can, and a ready endpoint outranks a terminating one. Otherwise, a
+ * node that is dedicated to another namespace cannot. */
 static bool is_announcer(const struct service_proxy *proxy, const struct service *service)
 {
     struct endpoint_cursor endpoints = {.service = service};
@@ -93,10 +96,11 @@ static bool is_announcer(const struct service_proxy *proxy, const struct service
         }
     }
     bool has_winner = best != 0;
+    const struct tt_str ns = tt_str(service->key, strcspn(service->key, "/"));
     while (!has_winner && tt_map_next(proxy->candidates, &cursor, &key, &value)) {
         memcpy(&node, key.ptr, sizeof node);
         uint64_t score = score_of(node, service->external.addresses[0]);
-        if (score > best) {
+        if (score > best && tt_node_accepts(tt_str_c(value), ns)) {
             best = score;
             winner = node;
         }
@@ -141,14 +145,15 @@ void service_proxy_set_node(struct service_proxy *proxy, struct tt_str name, yyj
     bool is_candidate =
         tt_condition_is_true(object, "Ready") &&
         yyjson_obj_get(tt_json_get(object, "metadata.labels"), TT_EXCLUDE_BALANCERS_LABEL) == NULL;
-    if (is_candidate == (tt_map_get(proxy->candidates, key_of(&node)) != NULL)) {
+    const struct tt_str dedicated = tt_node_dedicated_to(object);
+    const char *known = tt_map_get(proxy->candidates, key_of(&node));
+    if (known != NULL ? is_candidate && tt_str_eq_c(dedicated, known) : !is_candidate) {
         return;
     }
-    if (is_candidate) {
-        TT_IGNORE(
-            tt_map_set(proxy->candidates, key_of(&node), proxy, NULL)); /* no cluster is full */
-    } else {
-        (void)tt_map_remove(proxy->candidates, key_of(&node)); /* present */
+    (void)tt_map_remove(proxy->candidates, key_of(&node)); /* may be absent */
+    char *copy = is_candidate ? tt_str_xdup(dedicated) : NULL;
+    if (copy != NULL && tt_map_set(proxy->candidates, key_of(&node), copy, NULL) != TT_OK) {
+        tt_free(copy); /* beyond any real cluster's size */
     }
     if (proxy->has_rules) {
         service_proxy_sync(proxy);
@@ -171,7 +176,7 @@ struct service_proxy *service_proxy_new(struct tt_loop *loop, struct services *s
     struct service_proxy *proxy = TT_NEW(struct service_proxy);
     proxy->loop = proxy->announcer.loop = loop;
     proxy->services = services;
-    proxy->candidates = tt_map_new(NODES_MAX, NULL);
+    proxy->candidates = tt_map_new(NODES_MAX, tt_free);
     tt_timer_init(&proxy->sweep_pause, loop, pause_ended);
     return proxy;
 }

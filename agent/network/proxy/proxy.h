@@ -17,7 +17,8 @@ struct service_proxy *service_proxy_new(struct tt_loop *loop, struct services *s
 void service_proxy_close(struct service_proxy *proxy);
 void service_proxy_free(struct service_proxy *proxy); /* accepts NULL */
 /* Records whether the Node `name` can announce addresses: it must be ready and not be excluded from
- * load balancers by a label. A NULL `object` deletes it. A change may run service_proxy_sync. */
+ * load balancers by a label. Also records the namespace to which it is dedicated. A NULL `object`
+ * deletes it. A change may run service_proxy_sync. */
 void service_proxy_set_node(struct service_proxy *proxy, struct tt_str name, yyjson_val *object);
 /* Updates the announced addresses, opens the health check listener if a Service needs it, and
  * deletes stale UDP flows. Call it whenever the Services' rules have been committed. */

@@ -11,6 +11,7 @@
 #include "base/map.h"
 #include "base/share.h"
 #include "lib/json/build.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
@@ -54,8 +55,8 @@ struct balancer_pass {
     struct pool pools[TT_ADDRESS_POOLS_MAX];
     size_t pool_count;
     struct tt_map *held;   /* an address or "PORT/PROTOCOL" -> the stored Service or Node */
-    struct tt_map *names;  /* the name of a node that can receive traffic -> its address */
-    yyjson_mut_val *nodes; /* their addresses, ordered by name */
+    struct tt_map *names;  /* the name of a node that can receive traffic -> its entry in `nodes` */
+    yyjson_mut_val *nodes; /* their {ip, dedicated}, ordered by name */
     yyjson_mut_doc *doc;   /* holds `nodes` */
     struct tt_str ns;      /* whose Endpoints were read last; borrowed from the version */
     size_t endpoints_size; /* bytes of those in `ns` */
@@ -231,7 +232,8 @@ static int read_node(void *ctx, const struct tt_view *node, struct tt_err *err)
         if (!is_eligible) {
             return TT_OK;
         }
-        yyjson_mut_val *copy = yyjson_mut_strncpy(rec->doc, text.ptr, text.len);
+        yyjson_mut_val *copy = TT_JSON_BUILD(rec->doc, "{ip: %, dedicated: %}", TT_IN(text),
+                                             TT_IN(tt_node_dedicated_to(node->root)));
         return yyjson_mut_arr_append(rec->nodes, copy)
                    ? tt_map_set(rec->names, tt_view_str(node, "metadata.name"), copy, err)
                    : TT_FAIL(err, TT_ETOOLARGE, "list the nodes: memory limit exceeded");
@@ -391,10 +393,10 @@ static bool check_port_limit(struct balancer_pass *rec, const struct tt_view *se
 }
 
 /* Adds a node's address, once. The mode Proxy keeps other nodes from intercepting traffic to it. */
-static void add_node(struct assignment *out, yyjson_mut_val *address)
+static void add_node(struct assignment *out, yyjson_mut_val *node)
 {
     size_t index, count;
-    yyjson_mut_val *entry;
+    yyjson_mut_val *address = yyjson_mut_obj_get(node, "ip"), *entry;
     if (address == NULL || yyjson_mut_arr_size(out->ingress) == NODES_SHOWN_MAX) {
         return;
     }
@@ -485,12 +487,21 @@ static yyjson_mut_val *grant_ports(struct balancer_pass *rec, const struct tt_vi
     return yyjson_mut_arr_size(ports) > 0 ? ports : NULL;
 }
 
+static bool node_accepts(yyjson_mut_val *node, const struct tt_view *service)
+{
+    return tt_node_accepts(tt_json_mut_get_str(node, "dedicated"), service->ref.ns);
+}
+
 static int assign_on_nodes(struct balancer_pass *rec, const struct tt_view *service,
                            struct assignment *out, struct tt_err *err)
 {
     size_t index, count;
-    yyjson_mut_val *address;
-    if (yyjson_mut_arr_size(rec->nodes) == 0) {
+    yyjson_mut_val *node;
+    yyjson_mut_arr_iter nodes = yyjson_mut_arr_iter_with(rec->nodes);
+    do {
+        node = yyjson_mut_arr_iter_next(&nodes);
+    } while (node != NULL && !node_accepts(node, service));
+    if (node == NULL) {
         out->reason = "NoNodes";
         (void)snprintf(out->message, sizeof out->message,
                        "no ready node can receive the traffic of load balancers");
@@ -507,9 +518,9 @@ static int assign_on_nodes(struct balancer_pass *rec, const struct tt_view *serv
     bool is_local = tt_str_eq_c(tt_view_str(service, "spec.externalTrafficPolicy"), "Local");
     int r = is_local ? add_endpoint_nodes(rec, service, out, err) : TT_OK;
     if (yyjson_mut_arr_size(out->ingress) == 0) {
-        yyjson_mut_arr_foreach(rec->nodes, index, count, address)
+        yyjson_mut_arr_foreach(rec->nodes, index, count, node)
         {
-            add_node(out, address);
+            add_node(out, node_accepts(node, service) ? node : NULL);
         }
     }
     (void)yyjson_mut_obj_add_val(out->doc, yyjson_mut_arr_get_first(out->ingress), "ports", ports);

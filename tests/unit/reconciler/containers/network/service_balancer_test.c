@@ -1,5 +1,6 @@
 /* Tests the assignment of external addresses to Services of type LoadBalancer. */
 #include "lib/json/build.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
@@ -160,6 +161,22 @@ static void start_second_node(struct tt_object *node)
     start_node(node);
     yyjson_mut_val *entry = yyjson_mut_arr_get(tt_json_mut_get(node->root, "status.addresses"), 0);
     assert_true(tt_json_set_str(node->doc, entry, "address", TT_STR("192.0.2.2")));
+}
+
+static void dedicated_node_is_listed_only_for_its_namespace(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "Node", "",
+                 "{\"metadata\":{\"name\":\"first\",\"labels\":{\"" TT_DEDICATED_LABEL
+                 "\":\"a\"}}}");
+    world_edit(world, world_ref("", "nodes", "", "first"), start_second_node);
+    add_service(world, "b", "s", "");
+    expect(world, "b", "s", "NodeAddresses 192.0.2.1");
+    world_edit(world, world_ref("", "nodes", "", "n"), fail_node);
+    expect(world, "b", "s", "NoNodes 192.0.2.1");
+    world_delete(world, world_ref("", "services", "b", "s"));
+    add_service(world, "a", "s", "");
+    expect(world, "a", "s", "NodeAddresses 192.0.2.2");
 }
 
 static void endpoints_are_read_up_to_a_limit_per_namespace(void **state)
@@ -351,6 +368,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(service_without_room_for_its_status_does_not_block_others),
         TEST(port_stays_with_its_service_while_no_node_is_ready),
+        TEST(dedicated_node_is_listed_only_for_its_namespace),
         TEST(pool_serves_only_its_namespaces),
         TEST(tenant_gets_a_share_of_a_common_pool),
         TEST(tenant_can_use_all_of_its_own_pool),
