@@ -58,6 +58,13 @@ int admission_find(struct tt_admission *admission, const struct tt_object_ref *r
                           : TT_TOO_LARGE(err, "the request");
 }
 
+yyjson_mut_val *admission_pod_template(const struct tt_object *object)
+{
+    return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
+                                             ? "spec.jobTemplate.spec.template"
+                                             : "spec.template");
+}
+
 yyjson_val *admission_freeze(const struct tt_admission *admission, yyjson_mut_val *value)
 {
     yyjson_alc alc;

@@ -351,6 +351,32 @@ class Reserved(unittest.TestCase):
         run("delete", "resourcequota", "crossnamespacepodaffinity", "-n", "scopes")
         self.expect(self.patch(path, {"spec": deadline}, Impersonate_User="tess"), 200)
 
+    def test_template_that_selects_other_namespaces_needs_a_quota(self):
+        """A Kubernetes site would admit its pods."""
+
+        def spec(**pod):
+            pod = {"containers": [{"name": "c", "image": "i"}], "restartPolicy": "Never", **pod}
+            return {"schedule": "@yearly", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
+
+        def create(name, body, **headers):
+            return call("POST", path, {"metadata": {"name": name}, "spec": body}, "admin",
+                        **headers)  # fmt: skip
+
+        run("create", "namespace", "terms")
+        run("create", "rolebinding", "e", "--clusterrole=edit", "--user=tess", "-n", "terms")
+        path, tess = "/apis/batch/v1/namespaces/terms/cronjobs", {"Impersonate_User": "tess"}
+        foreign = spec(affinity={"podAntiAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": [
+                {"topologyKey": "a", "labelSelector": {}, "namespaceSelector": {}}]}})  # fmt: skip
+        self.expect(create("a", foreign, **tess), 403, "insufficient quota")
+        self.expect(create("a", spec(), **tess), 201)
+        self.expect(self.patch(f"{path}/a", {"spec": foreign}, **tess), 403, "insufficient quota")
+        self.expect(create("b", foreign), 201)
+        self.expect(self.patch(f"{path}/b", {"spec": {"suspend": True}}, **tess), 200)
+        quota = {"scopes": ["CrossNamespacePodAffinity"]}
+        self.expect(self.create("terms", "resourcequotas", "q", quota), 201)
+        self.expect(self.patch(f"{path}/a", {"spec": foreign}, **tess), 200)
+
     def test_system_priority_needs_a_quota_for_the_class(self):
         def quota(name, operator, value):
             scope = {"scopeName": "PriorityClass", "operator": operator, "values": [value]}

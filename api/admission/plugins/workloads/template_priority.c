@@ -4,24 +4,16 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/core/priority.h"
 
-/* Returns the pod template of a workload, or NULL. */
-static yyjson_mut_val *template_of(const struct tt_object *object)
-{
-    return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
-                                             ? "spec.jobTemplate.spec.template"
-                                             : "spec.template");
-}
-
 static int template_create(struct tt_admission *admission, struct tt_object *object,
                            struct tt_err *err)
 {
-    return admission_check_priority_use(admission, object, template_of(object), err);
+    return admission_check_priority_use(admission, object, admission_pod_template(object), err);
 }
 
 static int template_update(struct tt_admission *admission, struct tt_object *object,
                            const struct tt_object *old, struct tt_err *err)
 {
-    yyjson_mut_val *pod = template_of(object), *was = template_of(old);
+    yyjson_mut_val *pod = admission_pod_template(object), *was = admission_pod_template(old);
     if (!tt_str_eq(tt_json_mut_get_str(pod, "spec.priorityClassName"),
                    tt_json_mut_get_str(was, "spec.priorityClassName"))) {
         return template_create(admission, object, err);
