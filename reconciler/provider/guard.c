@@ -3,13 +3,14 @@
  *   RUNNING ──timeout, SIGTERM──▶ ENDING (SIGTERM to the group) ──grace──▶ SIGKILL to the group
  *      │                             │
  *      └──────── leader exited ◀─────┘   SIGKILL the rest of the group, wait
- *                     └─▶ remove the directory, report
+ *                     └─▶ SIGKILL daemons if requested, remove the directory, report
  *
  * The executable has its own process group. Its ID cannot be reused until the guard reaps the
  * leader, so signals always reach the right processes. If the server's end of the report pipe
  * closes, the server has died, and the group is killed immediately. */
 #include "reconciler/provider/guard.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
@@ -30,7 +31,7 @@
 #include "base/intmath.h"
 #include "reconciler/provider/sandbox.h"
 
-enum { GRACE_MS = 5000, ARGUMENTS_MIN = 7 };
+enum { GRACE_MS = 5000, ARGUMENTS_MIN = 8 };
 enum { SPACE_CHECK_MS = 250 };
 
 struct guard {
@@ -40,6 +41,7 @@ struct guard {
     uint64_t memory_size;     /* 0: no limit */
     uint64_t file_size;       /* 0: no limit */
     uint64_t nice;            /* added to the program's nice value */
+    bool kills_daemons;       /* descendants that have left the process group */
     char **rules;             /* of the sandbox */
     size_t rule_count;        /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
@@ -245,6 +247,29 @@ static int reap(const struct guard *guard)
     return status;
 }
 
+/* Kills and reaps the guard's children. Returns whether there were any. */
+static bool kill_children(void)
+{
+    bool has_children = false;
+    DIR *all = opendir("/proc");
+    if (all == NULL) {
+        return false;
+    }
+    for (const struct dirent *entry; (entry = readdir(all)) != NULL;) {
+        uint64_t pid = 0;
+        siginfo_t info;
+        /* Only a child can be waited for, and its ID is not reused before it is reaped. */
+        if (tt_str_to_u64(tt_str_c(entry->d_name), &pid) &&
+            waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+            kill((pid_t)pid, SIGKILL) == 0) {
+            (void)waitpid((pid_t)pid, NULL, 0); /* the next call repeats an interrupted wait */
+            has_children = true;
+        }
+    }
+    (void)closedir(all); /* it was only read */
+    return has_children;
+}
+
 static bool read_arguments(int argc, char **argv, struct guard *ret)
 {
     *ret = (struct guard){.dir = argv[0], .rules = argv + ARGUMENTS_MIN - 1};
@@ -255,6 +280,7 @@ static bool read_arguments(int argc, char **argv, struct guard *ret)
          ret->program++) {
         ret->rule_count++;
     }
+    ret->kills_daemons = tt_str_eq_c(tt_str_c(argv[6]), "1");
     return *ret->program != NULL && tt_str_to_u64(tt_str_c(argv[1]), &ret->timeout_ms) &&
            tt_str_to_u64(tt_str_c(argv[2]), &ret->cpu_s) &&
            tt_str_to_u64(tt_str_c(argv[3]), &ret->memory_size) &&
@@ -296,6 +322,8 @@ int tt_guard_run(int argc, char **argv)
         (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
         watch(&guard);
         int status = reap(&guard);
+        while (guard.kills_daemons && kill_children()) { /* the guard inherits their children */
+        }
         if (guard.ended != GUARD_EXITED) {
             report(guard.ended, 0);
         } else if (WIFSIGNALED(status)) {

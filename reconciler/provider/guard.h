@@ -29,10 +29,10 @@ struct guard_report {
 
 /* Runs the guard, a supervisor that starts PROGRAM with resource limits and kills its processes on
  * timeout, cancellation or the server's death. The arguments are DIR TIMEOUT_MS CPU_S MEMORY_SIZE
- * FILE_SIZE NICE [RULE...] PROGRAM [ARGUMENT...], where PROGRAM is an absolute path. If there are
- * rules, PROGRAM runs in a sandbox (sandbox.h). Writes PROGRAM's outcome to TT_GUARD_REPORT_FD as a
- * struct guard_report and removes DIR. Returns EXIT_SUCCESS unless the arguments or that descriptor
- * are invalid. */
+ * FILE_SIZE NICE KILLS_DAEMONS [RULE...] PROGRAM [ARGUMENT...], where KILLS_DAEMONS is 0 or 1 and
+ * PROGRAM is an absolute path. If there are rules, PROGRAM runs in a sandbox (sandbox.h). Writes
+ * PROGRAM's outcome to TT_GUARD_REPORT_FD as a struct guard_report and removes DIR. Returns
+ * EXIT_SUCCESS unless the arguments or that descriptor are invalid. */
 int tt_guard_run(int argc, char **argv);
 
 #endif

@@ -26,7 +26,7 @@ enum {
     READ_SIZE = 16 << 10,
     DRAIN_READS_MAX = 64, /* more than a pipe's capacity */
     NUMBER_SIZE = 24,
-    GUARD_ARGS = 8, /* arguments before the executable's */
+    GUARD_ARGS = 9, /* arguments before the executable's */
     OWN_ENV = 4,
 };
 enum state { RUNNING, CLOSING };
@@ -418,8 +418,9 @@ static int spawn(struct tt_process_call *call, const struct tt_process_request *
     (void)snprintf(memory, sizeof memory, "%" PRIu64, request->memory_size_max);
     (void)snprintf(file, sizeof file, "%" PRIu64, request->file_size_max);
     (void)snprintf(niceness, sizeof niceness, "%u", request->nice);
-    const char *const guard_args[] = {"tuttid", "guard", call->dir, timeout,
-                                      cpu,      memory,  file,      niceness};
+    const char *const guard_args[] = {"tuttid", "guard",  call->dir,
+                                      timeout,  cpu,      memory,
+                                      file,     niceness, request->kills_daemons ? "1" : "0"};
     const char *const own_env[] = {
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8", home,
         tmp};

@@ -10,8 +10,8 @@
  *
  * Each process has its own directory and environment, and runs under a guard (`tuttid guard`). The
  * guard kills it and its descendants on timeout, cancellation or the server's death, and removes
- * the directory. Only a daemon, which starts its own session, survives. Pass secrets through
- * `input` or `files`, because other users can see arguments and environments.
+ * the directory. A daemon, which starts its own session, survives unless `kills_daemons` is set.
+ * Pass secrets through `input` or `files`, because other users can see arguments and environments.
  *
  * The outcome uses the codes of effects (effector.h):
  *
@@ -59,6 +59,7 @@ struct tt_process_request {
      * its profile, argv[0] with the suffix ".sandbox", are implied. */
     const char *readable, *writable, *profile;
     bool is_packaged;         /* its directory is from a third party, so no profile is implied */
+    bool kills_daemons;       /* no descendant outlives the call */
     uint8_t nice;             /* added to the server's nice value */
     struct tt_str input;      /* for stdin; borrowed until done */
     uint32_t timeout_ms;      /* until SIGTERM (SIGKILL 5 s later); not 0 */

@@ -185,7 +185,9 @@ static void start(struct tt_effector *base, struct tt_effect_call *call)
         /* Ansible needs POSIX semaphores. */
         const char *writable = is_installer ? "/dev/shm" : NULL;
         uint64_t memory_size_max = is_installer ? INSTALLER_MEMORY_SIZE_MAX : 0;
+        /* An SSH control master is a daemon, and its peer can keep it running indefinitely. */
         const struct tt_process_request request = {.argv = argv,
+                                                   .kills_daemons = is_installer,
                                                    .readable = self->dir,
                                                    .writable = writable,
                                                    .profile = profile,

@@ -72,9 +72,12 @@ if desired.get("installed") != "/".join(inputs):
     if inputs[1] == "fails":
         print(json.dumps({"output": "TASK [pay]\\nfatal: no money\\n"}))
         sys.exit("pay: no money")
+    if inputs[1] == "hangs" and os.fork() == 0:  # a daemon, like an SSH control master
+        os.setsid()
+        open(path + ".hung", "w").close()
+        time.sleep(60)
+        os._exit(0)
     while os.path.exists(f"{here}/hold"):
-        if inputs[1] == "hangs":
-            open(path + ".hung", "w").close()
         time.sleep(0.02)
     lock, busy = open(path + ".lock", "w"), False  # a killed run releases it too
     try:

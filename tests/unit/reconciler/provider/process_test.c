@@ -171,6 +171,16 @@ static void timeout_kills_the_process_and_its_children(void **state)
     assert_exited(world->out);
 }
 
+static void daemons_are_killed_on_request(void **state)
+{
+    struct world *world = *state;
+    const char *script = "mkfifo f; setsid sh -c 'sleep 1000 & echo $! >f; wait' & cat f";
+    assert_int_equal(run(world, script, WITH(.kills_daemons = true)), TT_OK);
+    assert_exited(world->out);
+    assert_int_equal(run(world, script, PLAIN), TT_OK);
+    assert_int_equal(kill((pid_t)strtol(world->out, NULL, 10), SIGKILL), 0);
+}
+
 /* Starts a script, waits until it writes a line to the pipe named in its environment, and stores
  * that line in `line`. */
 static void start_and_read_line(struct world *world, const char *script, char line[64])
@@ -307,6 +317,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_last_output_is_kept),
         cmocka_unit_test(missing_executable_is_reported),
         cmocka_unit_test(timeout_kills_the_process_and_its_children),
+        cmocka_unit_test(daemons_are_killed_on_request),
         cmocka_unit_test(cancelled_process_can_clean_up),
         cmocka_unit_test(death_by_signal_is_reported),
         cmocka_unit_test(cpu_time_includes_killed_descendants),
