@@ -65,6 +65,16 @@ class SiteProxy(unittest.TestCase):
             response = self.watch(headers={"Content-Type": sent})
             self.assertEqual(response.headers["Content-Type"], sent)
 
+    def test_an_invalid_status_does_not_count_as_a_timeout_of_the_link(self):
+        def attempt():
+            connection = self.send("/api/v1/namespaces/a/pods/b/proxy/")
+            path = f"{self.link.path}?id={self.link.next_request()['id']}&status=999"
+            with self.link.link.client() as client:
+                code = client.call("POST", path, "").code
+            return None if code == 404 else (code, connection.getresponse().status)
+
+        self.assertEqual(wait_for("the site responds in time", attempt), (200, 502))
+
     def test_service_accounts_of_a_namespace_share_their_limits(self):
         watches = [self.watch(f"system:serviceaccount:shop:a{index}") for index in range(17)]
         self.assertEqual([one.status for one in watches], [200] * 16 + [429])

@@ -13,10 +13,14 @@ bool site_heading_parse(struct tt_str query, struct site_heading *ret)
     ret->is_pull = tt_str_eq_c(part, "ask");
     ret->has_more = tt_str_eq_c(query, "more");
     ret->rest = query;
-    return ret->is_pull ||
-           (tt_str_starts(part, TT_STR("status=")) &&
-            tt_str_to_u64(tt_str_skip(part, 7), &ret->status) && ret->status >= 100 &&
-            ret->status <= 599 && (ret->has_more || ret->status >= 200));
+    bool has_status =
+        tt_str_starts(part, TT_STR("status=")) && tt_str_to_u64(tt_str_skip(part, 7), &ret->status);
+    /* A pod behind the site's proxy chooses the status. A rejected response would count as a
+     * timeout of the link, which all users share. */
+    if (has_status && (ret->status > 599 || ret->status < (ret->has_more ? 100 : 200))) {
+        ret->status = 502;
+    }
+    return ret->is_pull || has_status;
 }
 
 void site_heading_warnings(struct tt_str rest, struct tt_buf *warnings)

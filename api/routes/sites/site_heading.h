@@ -17,6 +17,7 @@ struct site_heading {
     bool has_more;       /* more chunks follow */
     struct tt_str rest;  /* the encoded warnings */
 };
+/* Parses `query`. Replaces a status that is not valid for the response with 502. */
 bool site_heading_parse(struct tt_str query, struct site_heading *ret);
 /* Decodes the "warning=text" query parameters in `rest` and appends their texts to `warnings`, each
  * followed by a newline. Skips other parameters, and texts that are empty or cannot be decoded. */
