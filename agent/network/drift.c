@@ -31,6 +31,7 @@ enum drift {
     DRIFT_FILES,
     DRIFT_CNI_FAILED,
     DRIFT_SETUP_FAILED,
+    DRIFT_FILTER_FAILED,
     DRIFT_COUNT
 };
 
@@ -46,6 +47,9 @@ static const char *const messages[DRIFT_COUNT] = {
         "Failed to install the CNI files; new pods cannot start. See the agent log.",
     [DRIFT_SETUP_FAILED] =
         "Failed to set up the pod network; new pods cannot start. See the agent log.",
+    [DRIFT_FILTER_FAILED] =
+        ("Failed to add a fragment filter, so one pod can make the node drop fragmented packets. "
+         "The filter needs the kernel modules sch_ingress and cls_bpf. See the agent log."),
 };
 
 static void report(struct network *network, enum drift drift)
@@ -78,6 +82,34 @@ static int repair_pods(const struct attachments *pods, struct netlink *netlink, 
     return first;
 }
 
+/* Adds the missing fragment filters, and reports only the first failure. An added filter is drift
+ * only if all existed before: the pods of an earlier release have none. */
+static void repair_filters(struct network *network, struct netlink *netlink)
+{
+    const unsigned changes = netlink->changes;
+    const struct attachment *pod;
+    bool is_complete = true;
+    for (size_t cursor = 0; (pod = attachments_next(network->attachments, &cursor)) != NULL;) {
+        char name[IFNAMSIZ];
+        struct tt_err err;
+        tt_err_init(&err);
+        pod_link_name(tt_str_c(pod->sandbox), name);
+        if (pod_link_filter_fragments(netlink, name, &err) == TT_OK) {
+            continue;
+        }
+        is_complete = false;
+        if (!network->has_reported_filters) {
+            TT_LOG(TT_LOG_WARN, "network",
+                   "failed to add a pod's fragment filter; load sch_ingress and cls_bpf",
+                   TT_F_C("name", pod->name), TT_F_ERR(&err));
+            network->drifts |= 1U << DRIFT_FILTER_FAILED;
+            network->has_reported_filters = true;
+        }
+    }
+    netlink->changes = network->has_fragment_filters ? netlink->changes : changes;
+    network->has_fragment_filters = is_complete;
+}
+
 static int repair(struct network *network, enum drift drift, struct netlink *netlink,
                   struct tt_err *err)
 {
@@ -87,6 +119,7 @@ static int repair(struct network *network, enum drift drift, struct netlink *net
         return node_link_set_up(netlink, own.gateway, TT_SERVICE_DNS, err);
     }
     if (drift == DRIFT_PODS) {
+        repair_filters(network, netlink);
         return repair_pods(network->attachments, netlink, err);
     }
     if (drift == DRIFT_ACTIVATOR) {

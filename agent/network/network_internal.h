@@ -53,6 +53,8 @@ struct network {
     int resync_ticks;             /* until the next periodic resync */
     unsigned cni_missing_ticks;   /* consecutive ticks without the CNI files or socket */
     unsigned setup_failed_ticks;  /* consecutive ticks in which the setup failed */
+    bool has_fragment_filters;    /* every pod had one after the last resync */
+    bool has_reported_filters;    /* a failure to add one was reported */
     _Atomic unsigned drifts;      /* bit mask for network_take_drift; any thread */
 
     struct services *checkpoint; /* owned; what `dns` serves until the setup, or NULL */

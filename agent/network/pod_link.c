@@ -233,6 +233,13 @@ static int add_fragment_filter(struct netlink *node, int index, struct tt_err *e
     return netlink_create(node, "add a filter to the pod's veth pair", err);
 }
 
+int pod_link_filter_fragments(struct netlink *node, const char *name, struct tt_err *err)
+{
+    int index = (int)if_nametoindex(name);
+    int r = index != 0 ? add_fragment_filter(node, index, err) : TT_OK;
+    return r != TT_OK && if_nametoindex(name) == 0 ? TT_OK : r; /* deleted with its namespace */
+}
+
 int pod_link_configure_host(struct netlink *node, const struct pod_link *link, struct tt_err *err)
 {
     int index = 0;
@@ -240,7 +247,6 @@ int pod_link_configure_host(struct netlink *node, const struct pod_link *link, s
     if (r != TT_OK || index == 0) {
         return r;
     }
-    TT_IGNORE(add_fragment_filter(node, index, NULL)); /* the kernel may lack its modules */
     r = set_sysctls(link->name, &node->changes, err);
     if (r == TT_OK &&
         (!node->keeps_existing || netlink_lacks_neighbour(node, index, link->address))) {
@@ -253,6 +259,7 @@ int pod_link_configure_host(struct netlink *node, const struct pod_link *link, s
 static int configure(struct netlink *node, const struct pod_link *link, struct tt_err *err)
 {
     struct netlink pod;
+    TT_IGNORE(pod_link_filter_fragments(node, link->name, NULL)); /* a resync reports a failure */
     int r = pod_link_configure_host(node, link, err);
     if (r == TT_OK) {
         r = netlink_open_in(&pod, link->namespace_fd, err);

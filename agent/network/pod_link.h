@@ -34,5 +34,9 @@ struct netlink;
  * route. Uses only the name, address and gateway of `link`. */
 int pod_link_configure_host(struct netlink *node, const struct pod_link *link,
                             struct tt_err *err) TT_MUST_USE;
+/* Adds the filter for IP fragments (ADR 0879) to the host-side interface `name`, if that exists.
+ * Fails if the kernel lacks sch_ingress or cls_bpf. pod_link_add ignores that failure. */
+int pod_link_filter_fragments(struct netlink *node, const char *name,
+                              struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -227,6 +227,27 @@ class NetworkTest(unittest.TestCase):
         wait_for("the route to the pod is gone",
                  lambda: f"{late} " not in lan.sh("ip route", node.enter))
 
+    def test_05_fragment_filters_are_added_after_an_upgrade_or_reported(self):
+        node = self.nodes["n1"]
+        links = re.findall(r"dev (tutti\w+)", lan.sh("ip route", node.enter))
+        node.agent.kill()
+        for link in links:
+            lan.sh(f"tc qdisc delete dev {link} clsact", node.enter)
+        # A filter for another protocol with the same priority makes the kernel reject the agent's.
+        lan.sh(f"""tc qdisc add dev {links[0]} clsact
+            tc filter add dev {links[0]} ingress prio 1 protocol arp bpf bytecode '1,6 0 0 0'""",
+               node.enter)  # fmt: skip
+        node.agent.start()
+        wait_for("an Event reports the failure", lambda: "cls_bpf" in str(
+            self.get("/api/v1/events?fieldSelector=reason%3DNetworkDrift")))  # fmt: skip
+        self.assertIn("bpf", lan.sh(f"tc filter show dev {links[1]} ingress", node.enter))
+        lan.sh(f"tc qdisc delete dev {links[1]} clsact; ip link set lo alias x", node.enter)
+        wait_for("another resync",
+                 lambda: "bpf" in lan.sh(f"tc filter show dev {links[1]} ingress", node.enter))
+        lan.sh(f"tc qdisc delete dev {links[0]} clsact", node.enter)
+        self.assertEqual(node.log().count("fragment filter;"), 1)
+        self.assertNotIn("has drifted", node.log())
+
     def test_06_exhausted_range_is_reported_and_freed_addresses_are_reused(self):
         names = [f"small-{i}" for i in range(SMALL_CAPACITY + 1)]
         self.apply(*(pod(name, "n2", "exec sleep 1000") for name in names))
@@ -714,7 +735,8 @@ class NetworkTest(unittest.TestCase):
         wait_for("the state is restored", lambda: state() == before)
         self.assertEqual(peer(node.address, 8080, "/"), ["web"])
         wait_for("an Event reports it",
-                 lambda: self.get("/api/v1/events?fieldSelector=reason%3DNetworkDrift")["items"])
+                 lambda: "Restoring" in str(
+                     self.get("/api/v1/events?fieldSelector=reason%3DNetworkDrift")))
 
     @unittest.skipUnless(os.environ.get("TT_FULL"), "runs with ./dev test --full")
     def test_41_agent_serves_dns_without_the_api_or_the_runtime(self):
