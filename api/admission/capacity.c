@@ -25,7 +25,6 @@ enum {
     NAMESPACE_KEY_SIZE = 96,
     SHARE_REWRITE_SECONDS = 32,
     WRITE_RATE_MIN = 4 * MIB,
-    EDIT_GROWTH_MAX = 1024, /* enough to suspend something, with an entry of managedFields */
 };
 
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
@@ -203,7 +202,7 @@ int tt_capacity_check_write(struct tt_version *version, const struct tt_admissio
                                      .subject = writer->subject,
                                      .rbac = writer->rbac,
                                      .deputy = writer->deputy};
-    if ((is_restriction(key) || (is_edited && request.growth <= EDIT_GROWTH_MAX)) &&
+    if ((is_restriction(key) || (is_edited && request.growth <= TT_CAPACITY_EDIT_GROWTH_MAX)) &&
         tt_capacity_is_administrator(&admission)) {
         request.ns = TT_STR("");
     }

@@ -18,6 +18,9 @@ struct tt_admission;
 /* The annotation of a Namespace that replaces its default share. */
 #define TT_STORE_LIMIT_ANNOTATION "tutti.dev/store-limit"
 
+/* Bytes; enough to suspend something, with an entry of managedFields. */
+enum { TT_CAPACITY_EDIT_GROWTH_MAX = 1024 };
+
 /* Each priority may use one more reserve, a tenth of the limit, beyond the limit. */
 enum tt_write_priority {
     TT_WRITE_NEW,      /* new objects, and larger specs or data */

@@ -21,6 +21,7 @@ from audit_api_test import wait_for_log
 from ca_rotation_test import separate_files
 from cluster import HANG_S, PROBE_S, Cluster, Settings, Unknown, run_tests, wait_for
 from ctl_test import reissue
+from deputy import INFRA, MERGE, RBAC, config_map, named, stack
 from peers_test import change_membership
 from security_test import openssl
 from workload import PATH, Workload, configmap
@@ -376,6 +377,79 @@ class FullDisk(FaultTest):
             rotate = ("pki", "rotate-ca", "--dir", f"{cluster.dir}/pki2")
             cluster.ctl(*rotate)
             self.assertIn("no longer trusted", cluster.ctl(*rotate, "--retire"))
+
+    def test_tenant_is_contained_while_the_disk_and_the_store_are_full(self):
+        """Follows "Containing a hostile tenant" in docs/ops/security.md."""
+        cluster = Cluster(1)
+        server = cluster.first[0]
+        server.data_dir = f"{self.small_disk()}/s1"
+        core, infra = "/api/v1/namespaces/shop", f"/apis/{INFRA}/v1/namespaces/shop"
+        bindings, quotas = f"{RBAC}/namespaces/shop/rolebindings", f"{core}/resourcequotas"
+        bounds = "/apis/cost.tutti.dev/v1/namespaces/shop/scalingbounds"
+        sites, lock = "/apis/site.tutti.dev/v1/sites", f"{infra}/terraformstates/a/lock"
+
+        def call(method, path, body=None, codes=(200, 201), user="admin"):
+            with cluster.client(user=user) as client:
+                response = client.call(method, path, body, MERGE if method == "PATCH" else None)
+            self.assertIn(response.code, codes, response.text)
+            return response.json if response.text else None
+
+        def stop(kind, source="Safety"):
+            target = {"kind": kind, "name": "app"}
+            return named(kind.lower(), spec={"targetRef": target, "source": source, "max": 0})
+
+        with cluster:
+            cluster.issue("user", "ann")
+            call("POST", "/api/v1/namespaces", named("shop"))
+            for name in ("default", "shop"):
+                for i in range(6 if name == "default" else 13):
+                    call("POST", f"/api/v1/namespaces/{name}/configmaps",
+                         named(f"m{i}", data={"a": "x" * 1_000_000}))  # fmt: skip
+            call("POST", bindings, named("ann", roleRef={"kind": "ClusterRole", "name": "admin"},
+                                         subjects=[{"kind": "User", "name": "ann"}]))  # fmt: skip
+            labels = {"app": "app"}
+            call("POST", "/apis/apps/v1/namespaces/shop/deployments", named("app", spec={
+                "selector": {"matchLabels": labels},
+                "template": {"metadata": {"labels": labels},
+                             "spec": {"containers": [{"name": "c", "image": "i"}]}}}))  # fmt: skip
+            call("POST", f"{infra}/stacks", stack("web", config_map("kept", protect=True)))
+            call("POST", f"{infra}/servers", named("app", spec={"provider": "none"}))
+            call("POST", f"{infra}/serverpools",
+                 named("p", spec={"replicas": 0, "server": {"provider": "none"}}))  # fmt: skip
+            call("POST", sites, named("north", spec={}))
+            call("POST", lock, {"ID": "1"})
+            wait_for("the pod, the Stack's object and the tenant", lambda: (
+                call("GET", f"{core}/pods")["items"] and "tenants" in str(call("GET", core)) and
+                "Synced" in str(call("GET", f"{infra}/stacks/web"))))  # fmt: skip
+            server.stop()
+            server.options = ["--store-limit", "1Mi"]
+            self.leave_free(200)
+            server.start()
+            self.wait_noticed(cluster, 256)
+            wait_for("the limit", lambda: "may store" in str(cluster.call(
+                "POST", f"{core}/configmaps", named("more"), codes=(403, 507))))  # fmt: skip
+
+            suspend, rejected = {"spec": {"suspend": True}}, (403, 507)
+            call("PATCH", f"{infra}/stacks/web", suspend, rejected, "ann")
+            call("POST", bounds, stop("Deployment", "Override"), rejected)
+            call("PATCH", f"{infra}/stacks/web", suspend)
+            call("POST", quotas, named("contain", spec={"hard": {"pods": "1"}}))
+            call("PATCH", f"{quotas}/contain", {"spec": {"hard": {"pods": "0"}}})
+            call("DELETE", f"{bindings}/ann")
+            call("POST", bounds, stop("Server"))
+            call("POST", bounds, stop("Deployment"))
+            wait_for("the stops", lambda: not call("GET", f"{core}/pods")["items"] and
+                     "Safety" in str(call("GET", f"{infra}/servers/app")["status"]))  # fmt: skip
+            call("DELETE", f"{core}/pods?gracePeriodSeconds=0")
+            call("PATCH", f"{sites}/north", {"metadata": {"annotations": {"a": "x" * 100}}})
+            call("PATCH", f"{infra}/serverpools/p", {"spec": {"volumeRetentionPolicy": "Delete"}})
+            call("DELETE", lock)
+            call("POST", lock, {"ID": "2"}, rejected)
+            call("DELETE", f"{infra}/stacks/web?propagationPolicy=Orphan")
+            wait_for("the Stack is gone", lambda: not call("GET", f"{infra}/stacks")["items"])
+            call("DELETE", core)
+            wait_for("the namespace is gone",
+                     lambda: call("GET", core, codes=(200, 404)).get("code") == 404)
 
     def transfer_to(self, cluster, server):
         """Transfers leadership to `server`."""

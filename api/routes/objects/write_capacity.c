@@ -1,6 +1,8 @@
 /* Decides which of the store's limits and reserves apply to a client's write. */
 #include "api/admission/capacity.h"
 #include "api/routes/objects/write.h"
+#include "base/service_account.h"
+#include "lib/json/find.h"
 
 /* Reports whether the write is exempt from the store's limits. The size of these writes is bounded
  * in other ways, or only administrators can make them. */
@@ -36,6 +38,54 @@ static bool uses_last_reserve(const struct api_write *op)
             tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/")));
 }
 
+/* Reports whether the write is one of the small updates that the containment of a tenant needs. A
+ * ServiceAccount, such as a site agent, may be updating these objects on behalf of a tenant. */
+static bool is_containment_edit(const struct api_request *rq, const struct api_write *op,
+                                int64_t growth)
+{
+    static const struct {
+        const char *prefix;
+        int64_t growth_max;
+    } edits[] = {
+        {"o/infra.tutti.dev/stacks/", TT_CAPACITY_EDIT_GROWTH_MAX},      /* suspend */
+        {"o/infra.tutti.dev/serverpools/", TT_CAPACITY_EDIT_GROWTH_MAX}, /* volume retention */
+        {"o/site.tutti.dev/sites/", TT_CAPACITY_EDIT_GROWTH_MAX},        /* confirm a withdrawal */
+        /* Unlock. A lock must fail, because Terraform could not save its changes. */
+        {"o/infra.tutti.dev/terraformstates/", -1},
+    };
+    if (op->old_revision == 0 ||
+        tt_str_starts(rq->subject.user, TT_STR(TT_SERVICE_ACCOUNT_PREFIX))) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof edits / sizeof edits[0]; i++) {
+        if (tt_str_starts(op->key, tt_str_c(edits[i].prefix))) {
+            return growth <= edits[i].growth_max;
+        }
+    }
+    return false;
+}
+
+/* Reports whether an administrator takes a step of containing a tenant, which neither a limit nor
+ * low disk space may block (ADR 0882). */
+static bool is_containment(const struct api_request *rq, const struct api_write *op,
+                           struct tt_version *version, int64_t growth)
+{
+    bool is_step =
+        tt_str_starts(op->key, TT_STR("o/core/resourcequotas/")) ||
+        (tt_str_starts(op->key, TT_STR("o/cost.tutti.dev/scalingbounds/")) &&
+         tt_str_eq_c(tt_json_find_str(op->text, TT_STR("spec"), TT_STR("source")), "Safety")) ||
+        is_containment_edit(rq, op, growth);
+    if (!is_step || rq->subject.kind != TT_SUBJECT_USER ||
+        tt_str_eq_c(rq->path.subresource, "status")) {
+        return false;
+    }
+    struct tt_admission admission = {.version = version,
+                                     .arena = op->admission.arena,
+                                     .subject = &rq->subject,
+                                     .rbac = op->admission.rbac};
+    return tt_capacity_is_administrator(&admission);
+}
+
 int api_write_check_capacity(const struct api_request *rq, struct tt_version *version,
                              struct tt_txn_op *changes, bool *ret_is_essential, struct tt_err *err)
 {
@@ -50,6 +100,10 @@ int api_write_check_capacity(const struct api_request *rq, struct tt_version *ve
                         ((is_free || is_small) && tt_capacity_is_deleting(op->text, op->splice));
     request.growth +=
         tt_capacity_charge(version, changes + 1, op->admission.extra_op_count, request.ns);
+    if (is_containment(rq, op, version, request.growth)) {
+        *ret_is_essential = true;
+        return TT_OK;
+    }
     request.priority = *ret_is_essential || uses_last_reserve(op) ? TT_WRITE_REPORT
                        : is_small || is_status                    ? TT_WRITE_PROGRESS
                                                                   : TT_WRITE_NEW;

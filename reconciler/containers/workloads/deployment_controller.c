@@ -369,6 +369,7 @@ static bool is_stopping(const struct deployment_pass *rec)
 static int stop(struct deployment_pass *rec, struct tt_err *err)
 {
     int r = TT_OK;
+    deployment_stop_exempt(rec->pass, &rec->deployment);
     for (size_t i = 0; r == TT_OK && i < rec->set_count; i++) {
         r = resize(rec, &rec->sets[i], 0, false, err);
     }

@@ -2,6 +2,7 @@
  * pass. */
 #include "reconciler/containers/workloads/deployment_stop.h"
 
+#include "model/cost/scaling.h"
 #include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/pass_capacity.h"
 
@@ -38,6 +39,11 @@ static int stop_set(void *ctx, const struct tt_view *peeked, struct tt_err *err)
                : TT_TOO_LARGE(err, "the ReplicaSet");
 }
 
+void deployment_stop_exempt(struct tt_pass *pass, const struct tt_view *deployment)
+{
+    pass->is_essential = pass->is_bounded = tt_scaling_is_safety_stop(deployment->root);
+}
+
 int deployment_stop_sets(const struct tt_controller *controller, struct tt_pass *pass,
                          const struct tt_item *item, struct tt_err *err)
 {
@@ -46,6 +52,7 @@ int deployment_stop_sets(const struct tt_controller *controller, struct tt_pass 
     pass->event_count = 0; /* they describe discarded writes */
     int r = tt_pass_view(pass, item, &stop.deployment, NULL);
     if (r == TT_OK) {
+        deployment_stop_exempt(pass, &stop.deployment);
         r = tt_controller_each_owned(controller, pass, &stop.deployment, stop_set, &stop, NULL);
     }
     if ((r != TT_OK && r != TT_EBUSY) || (pass->write_count == 0 && !pass->is_pending) ||

@@ -14,5 +14,8 @@
  * returns TT_ETOOLARGE and leaves `err`, the cause of the original failure, unchanged. */
 int deployment_stop_sets(const struct tt_controller *controller, struct tt_pass *pass,
                          const struct tt_item *item, struct tt_err *err) TT_MUST_USE;
+/* Exempts a pass that scales the sets to 0 from the store's limits and from low disk space, if the
+ * Deployment has a Safety stop. */
+void deployment_stop_exempt(struct tt_pass *pass, const struct tt_view *deployment);
 
 #endif
