@@ -23,6 +23,7 @@
 #include "reconciler/core/deletion.h"
 #include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum { DELETE_MAX = 100, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
 enum { OVERDUE_MS = 10000 };
@@ -287,8 +288,9 @@ static int remove_revocations(struct namespace_pass *rec, struct tt_err *err)
 static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
-    /* Admission writes these rows to serialize the writes of a namespace. */
-    static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases"};
+    /* These rows serialize the writes of a namespace. */
+    static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases",
+                                         TT_TEARDOWN_TABLE};
     rec->pass->is_essential = true; /* it only frees space */
     int r = remove_revocations(rec, err);
     for (size_t i = 0; r == TT_OK && i < sizeof tables / sizeof tables[0]; i++) {

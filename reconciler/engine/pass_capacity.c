@@ -4,6 +4,7 @@
 #include "reconciler/engine/pass_capacity.h"
 
 #include "api/admission/capacity.h"
+#include "base/json.h"
 #include "model/kinds/core/system_namespace.h"
 #include "reconciler/engine/backpressure/backpressure.h"
 #include "store/write_rate.h"
@@ -120,6 +121,52 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
     return pass->is_bounded || request.growth <= growth_above_ceiling(pass)
                ? TT_OK
                : tt_capacity_check_ceiling(pass->version, pass->ns, err);
+}
+
+/* Names the holder in the row by its key and creation revision. The holder keeps the slot after its
+ * cleanup, because it may have grown and another finalizer may retain it. */
+int tt_pass_acquire_teardown_slot(struct tt_pass *pass, const struct tt_view *view,
+                                  bool *ret_acquired, struct tt_err *err)
+{
+    const struct tt_item *row = NULL;
+    int r = tt_pass_row(pass, TT_STR(TT_TEARDOWN_TABLE), view->ref.ns, &row, err);
+    yyjson_doc *doc = NULL;
+    if (r == TT_OK && row != NULL) {
+        r = tt_json_read(pass->arena, row->value.bytes, &doc, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_val *slot = yyjson_doc_get_root(doc);
+    const struct tt_item *holder =
+        slot != NULL ? tt_version_get(pass->version, tt_json_get_str(slot, "key")) : NULL;
+    if (holder == NULL || (int64_t)holder->create_revision != tt_json_get_i64(slot, "created", 0)) {
+        TT_AUTO_BUF struct tt_buf text;
+        struct tt_json_writer w;
+        holder = view->item;
+        tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
+        tt_json_begin(&w, &text);
+        tt_json_object(&w, NULL);
+        tt_json_str(&w, "key", holder->key);
+        tt_json_u64(&w, "created", holder->create_revision);
+        tt_json_object_end(&w);
+        r = tt_pass_put_row(pass, TT_STR(TT_TEARDOWN_TABLE), view->ref.ns, &text, err);
+    }
+    if (r == TT_OK) {
+        *ret_acquired = tt_str_eq(holder->key, view->item->key);
+        pass->is_bounded |= *ret_acquired;
+    }
+    return r;
+}
+
+int pass_capacity_admit_teardown(struct tt_pass *pass, const struct tt_view *view, int64_t growth,
+                                 struct tt_err *err)
+{
+    bool is_acquired = false; /* otherwise the ceiling rejects the pass, and the engine retries */
+    return pass->is_bounded || growth <= DELETION_GROWTH_MAX ||
+                   tt_capacity_check_ceiling(pass->version, pass->ns, NULL) == TT_OK
+               ? TT_OK
+               : tt_pass_acquire_teardown_slot(pass, view, &is_acquired, err);
 }
 
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err)

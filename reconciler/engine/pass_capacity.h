@@ -6,7 +6,7 @@
  * A pass that sets is_essential, or takes part in a deletion and adds little else, skips the second
  * step, and is also accepted when disk space is low. Above the ceiling of pass->ns, such a pass is
  * rejected nevertheless, unless it adds nothing, sets is_bounded, or adds only what a deletion
- * needs (ADR 0875).
+ * needs (ADR 0875). One terminating object per namespace may add more (ADR 0883).
  *
  * Ownership: borrows the pass.
  * Thread: the engine's loop.
@@ -16,6 +16,9 @@
 
 #include "reconciler/engine/pass.h"
 #include "store/store.h"
+
+/* Has one row for each namespace that has used its teardown slot. */
+#define TT_TEARDOWN_TABLE "teardown"
 
 /* Checks that the pass's last write, which admission has accepted, fits within the store's limits
  * together with the writes checked before it. If not, discards it and returns TT_EFORBIDDEN. A
@@ -29,6 +32,15 @@ int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content,
  * pass with an empty pass->ns always fits. */
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err) TT_MUST_USE;
+/* Tries to acquire the teardown slot of its namespace for the terminating object `view`, and sets
+ * *ret_acquired to whether the object now holds it. If so, sets pass->is_bounded. The slot becomes
+ * free when its holder no longer exists. Call it at most once per pass. */
+int tt_pass_acquire_teardown_slot(struct tt_pass *pass, const struct tt_view *view,
+                                  bool *ret_acquired, struct tt_err *err) TT_MUST_USE;
+/* Tries to acquire the teardown slot if the ceiling would otherwise reject a write that adds
+ * `growth` bytes for the terminating object `view`. */
+int pass_capacity_admit_teardown(struct tt_pass *pass, const struct tt_view *view, int64_t growth,
+                                 struct tt_err *err) TT_MUST_USE;
 /* Discards the pass's Events and records `err` as a StoreLimitExceeded warning about the first
  * existing object that the pass would have written, if there is one. */
 void pass_capacity_report(struct tt_pass *pass, const struct tt_err *err);

@@ -49,6 +49,7 @@ struct record_pass {
     struct record_state state;    /* valid once there is a response */
     yyjson_val *applied;          /* last applied values; NULL if unknown */
     int64_t generation;
+    bool has_slot; /* it holds the teardown slot, so no limit applies to its responses */
 };
 
 static bool field_equals(const struct record_pass *record, const char *field, const char *value)
@@ -270,7 +271,8 @@ static int64_t expected_result_size(const struct record_pass *record)
 static int start_refresh(struct record_pass *record, struct tt_err *err)
 {
     yyjson_mut_val *request = request_of(record, "look");
-    bool ok = yyjson_mut_obj_add_sint(record->object.doc, request, TT_EFFECT_EXPECTED_SIZE,
+    bool ok = record->has_slot ||
+              yyjson_mut_obj_add_sint(record->object.doc, request, TT_EFFECT_EXPECTED_SIZE,
                                       expected_result_size(record));
     int r = begin(record, REFRESH, ok ? request : NULL, err);
     return r == TT_OK ? tt_pass_rely(record->pass, &record->view, err) : r;
@@ -655,13 +657,48 @@ static int reconcile_response(struct record_pass *record, struct tt_err *err)
  * values, and the passes of this controller are exempt from the share (ADR 0874). */
 static int wait_for_room(struct record_pass *record, struct tt_err *err)
 {
-    tt_pass_requeue_after(record->pass, REFRESH_MS);
-    int r = set_ready(record, "False", "StoreLimitExceeded",
-                      TT_STR("the namespace is far above its share of the store: delete objects, "
-                             "or ask an administrator to raise the share"),
-                      err);
+    bool is_deleting = tt_view_is_deleting(&record->view);
+    /* The jitter spreads the attempts of many objects, so the slot is rarely idle. */
+    tt_pass_requeue_after(record->pass, is_deleting ? 1 + tt_rng_below(&record->pass->rng, RETRY_MS)
+                                                    : REFRESH_MS);
+    const char *message =
+        is_deleting ? "the namespace is far above its share of the store, so its objects are "
+                      "deleted one at a time: waiting for another terminating object"
+                    : "the namespace is far above its share of the store: delete objects, or ask "
+                      "an administrator to raise the share";
+    int r = set_ready(record, "False", "StoreLimitExceeded", tt_str_c(message), err);
     r = r ? r : tt_effect_remove(record->pass, &record->view, REFRESH, err);
     return r ? r : tt_pass_update_status(record->pass, &record->view, &record->object, err);
+}
+
+/* Removes the records of a deleted object, unless another object owns them. */
+static int reconcile_deletion(struct record_pass *record, struct tt_err *err)
+{
+    bool is_full = tt_pass_exceeds_hard_limit(record->pass);
+    bool was_dropped = record->refresh.code == TT_ENOSPACE &&
+                       yyjson_obj_get(record->refresh.request, TT_EFFECT_EXPECTED_SIZE) != NULL;
+    int r = is_full || was_dropped
+                ? tt_pass_acquire_teardown_slot(record->pass, &record->view, &record->has_slot, err)
+                : TT_OK;
+    if (r == TT_OK && is_full && !record->has_slot) {
+        return wait_for_room(record, err);
+    }
+    struct owner_search owners = {.record = record};
+    r = r ? r : find_owners(&owners, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    if (owners.is_found) {
+        tt_pass_event(record->pass, &record->view, TT_EVENT_NORMAL, "Retained",
+                      "the records remain in the zone because another DNSRecordSet owns them");
+        return release(record, err);
+    }
+    if (owners.is_pending && !is_full) { /* above the hard limit, it cannot adopt them */
+        tt_pass_requeue_after(record->pass, RETRY_MS);
+        return TT_OK;
+    }
+    return was_dropped && record->has_slot ? start_refresh(record, err)
+                                           : reconcile_response(record, err);
 }
 
 static int reconcile_records(struct record_pass *record, struct tt_err *err)
@@ -673,19 +710,8 @@ static int reconcile_records(struct record_pass *record, struct tt_err *err)
     if (can_release(record)) {
         return release(record, err);
     }
-    struct owner_search owners = {.record = record};
-    int r = tt_view_is_deleting(&record->view) ? find_owners(&owners, err) : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
-    if (owners.is_found) {
-        tt_pass_event(record->pass, &record->view, TT_EVENT_NORMAL, "Retained",
-                      "the records remain in the zone because another DNSRecordSet owns them");
-        return release(record, err);
-    }
-    if (owners.is_pending) {
-        tt_pass_requeue_after(record->pass, RETRY_MS);
-        return TT_OK;
+    if (tt_view_is_deleting(&record->view)) {
+        return reconcile_deletion(record, err);
     }
     return tt_pass_exceeds_hard_limit(record->pass) ? wait_for_room(record, err)
                                                     : reconcile_response(record, err);

@@ -169,8 +169,12 @@ int tt_effect_begin(struct tt_pass *pass, const struct tt_view *about,
     tt_effect_write(&row, TT_STR_NONE, &text);
     pass->is_essential |= row.is_teardown;
     pass->is_teardown |= row.is_teardown;
+    if (row.is_teardown) {
+        size_t size = previous.item != NULL ? previous.item->value.bytes.len : 0;
+        r = pass_capacity_admit_teardown(pass, about, (int64_t)text.len - (int64_t)size, err);
+    }
     pass_audit_effect(pass, about, row.request);
-    return tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
+    return r ? r : tt_pass_put_row(pass, TT_STR(TT_EFFECT_TABLE), id, &text, err);
 }
 
 static bool exceeds_hard_limit(const struct tt_effect_call *call)

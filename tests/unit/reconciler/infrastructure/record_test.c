@@ -476,6 +476,54 @@ static void tenant_above_the_hard_limit_stores_no_requests_or_responses(void **s
     assert_status(world, "Synced", true);
 }
 
+static void publish(struct world *world, struct tt_object_ref ref)
+{
+    world_end_effect(world, ref, "look", TT_OK, NOTHING);
+    world_end_effect(world, ref, "write", TT_OK, "");
+    world_end_effect(world, ref, "look", TT_OK, DESIRED);
+}
+
+static void records_are_deleted_one_at_a_time_above_the_ceiling(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *large =
+        tt_xasprintf("{\"values\":[\"10.0.0.1\"],\"rdata\":[\"%*s\"],\"ttl\":300}", 8192, "");
+    world_create(world, GROUP "/v1", "DNSRecordSet", "default",
+                 "{\"metadata\":{\"name\":\"r0\"},\"spec\":{\"zone\":\"example.test\",\"name\":"
+                 "\"r0\",\"type\":\"A\",\"values\":[\"10.0.0.1\"],\"server\":\"ns\"}}");
+    world_settle(world);
+    publish(world, www());
+    publish(world, record_ref(0));
+    world_exceed_ceiling(world, "default");
+    pass_time(world, REFRESH_MS);
+    world_delete(world, record_ref(0));
+    world_settle(world);
+    delete_www(world);
+    assert_status(world, "StoreLimitExceeded", true);
+    assert_no_effect(world, "look");
+
+    assert_int_equal(world_effect_code(world, record_ref(0), "look", tt_str_c(large)), TT_OK);
+    world_end_effect(world, record_ref(0), "look", TT_OK, large);
+    world_end_effect(world, record_ref(0), "write", TT_OK, "");
+    pass_time(world, RETRY_MS);
+    world_end_effect(world, www(), "look", TT_OK, DESIRED);
+    world_end_effect(world, www(), "write", TT_OK, "");
+    assert_true(is_deleted(world));
+}
+
+static void deletion_repeats_a_dropped_refresh_without_a_size_limit(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *large = tt_xasprintf("{\"values\":[\"%*s\"]}", 4096, "");
+    publish(world, www());
+    world_fill(world, "default", 5);
+    tt_store_set_limits(world->store, (struct tt_store_limits){.per_namespace = 1});
+    delete_www(world);
+    assert_int_equal(world_effect_code(world, www(), "look", tt_str_c(large)), TT_ENOSPACE);
+    world_end_effect(world, www(), "look", TT_ENOSPACE, "");
+    assert_int_equal(world_effect_code(world, www(), "look", tt_str_c(large)), TT_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -503,6 +551,8 @@ int main(void)
         TEST(concurrent_drift_repairs_are_limited),
         TEST(full_namespace_stores_only_responses_of_the_expected_size),
         TEST(tenant_above_the_hard_limit_stores_no_requests_or_responses),
+        TEST(records_are_deleted_one_at_a_time_above_the_ceiling),
+        TEST(deletion_repeats_a_dropped_refresh_without_a_size_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

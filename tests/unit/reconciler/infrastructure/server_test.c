@@ -376,6 +376,23 @@ static void server_is_deleted_when_the_store_is_full(void **state)
     assert_runs(world, "delete", NULL);
 }
 
+static void set_long_setting(struct tt_object *server)
+{
+    const char *value = tt_arena_printf(server->arena, "%04000d", 0);
+    assert_true(tt_json_set_str(server->doc, server->root, "spec.settings.a", tt_str_c(value)));
+}
+
+static void server_with_a_larger_request_is_deleted_above_the_ceiling(void **state)
+{
+    struct world *world = *state;
+    end_run(world, TT_OK, CREATED);
+    world_edit(world, server_ref(), set_long_setting);
+    world_exceed_ceiling(world, "default");
+    world_delete(world, server_ref());
+    world_settle(world);
+    assert_runs(world, "delete", NULL);
+}
+
 static void assert_machine_is_recorded(struct world *world)
 {
     struct tt_pass *pass = world_pass(world);
@@ -707,6 +724,7 @@ int main(void)
         TEST(unconfirmed_machine_is_stopped_and_later_created),
         TEST(oversized_request_does_not_hide_an_unconfirmed_machine),
         TEST(settings_that_leave_no_room_for_a_stop_are_rejected),
+        TEST(server_with_a_larger_request_is_deleted_above_the_ceiling),
         TEST(server_is_deleted_when_the_store_is_full)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
