@@ -3,6 +3,7 @@
 #include "reconciler/sites/binder.h"
 
 #include "base/intmath.h"
+#include "model/kinds/network/service_address.h"
 #include "model/object/keys.h"
 #include "reconciler/sites/manifest.h"
 
@@ -47,6 +48,10 @@ int binder_add(struct binder *binder, const struct placement_binding *binding)
     if (last != NULL && added->object == NULL) {
         added->object = added->primary->object;
         added->local = added->primary->local;
+    }
+    if (added->object != NULL && strcmp(added->resource, "services") == 0) {
+        /* A site rejects them, for example after an override of the type. */
+        tt_service_drop_unused_ports(yyjson_mut_obj_get(added->object, "spec"));
     }
     all->has_stacks |= strcmp(added->resource, "stacks") == 0;
     all->wave_count = tt_size_max(all->wave_count, added->wave + 1);

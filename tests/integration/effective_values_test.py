@@ -62,6 +62,30 @@ class EffectiveValues(unittest.TestCase):
         self.assertEqual(update({"name": "b", "port": 81}), [31000])
         self.assertEqual(update({"name": "b", "port": 81}, port).index(31000), 1)
 
+    def test_a_node_port_that_the_type_does_not_use_is_rejected(self):
+        def update(code, **spec):
+            service = self.get(path)
+            service["spec"].update(spec)
+            return self.cluster.call("PUT", path, service, codes=(code,))
+
+        forbidden = "spec.ports[0].nodePort: Forbidden: may not be used when `type` is 'ClusterIP'"
+        ports, other = ([{"port": 8082, "nodePort": number}] for number in (31001, 31002))
+        self.assertIn(forbidden, self.create("services", {"ports": ports}, 422))
+        spec = {"type": "NodePort", "ports": ports, "healthCheckNodePort": 31003}
+        self.assertIn("may only be set when", self.create("services", spec, 422))
+        spec.update(type="LoadBalancer", externalTrafficPolicy="Local")
+        path = self.create("services", spec)
+        self.assertIn(forbidden, update(422, type="ClusterIP", ports=other)["message"])
+        self.assertNotIn("odePort", str(update(200, type="ClusterIP")["spec"]))
+        self.assertIn(forbidden, update(422, ports=ports)["message"])
+
+    def test_a_stack_may_have_a_node_port_that_the_type_does_not_use(self):
+        service = {"apiVersion": "v1", "kind": "Service",
+                   "spec": {"ports": [{"port": 80, "nodePort": 31004}]}}  # fmt: skip
+        self.core = self.core.replace("/api/v1", "/apis/infra.tutti.dev/v1")
+        path = self.create("stacks", {"resources": [{"name": "web", "object": service}]})
+        wait_for("the Stack is ready", lambda: "Synced" in str(self.get(path)), 30)
+
     def test_a_zero_limit_does_not_satisfy_a_quota(self):
         self.quota({"limits.memory": "1Gi"})
         self.assertIn("must specify limits.memory", self.pod({"memory": "0"}, code=403))

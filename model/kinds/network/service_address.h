@@ -41,6 +41,35 @@ static inline bool tt_claims_have(struct tt_str claims, struct tt_str claim)
     return false;
 }
 
+/* Reports whether a Service with this spec can have node ports. */
+static inline bool tt_service_has_node_ports(yyjson_mut_val *spec)
+{
+    struct tt_str type = tt_json_mut_get_str(spec, "type");
+    return tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
+}
+
+/* Reports whether a Service with this spec has a healthCheckNodePort. */
+static inline bool tt_service_has_health_check(yyjson_mut_val *spec)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(spec, "type"), "LoadBalancer") &&
+           tt_str_eq_c(tt_json_mut_get_str(spec, "externalTrafficPolicy"), "Local");
+}
+
+/* Removes the node ports that a Service with this spec cannot have. */
+static inline void tt_service_drop_unused_ports(yyjson_mut_val *spec)
+{
+    yyjson_mut_val *ports = tt_service_has_node_ports(spec) ? NULL : tt_json_mut_get(spec, "ports");
+    yyjson_mut_val *port;
+    size_t index, count;
+    yyjson_mut_arr_foreach(ports, index, count, port)
+    {
+        (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
+    }
+    if (!tt_service_has_health_check(spec)) {
+        (void)tt_json_remove(spec, TT_STR("healthCheckNodePort")); /* usually absent */
+    }
+}
+
 /* Parses an entry of an AddressPool: an IPv4 address, FIRST-LAST or a CIDR block. Returns false if
  * it is malformed. */
 static inline bool tt_address_range_parse(struct tt_str text, uint32_t *ret_first,

@@ -3,6 +3,7 @@
 #include "model/stack/policy/mutated.h"
 
 #include "lib/json/members.h"
+#include "model/kinds/network/service_address.h"
 #include "model/stack/unknown.h"
 
 /* One position in four forms of an object. Any of them may be NULL. */
@@ -114,9 +115,25 @@ static bool admit(const struct tt_stack_world *world, const struct tt_stack_chan
            tt_object_prepare_update(ret_admitted, &change->old, TT_PART_MAIN, NULL) == TT_OK;
 }
 
+/* Removes the node ports that admission removes from a Stack's Service. They would otherwise be
+ * drift that no update repairs. The API rejects them if a client applies the object. */
+static bool drop_unused_ports(const struct tt_stack_world *world, struct tt_stack_change *change)
+{
+    const struct tt_kind *kind = change->resource->kind;
+    if (world->stack.name.len == 0 || change->unknown_count > 0 || kind->group.len > 0 ||
+        !tt_str_eq_c(kind->kind, "Service")) {
+        return true;
+    }
+    tt_service_drop_unused_ports(tt_json_mut_get(change->desired.root, "spec"));
+    return tt_object_prepare_update(&change->desired, &change->old, TT_PART_MAIN, NULL) == TT_OK;
+}
+
 bool tt_mutated_update(const struct tt_stack_world *world, struct tt_stack_change *change,
                        yyjson_mut_val *manifest, struct tt_object *ret_admitted)
 {
+    if (!drop_unused_ports(world, change)) {
+        return false;
+    }
     *ret_admitted = change->desired;
     if (world->mutate == NULL || change->is_trimmed ||
         tt_object_equal(&change->desired, &change->old)) {

@@ -12,7 +12,8 @@
 /* Sets *ret_admitted to change->desired, a prepared update of change->old, as the policies would
  * leave it; it stays unmutated if the change is trimmed, has unknown values or changes nothing.
  * Within a Stack, also resets a field of change->desired to its stored value if the policies
- * produce that value when `manifest` is created. Returns false only on failure. */
+ * produce that value when `manifest` is created, and removes the unused node ports of a Service.
+ * Returns false only on failure. */
 bool tt_mutated_update(const struct tt_stack_world *world, struct tt_stack_change *change,
                        yyjson_mut_val *manifest, struct tt_object *ret_admitted) TT_MUST_USE;
 /* Applies to the object `target` in `doc` the differences between the objects `before` and `after`.

@@ -19,6 +19,7 @@
 #include <inttypes.h>
 
 #include "api/admission/network/reservation.h"
+#include "api/admission/network/unused_ports.h"
 #include "api/admission/plugin.h"
 #include "base/map.h"
 #include "base/share.h"
@@ -311,8 +312,7 @@ static bool is_balancer(const struct tt_object *service)
 
 static bool needs_health_check(const struct tt_object *service)
 {
-    return is_balancer(service) &&
-           tt_str_eq_c(tt_json_mut_get_str(service->root, "spec.externalTrafficPolicy"), "Local");
+    return tt_service_has_health_check(tt_json_mut_get(service->root, "spec"));
 }
 
 /* Reports whether the Service receives only the node ports that it specifies. */
@@ -380,25 +380,20 @@ static int assign_port(const struct allocated *allocated, struct tt_object *obje
 static int assign_ports(const struct allocated *allocated, struct tt_object *object,
                         bool is_specified, uint64_t start, struct tt_err *err)
 {
-    struct tt_str type = tt_json_mut_get_str(object->root, "spec.type");
-    bool needs_ports = tt_str_eq_c(type, "NodePort") || tt_str_eq_c(type, "LoadBalancer");
-    size_t index;
-    size_t count;
+    yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
+    yyjson_mut_val *ports = tt_service_has_node_ports(spec) ? tt_json_mut_get(spec, "ports") : NULL;
+    size_t index, count;
     yyjson_mut_val *port;
     int r = TT_OK;
-    yyjson_mut_arr_foreach(tt_json_mut_get(object->root, "spec.ports"), index, count, port)
+    yyjson_mut_arr_foreach(ports, index, count, port)
     {
-        if (!needs_ports) {
-            (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
-        } else if (r == TT_OK && (tt_json_mut_get_i64(port, "nodePort", 0) != 0) == is_specified) {
+        if (r == TT_OK && (tt_json_mut_get_i64(port, "nodePort", 0) != 0) == is_specified) {
             r = assign_port(allocated, object, port, start + index, err);
         }
     }
-    if (!needs_health_check(object)) {
-        (void)tt_json_remove_path(object->root, "spec.healthCheckNodePort"); /* usually absent */
-    } else if (r == TT_OK && (tt_json_mut_get_i64(object->root, "spec.healthCheckNodePort", 0) !=
-                              0) == is_specified) {
-        r = allocate_port(allocated, object, tt_json_mut_get(object->root, "spec"), start, err);
+    if (r == TT_OK && needs_health_check(object) &&
+        (tt_json_mut_get_i64(spec, "healthCheckNodePort", 0) != 0) == is_specified) {
+        r = allocate_port(allocated, object, spec, start, err);
     }
     return r;
 }
@@ -407,6 +402,7 @@ static int assign_ports(const struct allocated *allocated, struct tt_object *obj
 static int allocate_ports(const struct allocated *allocated, struct tt_object *object,
                           uint64_t start, struct tt_err *err)
 {
+    tt_service_drop_unused_ports(tt_json_mut_get(object->root, "spec"));
     int r = assign_ports(allocated, object, true, start, err);
     return r == TT_OK ? assign_ports(allocated, object, false, start, err) : r;
 }
@@ -731,7 +727,11 @@ static int service_create(struct tt_admission *admission, struct tt_object *serv
     /* EndpointSlices and Activators count too, because they can outlive their Service. */
     bool is_slice = tt_str_eq_c(service->kind->plural, "endpointslices");
     int r = admission_check_share(admission, service, is_slice ? SLICES_MAX : SERVICES_MAX, err);
-    return r != TT_OK || !is_service(service) ? r : admit(admission, service, err);
+    if (r != TT_OK || !is_service(service)) {
+        return r;
+    }
+    r = admission_check_unused_ports(admission, service, NULL, err);
+    return r != TT_OK ? r : admit(admission, service, err);
 }
 
 static int service_update(struct tt_admission *admission, struct tt_object *service,
@@ -739,6 +739,10 @@ static int service_update(struct tt_admission *admission, struct tt_object *serv
 {
     if (!is_service(service)) {
         return TT_OK;
+    }
+    int r = admission_check_unused_ports(admission, service, old->root, err);
+    if (r != TT_OK) {
+        return r;
     }
     drop_fields_of_old_type(service, old);
     if (!keep_allocations(service, old)) {

@@ -181,6 +181,12 @@ static void remainder_is_assigned_round_robin(void **state)
     check("turns");
 }
 
+static void override_of_a_service_type_removes_its_node_ports(void **state)
+{
+    (void)state;
+    check("ports");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +196,7 @@ int main(void)
         cmocka_unit_test(dependencies_of_stacks_and_state_machines_are_placed),
         cmocka_unit_test(placement_is_confined_to_its_named_sites),
         cmocka_unit_test(confined_placement_takes_no_work_from_others),
+        cmocka_unit_test(override_of_a_service_type_removes_its_node_ports),
         cmocka_unit_test(first_matching_placement_wins),
         cmocka_unit_test(others_share_the_work_of_a_site_that_is_lost),
         cmocka_unit_test(site_count_is_met_and_current_sites_are_preferred),
