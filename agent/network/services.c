@@ -157,6 +157,7 @@ static void service_free(void *value)
 {
     struct service *service = value;
     tt_list_remove(&service->changed);
+    reverse_remove(&service->reverse);
     tt_free(service->key);
     tt_free(service->ports.all);
     tt_free(service->external_name);
@@ -171,6 +172,7 @@ static void slice_free(void *value)
     tt_list_remove(&slice->link);
     tt_free(slice->ports.all);
     for (size_t i = 0; i < slice->endpoint_count; i++) {
+        reverse_remove(&slice->endpoints[i].reverse);
         tt_free(slice->endpoints[i].host);
     }
     tt_free(slice->endpoints);
@@ -274,6 +276,13 @@ static void replace_slice(struct services *services, struct tt_str ns, struct tt
     tt_list_push_back(&slice->service->slices, &slice->link);
     read_ports(yyjson_obj_get(object, "ports"), &slice->ports);
     read_endpoints(yyjson_obj_get(object, "endpoints"), ns, slice);
+    for (size_t i = 0; i < slice->endpoint_count; i++) {
+        struct endpoint *endpoint = &slice->endpoints[i];
+        endpoint->service = slice->service;
+        if (endpoint->is_ready) {
+            reverse_add(services->by_endpoint, &endpoint->reverse, endpoint->address);
+        }
+    }
     services_mark_changed(services, slice->service);
 }
 
@@ -438,26 +447,6 @@ size_t services_targets(const struct services *services, struct tt_str ns, struc
         while (count < count_max && (endpoint = next_ready(&cursor)) != NULL) {
             out[count++] =
                 (struct services_target){endpoint->address, cursor.number, endpoint->host};
-        }
-    }
-    return count;
-}
-
-size_t services_hosts(const struct services *services, uint32_t address, struct services_host *out,
-                      size_t count_max)
-{
-    size_t at = 0, count = 0;
-    struct tt_str key;
-    void *value;
-    while (tt_map_next(services->all, &at, &key, &value)) {
-        const struct service *service = value;
-        struct endpoint_cursor cursor = {.service = service};
-        const struct endpoint *endpoint;
-        while (service->exists && count < count_max && (endpoint = next_ready(&cursor)) != NULL) {
-            if (endpoint->address == address && (endpoint->host != NULL || service->address == 0)) {
-                out[count++] = (struct services_host){service->key, endpoint->host};
-                break;
-            }
         }
     }
     return count;
@@ -774,6 +763,8 @@ struct services *services_new(struct pacer *pacer)
     services->usage = tt_map_new(ENTRIES_MAX, tt_free);
     services->pods = tt_map_new(ENTRIES_MAX, tt_free);
     services->cluster_ips = tt_map_new(ENTRIES_MAX, tt_free);
+    services->by_endpoint = TT_NEW(struct reverse_index);
+    services->by_cluster_ip = TT_NEW(struct reverse_index);
     services->udp_frontends = tt_map_new(UDP_FRONTENDS_MAX, tt_free);
     return services;
 }
@@ -787,6 +778,8 @@ void services_free(struct services *services)
         tt_map_free(services->pods);
         tt_map_free(services->cluster_ips);
         tt_map_free(services->udp_frontends);
+        tt_free(services->by_endpoint); /* after the entries, which unlink themselves */
+        tt_free(services->by_cluster_ip);
         (void)pthread_rwlock_destroy(services->lock); /* unlocked */
         tt_free(services->lock);
         tt_free(services);

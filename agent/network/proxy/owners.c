@@ -100,11 +100,13 @@ void owners_set_cluster_ip(struct services *services, struct service *service, u
     if (count != NULL && --*count == 0) {
         (void)tt_map_remove(services->cluster_ips, key); /* always present */
     }
+    reverse_remove(&service->reverse);
     service->address = address;
     services->version += services->version > 0 ? 1 : 0;
     if (address == 0) {
         return;
     }
+    reverse_add(services->by_cluster_ip, &service->reverse, address);
     key = key_of(ns, address, text);
     count = tt_map_get(services->cluster_ips, key);
     if (count == NULL) {
@@ -133,18 +135,4 @@ bool owners_has_cluster_ip(const struct services *services, struct tt_str ns, ui
     bool is_found = tt_map_get(services->cluster_ips, key) != NULL;
     services_read_unlock(services);
     return is_found;
-}
-
-const char *services_owner(const struct services *services, uint32_t address)
-{
-    size_t at = 0;
-    struct tt_str key;
-    void *value;
-    while (tt_map_next(services->all, &at, &key, &value)) {
-        const struct service *service = value;
-        if (service->exists && service->address == address && address != 0) {
-            return service->key;
-        }
-    }
-    return NULL;
 }

@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 
+#include "agent/network/proxy/reverse.h"
 #include "agent/network/services.h"
 #include "base/cidr.h"
 #include "base/map.h"
@@ -36,8 +37,10 @@ struct ports {
     size_t count;     /* at most TT_SERVICE_PORTS_MAX */
 };
 struct endpoint {
-    char *host;    /* owned; hostname or NULL */
-    uint64_t node; /* tt_str_hash of nodeName */
+    struct reverse_link reverse;   /* in services->by_endpoint if it is ready */
+    const struct service *service; /* borrowed; of its slice */
+    char *host;                    /* owned; hostname or NULL */
+    uint64_t node;                 /* tt_str_hash of nodeName */
     uint32_t address;
     bool is_ready;   /* false: terminating, but still serving */
     bool is_own_pod; /* its targetRef is a pod in the Service's namespace */
@@ -63,7 +66,8 @@ struct external {
 struct service {
     char *key; /* owned; namespace/name */
     struct tt_list slices;
-    struct tt_list changed; /* in services->changed until it is applied to the ruleset */
+    struct tt_list changed;      /* in services->changed until it is applied to the ruleset */
+    struct reverse_link reverse; /* in services->by_cluster_ip if it has an address */
     struct ports ports;
     struct external external;
     uint32_t address;    /* cluster IP; 0 = none */
@@ -88,7 +92,9 @@ struct services {
     struct tt_map *pods;   /* owned; address of a local pod -> its namespace */
     /* Owned; cluster IP and namespace -> size_t, the number of their Services. */
     struct tt_map *cluster_ips;
-    _Atomic uint64_t version; /* see owners_version */
+    struct reverse_index *by_endpoint;   /* owned */
+    struct reverse_index *by_cluster_ip; /* owned */
+    _Atomic uint64_t version;            /* see owners_version */
     /* Owned; struct udp_frontend -> key of its Service. Their flows may be stale (flows.h). */
     struct tt_map *udp_frontends;
     struct tt_list changed; /* of Services, oldest change first */

@@ -11,6 +11,7 @@
 #include "agent/network/proxy/rules.h"
 #include "agent/network/services.h"
 #include "base/buf.h"
+#include "base/clock.h"
 
 enum { TEXT_MAX = 1 << 20 };
 
@@ -147,6 +148,62 @@ static void stored_services_cannot_have_reserved_addresses(void **state)
     assert_null(services_owner(f->services, 0x0a600101));
     put(f, "kube-system", "dns", "\"clusterIP\":\"10.96.0.10\"");
     assert_string_equal(services_owner(f->services, 0x0a60000a), "kube-system/dns");
+}
+
+static void put_endpoints(struct fixture *f, const char *name, const char *owner, const char *list)
+{
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
+                     "\"addressType\":\"IPv4\",\"endpoints\":[%s]}",
+                     owner, list);
+    set(f, services_set_slice, "shop", name, json);
+}
+
+static void reverse_lookups_follow_changes(void **state)
+{
+    struct fixture *f = *state;
+    struct services_host hosts[4];
+    const char *list = "{\"addresses\":[\"10.1.0.2\"]},"
+                       "{\"addresses\":[\"10.0.0.3\"]}"; /* the same bucket */
+    put_endpoints(f, "a", "db", list);
+    put_endpoints(f, "b", "db", list);
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 0);
+    put(f, "shop", "db", "\"clusterIP\":\"None\"");
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 1);
+    assert_int_equal(services_hosts(f->services, 0x0a020001, hosts, 4), 0);
+    put(f, "shop", "db", "\"clusterIP\":\"10.96.1.1\"");
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 0);
+    put_endpoints(f, "a", "db", "{\"addresses\":[\"10.1.0.2\"],\"hostname\":\"one\"}");
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 1);
+    assert_string_equal(hosts[0].host, "one");
+    services_set_slice(f->services, TT_STR("shop"), TT_STR("a"), NULL);
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 0);
+
+    assert_string_equal(services_owner(f->services, 0x0a600101), "shop/db");
+    put(f, "shop", "next", "\"clusterIP\":\"10.96.1.1\""); /* as in a relist */
+    services_set(f->services, TT_STR("shop"), TT_STR("db"), NULL);
+    assert_string_equal(services_owner(f->services, 0x0a600101), "shop/next");
+}
+
+static void reverse_lookups_do_not_scan_all_endpoints(void **state)
+{
+    struct fixture *f = *state;
+    struct services_host hosts[4];
+    put(f, "shop", "db", "\"clusterIP\":\"10.96.1.1\"");
+    for (int i = 0; i < 1000; i++) {
+        tt_buf_printf(&f->out, "%s{\"addresses\":[\"10.1.0.2\"]}", i > 0 ? "," : "");
+    }
+    uint64_t start_ns = tt_clock_thread_ns();
+    for (int i = 0; i < 200; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
+        put_endpoints(f, name, "db", f->out.ptr);
+    }
+    uint64_t load_ns = tt_clock_thread_ns() - start_ns;
+    for (uint32_t i = 0; i < 1000; i++) {
+        assert_int_equal(services_hosts(f->services, 0x0a010002 + i % 2, hosts, 4), 0);
+    }
+    /* With scans, the lookups take many times as long as parsing the endpoints. */
+    assert_in_range(tt_clock_thread_ns() - start_ns - load_ns, 0, load_ns);
 }
 
 /* Adds a Service with 64 ports and `count` endpoints. `extra` holds further members of its spec. */
@@ -451,6 +508,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(endpoint_is_omitted_while_another_namespace_has_its_address,
                                         set_up, tear_down),
         cmocka_unit_test(deferred_rules_are_removed_when_their_endpoint_is_reused),
+        cmocka_unit_test_setup_teardown(reverse_lookups_follow_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(reverse_lookups_do_not_scan_all_endpoints, set_up,
+                                        tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
         cmocka_unit_test_setup_teardown(activator_cannot_hold_the_api_service, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_share_of_default_does_not_displace_the_api_service,
