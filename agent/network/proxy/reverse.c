@@ -4,12 +4,14 @@
 #include "agent/network/proxy/reverse.h"
 
 #include "agent/network/proxy/table.h"
+#include "base/siphash.h"
 
 enum { VISITS_MAX = 4096 };
 
-static uint32_t bucket_of(uint32_t address)
+/* Uses a keyed hash, so that a tenant cannot fill the chain of an address with other addresses. */
+static size_t bucket_of(uint32_t address)
 {
-    return (address ^ address >> 16) % REVERSE_BUCKETS;
+    return tt_keyed_hash(tt_str((const char *)&address, sizeof address)) % REVERSE_BUCKETS;
 }
 
 void reverse_add(struct reverse_index *index, struct reverse_link *link, uint32_t address)

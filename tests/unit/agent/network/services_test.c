@@ -163,8 +163,7 @@ static void reverse_lookups_follow_changes(void **state)
 {
     struct fixture *f = *state;
     struct services_host hosts[4];
-    const char *list = "{\"addresses\":[\"10.1.0.2\"]},"
-                       "{\"addresses\":[\"10.0.0.3\"]}"; /* the same bucket */
+    const char *list = "{\"addresses\":[\"10.1.0.2\"]},{\"addresses\":[\"10.0.0.3\"]}";
     put_endpoints(f, "a", "db", list);
     put_endpoints(f, "b", "db", list);
     assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 0);
@@ -185,6 +184,22 @@ static void reverse_lookups_follow_changes(void **state)
     assert_string_equal(services_owner(f->services, 0x0a600101), "shop/next");
 }
 
+static void other_addresses_do_not_hide_a_reverse_name(void **state)
+{
+    struct fixture *f = *state;
+    struct services_host hosts[4];
+    put(f, "shop", "db", "\"clusterIP\":\"None\"");
+    put_endpoints(f, "db", "db", "{\"addresses\":[\"10.1.0.2\"]}");
+    for (int i = 0; i < 1000; i++) { /* its two halves have the same XOR as those of 10.1.0.2 */
+        tt_buf_printf(&f->out, "%s{\"addresses\":[\"10.0.0.3\"]}", i > 0 ? "," : "");
+    }
+    for (int i = 0; i < 5; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
+        put_endpoints(f, name, "other", f->out.ptr);
+    }
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 1);
+}
+
 static void reverse_lookups_do_not_scan_all_endpoints(void **state)
 {
     struct fixture *f = *state;
@@ -200,7 +215,7 @@ static void reverse_lookups_do_not_scan_all_endpoints(void **state)
     }
     uint64_t load_ns = tt_clock_thread_ns() - start_ns;
     for (uint32_t i = 0; i < 1000; i++) {
-        assert_int_equal(services_hosts(f->services, 0x0a010002 + i % 2, hosts, 4), 0);
+        assert_int_equal(services_hosts(f->services, 0x0a010002 + i, hosts, 4), 0);
     }
     /* With scans, the lookups take many times as long as parsing the endpoints. */
     assert_in_range(tt_clock_thread_ns() - start_ns - load_ns, 0, load_ns);
@@ -509,6 +524,8 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test(deferred_rules_are_removed_when_their_endpoint_is_reused),
         cmocka_unit_test_setup_teardown(reverse_lookups_follow_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(other_addresses_do_not_hide_a_reverse_name, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(reverse_lookups_do_not_scan_all_endpoints, set_up,
                                         tear_down),
         cmocka_unit_test(changes_of_a_namespace_are_paced),
