@@ -64,7 +64,7 @@ bool admission_allows_verb(struct tt_admission *admission, const char *verb,
                            const struct tt_object_ref *ref);
 /* Returns the reference of `object`, which borrows from it. */
 struct tt_object_ref admission_ref(const struct tt_object *object);
-/* Returns the pod template of a workload, or NULL if `object` has none. */
+/* Returns the pod template of a workload, the root of a Pod, or NULL if `object` has neither. */
 yyjson_mut_val *admission_pod_template(const struct tt_object *object);
 /* Returns an immutable copy of `value`, the form in which stored objects are read, or NULL if the
  * arena is full. */

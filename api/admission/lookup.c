@@ -60,6 +60,9 @@ int admission_find(struct tt_admission *admission, const struct tt_object_ref *r
 
 yyjson_mut_val *admission_pod_template(const struct tt_object *object)
 {
+    if (tt_str_eq_c(object->kind->plural, "pods")) {
+        return object->root;
+    }
     return tt_json_mut_get(object->root, tt_str_eq_c(object->kind->plural, "cronjobs")
                                              ? "spec.jobTemplate.spec.template"
                                              : "spec.template");

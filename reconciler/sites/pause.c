@@ -128,14 +128,14 @@ static bool has_same_text(yyjson_mut_val *a, yyjson_mut_val *b)
 
 /* Authorizes a manifest, and makes it the last one. */
 static int check_manifest(struct authorizer *authorizer, yyjson_mut_val *manifest,
-                          yyjson_val *local, struct tt_err *err)
+                          yyjson_val *stored, yyjson_val *local, struct tt_err *err)
 {
     struct tt_admission admission = begin_check(authorizer);
     TT_AUTO_BUF struct tt_buf scope;
     tt_buf_init(&scope, TT_SCOPE_SIZE_MAX);
     authorizer->last = manifest;
     authorizer->last_scope = NULL;
-    int r = tt_authorize_delivered(&admission, manifest, local,
+    int r = tt_authorize_delivered(&admission, manifest, stored, local,
                                    authorizer->has_tenants ? &scope : NULL, err);
     if (r != TT_OK || scope.len == 0) {
         return r;
@@ -145,14 +145,14 @@ static int check_manifest(struct authorizer *authorizer, yyjson_mut_val *manifes
 }
 
 static int authorize_manifest(struct authorizer *authorizer, yyjson_mut_val *manifest,
-                              yyjson_val *local, struct tt_err *err)
+                              yyjson_val *stored, yyjson_val *local, struct tt_err *err)
 {
     if (!authorizer->identity->is_restricted || !visit(authorizer, manifest)) {
         return TT_OK;
     }
     int r = has_same_text(authorizer->last, manifest) /* most sites get the same manifest */
                 ? TT_OK
-                : check_manifest(authorizer, manifest, local, err);
+                : check_manifest(authorizer, manifest, stored, local, err);
     const uintptr_t address = (uintptr_t)manifest;
     return r == TT_OK && authorizer->last_scope != NULL
                ? tt_map_set(authorizer->checked, key_of(&address), authorizer->last_scope, err)
@@ -191,8 +191,9 @@ static int authorize_expanded(struct authorizer *authorizer,
                          : TT_TOO_LARGE(err, "the Stack");
         authorizer->last = NULL;
     }
-    return r == TT_OK && tt_delivered_needs_authorization(binding->group, binding->plural)
-               ? authorize_manifest(authorizer, binding->object, binding->local, err)
+    return r == TT_OK && (tt_delivered_needs_authorization(binding->group, binding->plural) ||
+                          tt_delivered_has_restricted_fields(binding->group, binding->plural))
+               ? authorize_manifest(authorizer, binding->object, NULL, binding->local, err)
                : r;
 }
 
@@ -216,7 +217,7 @@ static int authorize_dependency(struct authorizer *authorizer,
     yyjson_mut_val *manifest = doc != NULL ? placement_manifest(doc, view.root, false) : NULL;
     r = manifest != NULL ? use_source(authorizer, view.root, err)
                          : TT_TOO_LARGE(err, "the namespace's placement data");
-    return r == TT_OK ? authorize_manifest(authorizer, manifest, NULL, err) : r;
+    return r == TT_OK ? authorize_manifest(authorizer, manifest, view.root, NULL, err) : r;
 }
 
 /* Reports whether the object runs at the site as the ServiceAccount that it names on the hub. Its
@@ -241,12 +242,17 @@ static int authorize_binding(struct authorizer *authorizer, const struct placeme
     if (binding->source == NULL) {
         return authorize_dependency(authorizer, binding, err);
     }
-    if (!tt_delivered_needs_authorization(binding->group, binding->plural) ||
+    /* The hub has admitted the restricted fields, unless an override changes them. */
+    bool checks_fields = !authorizer->uses_own_identity &&
+                         tt_delivered_has_restricted_fields(binding->group, binding->plural);
+    if (!(checks_fields || tt_delivered_needs_authorization(binding->group, binding->plural)) ||
         (authorizer->uses_own_identity && keeps_account(authorizer->pass->kinds, binding))) {
         return TT_OK;
     }
     int r = use_source(authorizer, binding->source, err);
-    return r == TT_OK ? authorize_manifest(authorizer, binding->object, binding->local, err) : r;
+    return r == TT_OK ? authorize_manifest(authorizer, binding->object, binding->source,
+                                           binding->local, err)
+                      : r;
 }
 
 /* Authorizes the bindings of the Placement at index `at`. On failure, authorizer.identity is the

@@ -19,6 +19,7 @@
 #include "base/intmath.h"
 #include "model/kinds/core/quota_usage.h"
 #include "model/kinds/storage/stateful.h"
+#include "model/object/renames.h"
 #include "model/object/selector.h"
 #include "model/patch/strategic.h"
 #include "reconciler/sites/dependencies.h"
@@ -164,9 +165,12 @@ static int apply_override(struct decider *decider, yyjson_val *change, yyjson_va
     }
     yyjson_mut_val *patch = yyjson_mut_obj(doc);
     yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
-    return patch != NULL && spec != NULL && tt_json_put(doc, patch, TT_STR("spec"), spec)
-               ? tt_strategic_merge(decider->kind->type, doc, manifest, patch, decider->err)
-               : TT_TOO_LARGE(decider->err, "the namespace's placement data");
+    if (patch == NULL || spec == NULL || !tt_json_put(doc, patch, TT_STR("spec"), spec)) {
+        return TT_TOO_LARGE(decider->err, "the namespace's placement data");
+    }
+    /* The site accepts former field names, but authorization reads only the current ones. */
+    tt_renames_convert_as(decider->kind, patch);
+    return tt_strategic_merge(decider->kind->type, doc, manifest, patch, decider->err);
 }
 
 /* Adds an override to binding->selection and binding->variant. */

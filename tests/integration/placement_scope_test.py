@@ -1,17 +1,97 @@
 #!/usr/bin/env python3
-"""Tests that a tenant cannot affect other namespaces of a site through a whole Stack.
+"""Tests that a tenant cannot affect other namespaces of a site through a Stack or an override.
 
 Usage: placement_scope_test.py [unittest arguments]
 """
 from cluster import run_tests, wait_for
-from placement_applications_test import (CRDS, MERGE, RBAC, WIDGETS, PlacementTest, manifest,
-                                         placement, stack)  # fmt: skip
+from placement_applications_test import (CRDS, MERGE, RBAC, WIDGETS, PlacementTest, deployment,
+                                         manifest, placement, stack)  # fmt: skip
 
 POLICY = "site.tutti.dev/deletion-policy"
 ROLLING_BACK = "infra.tutti.dev/rolling-back"
+ANTI_AFFINITY = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
+    {"topologyKey": "zone", "labelSelector": {}, "namespaceSelector": {}}]}}  # fmt: skip
 
 
-class WholeStacks(PlacementTest):
+def service(**spec):
+    return manifest("Service", "web", spec={"ports": [{"port": 80}], **spec})
+
+
+class Tenants(PlacementTest):
+    def grant(self, verb, group, resource, *names):
+        """Grants a cluster-wide permission to the tenant."""
+        name = f"{self.namespace}-{resource}"
+        rule = {"verbs": [verb], "apiGroups": [group], "resources": [resource],
+                "resourceNames": names}  # fmt: skip
+        role = manifest("ClusterRole", name, apiVersion=RBAC, rules=[rule])
+        binding = manifest("ClusterRoleBinding", name, apiVersion=RBAC,
+                           roleRef={"kind": "ClusterRole", "name": name},
+                           subjects=[{"kind": "User", "name": self.namespace}])  # fmt: skip
+        for one in (role, binding):
+            self.hub.call("POST", f"/apis/{RBAC}/{one['kind'].lower()}s", one, codes=(201,))
+
+    def patch_as_tenant(self, kind, name, **spec):
+        with self.hub.pooled_client(user=self.namespace) as client:
+            response = client.call("PATCH", self.path(kind, name), {"spec": spec}, MERGE)
+        self.assertEqual(response.code, 200, response.text)
+
+    def place_as_tenant(self, **spec):
+        self.grant("place", "site.tutti.dev", "sites")
+        self.grant("*", "site.tutti.dev", "placements")
+        (response,) = self.create_as_tenant(placement(**spec))
+        self.assertEqual(response.code, 201, response.text)
+
+    def test_restricted_fields_in_an_expanded_stack(self):
+        def resources(one):
+            return [{"name": "web", "object": one}]
+
+        self.create_as_tenant(stack("shop", *resources(deployment("web")), suspend=True))
+        self.create(placement(kinds=["Stack"], expandStacks=True))
+        self.wait_objects(1)
+        delivered = self.deliveries()
+        for one, message in ((deployment("web", affinity=ANTI_AFFINITY), "CrossNamespace"),
+                             (service(externalIPs=["198.51.100.7"]), "externalips"),
+                             (deployment("web", priorityClassName="high"), "not granted")):
+            self.patch_as_tenant("Stack", "shop", resources=resources(one))
+            self.wait_condition("Paused", message)
+            self.assertEqual(self.deliveries(), delivered)
+        self.grant("use", "scheduling.k8s.io", "priorityclasses", "high")
+        self.patch("Placement", "all", spec={"siteNames": ["north"]})
+        wait_for("the granted class is delivered", lambda: "high" in str(self.deliveries()))
+
+    def test_restricted_fields_in_overrides(self):
+        """The tenant needs no permission for the values that an administrator has set."""
+        pod = {"containers": [{"name": "web", "image": "web:1"}]}
+        self.create(deployment("web", priorityClassName="high", affinity=ANTI_AFFINITY),
+                    service(externalIPs=["198.51.100.7"]), manifest("Pod", "web", spec=pod))
+        harmless = {"sites": {}, "kind": "Deployment", "spec": {"minReadySeconds": 1}}
+        self.place_as_tenant(kinds=["Deployment", "Service", "Pod"], overrides=[harmless])
+        wait_for("the objects are delivered", lambda: len(self.deliveries()) == 3)
+        for kind, spec, message in (
+            ("Pod", {"affinity": ANTI_AFFINITY}, "CrossNamespace"),
+            ("Pod", {"priorityClassName": "high"}, "not granted"),
+            ("Service", {"externalIPs": ["198.51.100.7", "2001:db8::1"]}, "2001:db8::1"),
+            ("Deployment", {"template": {"spec": {"priorityClassName": "top"}}}, "not granted"),
+        ):
+            overrides = [{"sites": {}, "kind": kind, "spec": spec}]
+            self.patch_as_tenant("Placement", "all", overrides=overrides)
+            self.wait_condition("Paused", message)
+            self.assertEqual(len(self.deliveries()), 3)
+        self.create(placement("admin", overrides=overrides))
+        wait_for("an administrator's override is delivered",
+                 lambda: "'top'" in str(self.deliveries()))
+
+    def test_former_field_name_in_an_override(self):
+        self.grant("use", "infra.tutti.dev", "serverproviders", "granted")
+        pool = manifest("ServerPool", "pool", apiVersion="infra.tutti.dev/v1",
+                        spec={"replicas": 0, "server": {"provider": "granted"}})  # fmt: skip
+        self.hub.call("POST", f"/apis/infra.tutti.dev/v1/namespaces/{self.namespace}/serverpools",
+                      pool, codes=(201,))  # fmt: skip
+        self.place_as_tenant(kinds=["ServerPool"], overrides=[
+            {"sites": {}, "spec": {"elsewhere": [{"provider": "forbidden"}]}}])  # fmt: skip
+        self.wait_condition("Paused", '"forbidden"')
+        self.assertEqual(self.deliveries(), {})
+
     def test_site_restricts_a_stack_to_what_the_hub_authorized(self):
         """The kind is namespaced on the hub, but cluster-scoped at the site."""
         plural = "gadgets.example.org"

@@ -188,16 +188,40 @@ static int check_identity(const struct rule *rule, const struct delivered *objec
 
 /* ---- objects ---- */
 
-static int run_plugin(struct tt_admission *admission, const struct rule *rule,
-                      const struct delivered *delivered, struct tt_err *err)
+static int copy_object(const struct tt_admission *admission, const struct tt_kind *kind,
+                       yyjson_val *root, struct tt_object *ret_object, struct tt_err *err)
 {
-    struct tt_object object = {.kind = delivered->kind, .arena = admission->arena};
-    int r = tt_json_mutable(admission->arena, delivered->manifest, &object.doc, err);
-    if (r != TT_OK) {
-        return r;
+    *ret_object = (struct tt_object){.kind = kind, .arena = admission->arena};
+    int r = tt_json_mutable(admission->arena, root, &ret_object->doc, err);
+    ret_object->root = yyjson_mut_doc_get_root(ret_object->doc);
+    return r;
+}
+
+/* Runs the plugin for an update of `stored`, or for a creation if that is NULL. */
+static int run_plugin(struct tt_admission *admission, const struct tt_admission_plugin *plugin,
+                      const struct delivered *delivered, yyjson_val *stored, struct tt_err *err)
+{
+    struct tt_object object, old;
+    int r = copy_object(admission, delivered->kind, delivered->manifest, &object, err);
+    if (r != TT_OK || stored == NULL) {
+        return r == TT_OK ? plugin->on_create(admission, &object, err) : r;
     }
-    object.root = yyjson_mut_doc_get_root(object.doc);
-    return rule->plugin->on_create(admission, &object, err);
+    r = copy_object(admission, delivered->kind, stored, &old, err);
+    return r == TT_OK ? plugin->on_update(admission, &object, &old, err) : r;
+}
+
+/* Authorizes the restricted fields of a Service, a Pod or a workload. Unlike a rule, this does not
+ * apply to what a whole Stack or a workflow writes, which only a tutti site runs and admits. */
+static int authorize_restricted_fields(struct tt_admission *admission,
+                                       const struct delivered *object, yyjson_val *stored,
+                                       struct tt_err *err)
+{
+    if (admission_plugin_applies(&admission_service_address_plugin, object->kind)) {
+        return run_plugin(admission, &admission_service_address_plugin, object, stored, err);
+    }
+    int r = run_plugin(admission, &admission_template_priority_plugin, object, stored, err);
+    return r == TT_OK ? run_plugin(admission, &admission_pod_affinity_plugin, object, stored, err)
+                      : r;
 }
 
 static int apply_rule(struct tt_admission *admission, const struct rule *rule,
@@ -217,7 +241,7 @@ static int apply_rule(struct tt_admission *admission, const struct rule *rule,
     }
     return r != TT_OK                ? r
            : rule->authorize != NULL ? rule->authorize(admission, object->manifest, err)
-                                     : run_plugin(admission, rule, object, err);
+                                     : run_plugin(admission, rule->plugin, object, NULL, err);
 }
 
 static int authorize_object(struct tt_admission *admission, const struct delivered *object,
@@ -311,6 +335,12 @@ bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural)
     return is_needed;
 }
 
+bool tt_delivered_has_restricted_fields(struct tt_str group, struct tt_str plural)
+{
+    return admission_plugin_matches(&admission_service_address_plugin, group, plural) ||
+           admission_plugin_matches(&admission_pod_affinity_plugin, group, plural);
+}
+
 bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local)
 {
     const struct delivered object = {.kind = kind, .local = local, .is_written_by_agent = true};
@@ -352,7 +382,8 @@ static int authorize_with_scope(struct tt_admission *admission, const struct del
 }
 
 int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manifest,
-                           yyjson_val *local, struct tt_buf *scope, struct tt_err *err)
+                           yyjson_val *stored, yyjson_val *local, struct tt_buf *scope,
+                           struct tt_err *err)
 {
     if (admission_is_superuser(admission)) {
         return TT_OK;
@@ -368,6 +399,12 @@ int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manif
     }
     if (object.manifest == NULL) {
         return TT_TOO_LARGE(err, "the manifest");
+    }
+    if (tt_delivered_has_restricted_fields(object.kind->group, object.kind->plural)) {
+        int r = authorize_restricted_fields(admission, &object, stored, err);
+        if (r != TT_OK) {
+            return r;
+        }
     }
     return scope != NULL && tt_kind_is_stack(object.kind) &&
                    tt_json_get_str(object.manifest, ACCOUNT).len == 0

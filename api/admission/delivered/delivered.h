@@ -15,18 +15,24 @@
 /* Reports whether objects of this resource can act with or refer to other permissions, as Stacks
  * and StateMachines do, so that tt_authorize_delivered checks their content. */
 bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural);
+/* Reports whether objects of this resource have fields that only some writers may set, such as a
+ * PriorityClass or an external IP. tt_authorize_delivered checks those that the hub has not
+ * admitted, because they come from an override or an expanded Stack (ADR 0888). */
+bool tt_delivered_has_restricted_fields(struct tt_str group, struct tt_str plural);
 /* Reports whether `local`, the fields that the site owns, overlaps a field on which the permissions
  * of an object of this kind depend, such as its ServiceAccount. `local` may be NULL. */
 bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local);
 /* Checks that admission->subject, which must not be NULL, has the permissions that `manifest` uses
  * at a site, including those of the resources of a Stack, or may act as the ServiceAccount that it
  * names. Accepts any manifest from a superuser. `local` lists the fields that the site owns, and
- * may be NULL; the manifest is rejected if its permissions depend on one of them.
+ * may be NULL; the manifest is rejected if its permissions depend on one of them. `stored` is the
+ * admitted object from which the manifest was derived, or NULL; its restricted fields are accepted.
  *
  * If `manifest` is a Stack without a ServiceAccount and the subject is not a superuser, appends the
  * scope (api/auth/scope.h) within which the site must run it to `scope`, which is empty or NULL.
  * Rejects the Stack if that overflows. */
 int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manifest,
-                           yyjson_val *local, struct tt_buf *scope, struct tt_err *err) TT_MUST_USE;
+                           yyjson_val *stored, yyjson_val *local, struct tt_buf *scope,
+                           struct tt_err *err) TT_MUST_USE;
 
 #endif

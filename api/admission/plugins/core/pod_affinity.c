@@ -42,8 +42,9 @@ static bool selects_other_namespaces(yyjson_mut_val *pod, struct tt_str ns)
         yyjson_mut_val *list = tt_json_mut_get(affinity, lists[k]);
         yyjson_mut_arr_foreach(list, i, n, term)
         {
-            yyjson_mut_val *weighted = yyjson_mut_obj_get(term, "podAffinityTerm");
-            if (leaves_namespace(weighted != NULL ? weighted : term, ns)) {
+            /* A delivered manifest can have both forms, and the site drops the unknown one. */
+            if (leaves_namespace(term, ns) ||
+                leaves_namespace(yyjson_mut_obj_get(term, "podAffinityTerm"), ns)) {
                 return true;
             }
         }
@@ -89,7 +90,7 @@ static int find_grant(struct tt_admission *admission, const struct tt_object *ob
 {
     const struct tt_object_ref quotas = {.resource = TT_STR("resourcequotas"),
                                          .ns = tt_object_namespace(object)};
-    yyjson_mut_val *pod = is_pod(object) ? object->root : admission_pod_template(object);
+    yyjson_mut_val *pod = admission_pod_template(object);
     *ret_is_granted = !selects_other_namespaces(pod, quotas.ns) ||
                       tt_namespace_is_system(quotas.ns) ||
                       (!is_pod(object) && admission_writer_may(admission, "create", &quotas));
@@ -119,20 +120,18 @@ static int pod_affinity_create(struct tt_admission *admission, struct tt_object 
                    admission_title(object, admission->arena));
 }
 
-/* Checks a template again if its affinity changes. Also checks a pod that gains a deadline, because
+/* Checks the object again if its affinity changes. Also checks a pod that gains a deadline, because
  * it leaves quotas with the scope NotTerminating. A pod whose quota has been removed has none to
  * leave. */
 static int pod_affinity_update(struct tt_admission *admission, struct tt_object *object,
                                const struct tt_object *old, struct tt_err *err)
 {
     static const char deadline[] = "spec.activeDeadlineSeconds", affinity[] = "spec.affinity";
-    if (!is_pod(object)) {
-        return tt_json_equal(tt_json_mut_get(admission_pod_template(object), affinity),
-                             tt_json_mut_get(admission_pod_template(old), affinity))
-                   ? TT_OK
-                   : pod_affinity_create(admission, object, err);
+    if (!tt_json_equal(tt_json_mut_get(admission_pod_template(object), affinity),
+                       tt_json_mut_get(admission_pod_template(old), affinity))) {
+        return pod_affinity_create(admission, object, err);
     }
-    if (tt_json_mut_get(old->root, deadline) != NULL ||
+    if (!is_pod(object) || tt_json_mut_get(old->root, deadline) != NULL ||
         tt_json_mut_get(object->root, deadline) == NULL) {
         return TT_OK;
     }

@@ -14,6 +14,7 @@
 #include "api/admission/plugin.h"
 #include "model/patch/three_way.h"
 
+#define EXTERNAL_IPS "spec.externalIPs"
 enum { CLAIMS_SIZE_MAX = 8 << 10 };
 
 /* Initializes `out` with the claims of `service`, which may be NULL, each followed by a comma. */
@@ -93,9 +94,49 @@ static bool is_requested(const struct tt_admission *admission, const struct tt_o
              is_foreign_port(admission, service, claim));
 }
 
+/* Reports whether `service`, which may be NULL, lists the external IP. */
+static bool has_external_ip(const struct tt_object *service, struct tt_str address)
+{
+    yyjson_mut_val *list = service != NULL ? tt_json_mut_get(service->root, EXTERNAL_IPS) : NULL;
+    yyjson_mut_val *item;
+    size_t index, count;
+    yyjson_mut_arr_foreach(list, index, count, item)
+    {
+        if (tt_str_eq(tt_json_mut_str_of(item), address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Authorizes each new external IP, including those that are not claims: a Kubernetes site also
+ * serves IPv6 addresses and longer lists. The latter require the permission for all addresses. */
+static int authorize_external_ips(struct tt_admission *admission, const struct tt_object *service,
+                                  const struct tt_object *old, struct tt_err *err)
+{
+    yyjson_mut_arr_iter items =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(service->root, EXTERNAL_IPS));
+    yyjson_mut_val *item;
+    for (size_t i = 0; i <= TT_EXTERNAL_IPS_MAX && (item = yyjson_mut_arr_iter_next(&items)); i++) {
+        struct tt_str address = i < TT_EXTERNAL_IPS_MAX ? tt_json_mut_str_of(item) : TT_STR("");
+        if (!has_external_ip(old, address) && !may_claim(admission, address, false)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           EXTERNAL_IPS ": a Service receives all traffic for an external IP, "
+                                        "so this requires the cluster-wide permission to use "
+                                        "externalips.network.tutti.dev \"%.*s\"",
+                           TT_STR_ARG(address.len > 0 ? address : TT_STR("*")));
+        }
+    }
+    return TT_OK;
+}
+
 static int authorize_claims(struct tt_admission *admission, struct tt_object *service,
                             const struct tt_object *old, struct tt_err *err)
 {
+    int r = authorize_external_ips(admission, service, old, err);
+    if (r != TT_OK) {
+        return r;
+    }
     TT_AUTO_BUF struct tt_buf claims;
     TT_AUTO_BUF struct tt_buf old_claims;
     TT_AUTO_BUF struct tt_buf granted;
@@ -113,12 +154,6 @@ static int authorize_claims(struct tt_admission *admission, struct tt_object *se
             (is_requested(admission, service, claim, is_new) &&
              may_claim(admission, claim, is_port))) {
             tt_buf_printf(&granted, "%s%.*s", granted.len > 0 ? "," : "", TT_STR_ARG(claim));
-        } else if (is_new && !is_port) {
-            return TT_FAIL(err, TT_EFORBIDDEN,
-                           "spec.externalIPs: a Service receives all traffic for an external IP, "
-                           "so this requires the cluster-wide permission to use "
-                           "externalips.network.tutti.dev \"%.*s\"",
-                           TT_STR_ARG(claim));
         }
     }
     return tt_object_annotate(service, TT_STR(TT_CLAIMS_ANNOTATION), tt_buf_view(&granted), err);

@@ -679,6 +679,13 @@ static const struct {
     {"v1", "Secret", "'type':'Opaque'", NULL},
     {"v1", "Secret", "'type':'kubernetes.io/service-account-token'", "serviceaccounts/token"},
     {"v1", "Secret", "'type':'tutti.dev/access-key'", "serviceaccounts/token"},
+    {"v1", "Service", "'spec':{'externalIPs':['2001:db8::1']}", "externalips"},
+    {"v1", "Pod", "'spec':{'priorityClassName':'high'}", "not granted"},
+    {"batch/v1", "Job", "'spec':{'template':[]}", NULL},
+    {"v1", "Pod",
+     "'spec':{'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
+     "[{'namespaceSelector':{},'podAffinityTerm':{}}]}}}",
+     "CrossNamespacePodAffinity"},
     {"site.tutti.dev/v1", "Placement", "'spec':{}", "set spec.serviceAccountName"},
     {COST, "IdlePolicy", "'spec':{}", "set spec.serviceAccountName"},
     {COST, "Schedule", "'spec':{'holidaysFrom':{'configMapName':'c'}}", "get configmaps"},
@@ -729,8 +736,8 @@ static void delivered_objects_require_the_permissions_that_they_use(void **state
         assert_int_equal(tt_json_parse(b->arena, tt_buf_view(&json), TT_JSON_DUPLICATES_REJECT,
                                        NULL, &doc, NULL),
                          TT_OK);
-        int r =
-            tt_authorize_delivered(&b->admission, yyjson_mut_doc_get_root(doc), NULL, NULL, &err);
+        int r = tt_authorize_delivered(&b->admission, yyjson_mut_doc_get_root(doc), NULL, NULL,
+                                       NULL, &err);
         if (message == NULL ? r != TT_OK
                             : r != TT_EFORBIDDEN || strstr(tt_err_cause(&err), message) == NULL) {
             fail_msg("%s: %s", text, r == TT_OK ? "allowed" : tt_err_cause(&err));
