@@ -386,6 +386,14 @@ class Containment(DeputyTest):
         wait_for("the revocation", lambda: self.send("GET", self.maps, user="ann").code == 403,
                  PROMPT_S)  # fmt: skip
 
+    def test_stack_can_follow_the_binding_of_its_service_account(self):
+        for name in (f"deployer{index}" for index in range(40)):
+            self.call("POST", self.bindings, named(
+                name, roleRef={"kind": "ClusterRole", "name": "edit"},
+                subjects=[{"kind": "ServiceAccount", "name": name}]))  # fmt: skip
+            self.call("POST", f"{self.stacks}?dryRun=All",
+                      stack("web", settings(self.ns), serviceAccountName=name))  # fmt: skip
+
     def test_deleted_role_or_binding_grants_nothing(self):
         self.grant("maps", {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]})
         role = f"{RBAC}/namespaces/{self.ns}/roles/maps"

@@ -489,6 +489,9 @@ static int on_rejected(struct api_request *rq, struct api_write *op, int code, s
     }
     if (!op->confirmed) {
         op->confirmed = true;
+        /* An administrator does not wait for the RBAC index, but the ServiceAccount as which its
+         * object runs may have just been bound. */
+        rq->uses_rbac |= code == TT_EFORBIDDEN && rq->subject.kind == TT_SUBJECT_USER;
         api_barrier(rq, attempt);
         return TT_OK;
     }
