@@ -67,6 +67,9 @@ static const char *json_name(yyjson_mut_val *val)
 static int mismatch(struct decode *ctx, const struct tt_type *type, yyjson_mut_val *val,
                     const struct tt_field_path *path)
 {
+    if (ctx->ignores_type_errors) {
+        return TT_OK;
+    }
     struct tt_str at = tt_field_path_format(path, ctx->arena);
     struct tt_str text = tt_json_mut_str_of(val);
     const char *found = json_name(val);

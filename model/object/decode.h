@@ -14,6 +14,7 @@ struct decode {
     struct tt_arena *arena;   /* the document's; also holds field paths */
     struct tt_issues *issues; /* receives unknown fields; NULL: drop silently */
     struct tt_err *err;       /* borrowed */
+    bool ignores_type_errors; /* keeps a value of the wrong type, and continues */
 };
 /* Checks the JSON value against the schema type and, in place, removes unknown and null fields
  * unless the schema preserves them, and normalizes quantities and times. Reports unknown fields in

@@ -92,6 +92,20 @@ class Tenants(PlacementTest):
         self.wait_condition("Paused", '"forbidden"')
         self.assertEqual(self.deliveries(), {})
 
+    def test_field_that_the_site_drops_does_not_change_the_required_grant(self):
+        """With a playbook, the provider would be authorized as an installer."""
+        for resource in ("playbooks", "installers"):
+            self.grant("use", "infra.tutti.dev", resource)
+        self.create(stack("shop", suspend=True))
+        spec = {"provider": "${'forbidden'}", "playbook": "web"}
+        server = manifest("Server", "web", apiVersion="infra.tutti.dev/v1", spec=spec)
+        overrides = [{"sites": {}, "spec": {"resources": [{"name": "web", "object": server}]}}]
+        self.place_as_tenant(kinds=["Stack"], overrides=overrides)
+        for expands in (False, True):
+            self.patch_as_tenant("Placement", "all", expandStacks=expands)
+            self.wait_condition("Paused", 'serverproviders.infra.tutti.dev "forbidden"')
+            self.assertEqual(self.deliveries(), {})
+
     def test_site_restricts_a_stack_to_what_the_hub_authorized(self):
         """The kind is namespaced on the hub, but cluster-scoped at the site."""
         plural = "gadgets.example.org"

@@ -9,6 +9,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/decode.h"
 #include "model/object/renames.h"
 #include "model/stack/expand.h"
 #include "model/stack/interpolate.h"
@@ -188,6 +189,21 @@ static int check_identity(const struct rule *rule, const struct delivered *objec
 
 /* ---- objects ---- */
 
+/* Decodes `manifest` in place as the site will: converts former field names, and removes null and
+ * unknown fields, which could relax a check. A custom resource keeps them, because the site's
+ * schema can differ. A value of the wrong type stays too: it may be known only at the site, which
+ * otherwise rejects it. Returns an immutable copy, or NULL if `manifest` is NULL or the arena is
+ * full. */
+static yyjson_val *decode_manifest(struct tt_admission *admission, const struct tt_kind *kind,
+                                   yyjson_mut_doc *doc, yyjson_mut_val *manifest)
+{
+    struct decode ctx = {.doc = doc, .arena = admission->arena, .ignores_type_errors = true};
+    tt_renames_convert_as(kind, manifest);
+    bool ok = manifest != NULL &&
+              (kind->schema != NULL || kinds_decode(&ctx, kind->type, manifest) == TT_OK);
+    return ok ? admission_freeze(admission, manifest) : NULL;
+}
+
 static int copy_object(const struct tt_admission *admission, const struct tt_kind *kind,
                        yyjson_val *root, struct tt_object *ret_object, struct tt_err *err)
 {
@@ -283,10 +299,9 @@ static int authorize_resource(struct tt_admission *admission, const struct tt_gr
     if (r != TT_OK) {
         return r;
     }
-    tt_renames_convert_as(resource->kind, manifest); /* an expression can yield a former name */
-    const struct delivered object = {resource->kind, admission_freeze(admission, manifest),
-                                     yyjson_obj_get(resource->entry, "ignoreChanges"),
-                                     resource->may_adopt, false};
+    const struct delivered object = {
+        resource->kind, decode_manifest(admission, resource->kind, interp.doc, manifest),
+        yyjson_obj_get(resource->entry, "ignoreChanges"), resource->may_adopt, false};
     return object.manifest != NULL ? authorize_object(admission, &object, err)
                                    : TT_TOO_LARGE(err, "the Stack");
 }
@@ -388,15 +403,18 @@ int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manif
     if (admission_is_superuser(admission)) {
         return TT_OK;
     }
-    const struct delivered object = {
-        .kind = tt_kinds_kind(admission->kinds, tt_json_mut_get_str(manifest, "apiVersion"),
-                              tt_json_mut_get_str(manifest, "kind")),
-        .manifest = admission_freeze(admission, manifest),
-        .local = local,
-        .is_written_by_agent = true};
-    if (object.kind == NULL) {
+    const struct tt_kind *kind =
+        tt_kinds_kind(admission->kinds, tt_json_mut_get_str(manifest, "apiVersion"),
+                      tt_json_mut_get_str(manifest, "kind"));
+    if (kind == NULL) {
         return TT_FAIL(err, TT_EINVALID, "its kind is not served");
     }
+    yyjson_mut_doc *doc = tt_json_new(admission->arena);
+    yyjson_mut_val *copy = doc != NULL ? tt_json_copy_values(doc, manifest) : NULL;
+    const struct delivered object = {.kind = kind,
+                                     .manifest = decode_manifest(admission, kind, doc, copy),
+                                     .local = local,
+                                     .is_written_by_agent = true};
     if (object.manifest == NULL) {
         return TT_TOO_LARGE(err, "the manifest");
     }

@@ -689,6 +689,10 @@ static const struct {
     {"site.tutti.dev/v1", "Placement", "'spec':{}", "set spec.serviceAccountName"},
     {COST, "IdlePolicy", "'spec':{}", "set spec.serviceAccountName"},
     {COST, "Schedule", "'spec':{'holidaysFrom':{'configMapName':'c'}}", "get configmaps"},
+    /* The site drops null and unknown fields, which must not relax a check. */
+    {COST, "Schedule", "'spec':{'targets':[{'selector':{},'providerField':null}]}", "scale or"},
+    {"infra.tutti.dev/v1", "ServerPool",
+     "'spec':{'replicas':'x','server':{'provider':'p','playbook':'b'}}", "use serverproviders"},
     {COST, "ScalingBound", "'spec':{'source':'Safety'}", "only cluster administrators"},
     {COST, "MetricSource", "'spec':{'pods':{}}", "get pods/proxy"},
     {COST, "MetricSource", "'spec':{'http':{'secretRef':{'name':'s'}}}", "get secrets"},
