@@ -46,7 +46,7 @@ class Terraform(unittest.TestCase):
     def call(self, method, path, body=None, user="admin", headers=None):
         """Returns the response, retrying during an election as terraform does."""
         def send():
-            with self.cluster.pooled_client(user=user) as client:
+            with self.cluster.client(user=user) as client:
                 response = client.call(method, path, body, headers)
             return response if response.code not in (503, 504) else None
 

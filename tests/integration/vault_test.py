@@ -90,7 +90,7 @@ class VaultTest(unittest.TestCase):
         """Returns the status and the parsed body."""
         headers = {"X-Vault-token": self.token, **MERGE,
                    **{f"X-Vault-{key.replace('_', '-')}": value for key, value in headers.items()}}
-        with self.cluster.pooled_client(user="") as client:
+        with self.cluster.client(user="") as client:
             response = client.call(method, f"/v1/{path}", body, headers)
         return response.code, response.json if response.text else {}
 
