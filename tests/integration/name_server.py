@@ -49,3 +49,20 @@ class NameServer:
                 asked += self.request.recv(4096)
             answer = NameServer.answer(asked[2:])
             self.request.sendall(len(answer).to_bytes(2, "big") + answer)
+
+
+def query(name):
+    """Returns a DNS query for an A record."""
+    labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split("."))
+    return b"\x12\x34\1\0\0\1\0\0\0\0\0\0" + labels + b"\0\0\1\0\1"
+
+
+def ask_over_tcp(server, name):
+    """Resolves `name` over TCP and returns the address in the last four bytes of the response."""
+    with socket.create_connection((server, 53), 10) as connection:
+        message = query(name)
+        connection.sendall(len(message).to_bytes(2, "big") + message)
+        answer = connection.recv(4096)
+        while len(answer) < 2 or len(answer) < 2 + int.from_bytes(answer[:2], "big"):
+            answer += connection.recv(4096)
+    return socket.inet_ntoa(answer[-4:])

@@ -86,23 +86,6 @@ class EchoAddress(BaseHTTPRequestHandler):
         """Suppresses request logging."""
 
 
-def query(name):
-    """Returns a DNS query for an A record."""
-    labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split("."))
-    return b"\x12\x34\1\0\0\1\0\0\0\0\0\0" + labels + b"\0\0\1\0\1"
-
-
-def ask_over_tcp(server, name):
-    """Resolves `name` over TCP and returns the address in the last four bytes of the response."""
-    with socket.create_connection((server, 53), 10) as connection:
-        message = query(name)
-        connection.sendall(len(message).to_bytes(2, "big") + message)
-        answer = connection.recv(4096)
-        while len(answer) < 2 or len(answer) < 2 + int.from_bytes(answer[:2], "big"):
-            answer += connection.recv(4096)
-    return socket.inet_ntoa(answer[-4:])
-
-
 class NetworkTest(unittest.TestCase):
     """All tests share one cluster."""
 
@@ -397,7 +380,7 @@ class NetworkTest(unittest.TestCase):
         lan.sh(f"ip address add {address}/32 dev lo")
         with NameServer(address):
             self.assertIn(NameServer.ANSWER, self.lookup("elsewhere.example"))
-            script = f"import sys; sys.path.insert(0, '{HERE}'); import network_test as t;" \
+            script = f"import sys; sys.path.insert(0, '{HERE}'); import name_server as t;" \
                      "print(t.ask_over_tcp('10.96.0.10', 'elsewhere.example'))"  # fmt: skip
             output = subprocess.check_output(
                 [*self.nodes["n1"].enter, sys.executable, "-c", script], text=True, timeout=HANG_S)
