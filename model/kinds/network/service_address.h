@@ -58,11 +58,9 @@ static inline bool tt_service_has_health_check(yyjson_mut_val *spec)
 /* Removes the node ports that a Service with this spec cannot have. */
 static inline void tt_service_drop_unused_ports(yyjson_mut_val *spec)
 {
-    yyjson_mut_val *ports = tt_service_has_node_ports(spec) ? NULL : tt_json_mut_get(spec, "ports");
+    yyjson_mut_arr_iter ports = yyjson_mut_arr_iter_with(tt_json_mut_get(spec, "ports"));
     yyjson_mut_val *port;
-    size_t index, count;
-    yyjson_mut_arr_foreach(ports, index, count, port)
-    {
+    while (!tt_service_has_node_ports(spec) && (port = yyjson_mut_arr_iter_next(&ports)) != NULL) {
         (void)tt_json_remove(port, TT_STR("nodePort")); /* usually absent */
     }
     if (!tt_service_has_health_check(spec)) {
