@@ -511,9 +511,14 @@ class PendingRetention(PlacementTest):
         parts = [repository_resource(), repository_resource("kept")]
         self.create(stack("shop", *parts))
         wait_for("the GitRepositories", lambda: len(self.managed()) == 2)
+        left = self.hub.call("GET", self.path("GitRepository"))["items"]
         edit = {"metadata": {"finalizers": None}, "spec": {"suspend": True}}
         self.assertEqual(request("PATCH", path, edit), 200)
         self.assertEqual(request("DELETE", path, ORPHAN), 200)
+        wait_for("the earlier Stack is deleted", lambda: request("GET", path) == 404)
+        for metadata in (one["metadata"] for one in left):  # the controller may have released them
+            mark = {"infra.tutti.dev/stack": metadata["annotations"]["infra.tutti.dev/stack"]}
+            self.patch("GitRepository", metadata["name"], metadata={"annotations": mark})
         self.create_held(request)
         retained = {"spec": {"resources": [{**parts[1], "deletionPolicy": "Retain"}]}}
         self.assertEqual(request("PATCH", path, retained), 200)
