@@ -381,11 +381,13 @@ static int assign_ports(const struct allocated *allocated, struct tt_object *obj
                         bool is_specified, uint64_t start, struct tt_err *err)
 {
     yyjson_mut_val *spec = tt_json_mut_get(object->root, "spec");
-    yyjson_mut_val *ports = tt_service_has_node_ports(spec) ? tt_json_mut_get(spec, "ports") : NULL;
+    if (!tt_service_has_node_ports(spec)) {
+        return TT_OK;
+    }
     size_t index, count;
     yyjson_mut_val *port;
     int r = TT_OK;
-    yyjson_mut_arr_foreach(ports, index, count, port)
+    yyjson_mut_arr_foreach(tt_json_mut_get(spec, "ports"), index, count, port)
     {
         if (r == TT_OK && (tt_json_mut_get_i64(port, "nodePort", 0) != 0) == is_specified) {
             r = assign_port(allocated, object, port, start + index, err);
