@@ -223,9 +223,11 @@ class Rightsizing(unittest.TestCase):
     def test_vpa_rolls_back_after_an_oom_kill(self):
         original = size("25m", "128Mi", "1", "128Mi")
         labels = {"app": "web"}
-        # PID 1 needs 60 MB as soon as its limit drops below 100 MB.
+        # PID 1 needs 60 MB as soon as its limit drops below 100 MB, but only once: a second kill
+        # during the rollback can raise the recommendation above the original size.
         script = f"""trap exit TERM; limit() {{ ({LIMITS}) | head -1; }}
-while [ $(limit) -gt 100000000 ]; do sleep 1; done; exec dd if=/dev/zero of=/dev/null bs=60M"""
+while [ -e /dev/shm/killed ] || [ $(limit) -gt 100000000 ]; do sleep 1; done
+touch /dev/shm/killed; exec dd if=/dev/zero of=/dev/null bs=60M"""
         spec = pod("web", container(script, resources=original))["spec"]
         self.create("/apis/apps/v1/namespaces/default/deployments", {
             "metadata": {"name": "web"},
