@@ -20,6 +20,7 @@ static void publish(struct tt_api_worker *worker)
 {
     tt_loop_mark(worker->loop, "api watches");
     struct tt_version *version = tt_store_version(worker->api->config.store);
+    api_revocations_catch_up(worker, version);
     api_features_publish(worker, version);
     api_waiting_resume(worker, version, false);
     api_rbac_resume(worker);

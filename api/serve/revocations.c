@@ -188,6 +188,16 @@ void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *ve
     load_revocations(worker, version, tt_buf_view(&from), tt_buf_view(&to));
 }
 
+void api_revocations_catch_up(struct tt_api_worker *worker, struct tt_version *version)
+{
+    uint64_t index = atomic_load(&worker->api->first_read_index);
+    if (!worker->caught_up && index > 0 && tt_version_revision(version) >= index - 1) {
+        worker->revocations.count = UINT64_MAX; /* force a refresh */
+        api_revocations_refresh(worker, version);
+        worker->caught_up = true;
+    }
+}
+
 /* ---- revoking ---- */
 
 static void row_text(struct api_request *rq, char out[TT_REVOCATION_TEXT_SIZE])

@@ -28,6 +28,9 @@ struct api_revocations {
  * worker's connections of revoked clients. Does so only if their number has changed, or every 2 s
  * while there are any. Ignores a version older than the last one checked. */
 void api_revocations_refresh(struct tt_api_worker *worker, struct tt_version *version);
+/* Loads the revocations and sets worker->caught_up, once `version` has reached the first read index
+ * of any worker, and thus contains all commits from before the server's start. */
+void api_revocations_catch_up(struct tt_api_worker *worker, struct tt_version *version);
 /* Computes the ID of the store's revision history, which scopes the revisions in certificates and
  * revocations. It changes after a recovery or restore (new cluster ID), and when a cluster is
  * recreated with the same CA (new uid of kube-system). */

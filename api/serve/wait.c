@@ -155,6 +155,18 @@ void api_barrier(struct api_request *rq, api_resume_fn *resume)
     park(rq, &rq->worker->barrier, API_BARRIER, resume);
 }
 
+/* Lets all workers catch up to the first read index. An idle worker could otherwise serve no
+ * metrics or status after the server has lost its quorum. */
+static void share_read_index(struct tt_api *api, uint64_t revision)
+{
+    uint64_t none = 0;
+    if (atomic_compare_exchange_strong(&api->first_read_index, &none, revision + 1)) {
+        for (uint32_t i = 0; i < api->worker_count; i++) {
+            tt_poke_fire(&api->workers[i]->published);
+        }
+    }
+}
+
 /* Returns a version at or above the read index, or NULL while a snapshot is being installed. */
 static struct tt_version *read_index_version(struct tt_api_worker *worker,
                                              const struct tt_read_op *op)
@@ -164,10 +176,9 @@ static struct tt_version *read_index_version(struct tt_api_worker *worker,
         tt_version_unref(version);
         return NULL;
     }
-    if (!worker->caught_up) { /* all commits from before startup are now applied */
-        worker->revocations.count = UINT64_MAX; /* force a refresh */
-        api_revocations_refresh(worker, version);
-        worker->caught_up = true;
+    if (!worker->caught_up) {
+        share_read_index(worker->api, op->revision);
+        api_revocations_catch_up(worker, version);
     }
     return version;
 }

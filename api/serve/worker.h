@@ -1,6 +1,5 @@
-/* Internals of an API worker: its wait queues, operation pools and counters.
- * Features use its loop, its scratch memory and the API's config, and keep their own data in
- * `states`.
+/* Internals of an API worker: its wait queues, operation pools and counters. Features use its loop,
+ * its scratch memory and the API's config, and keep their own data in `states`.
  *
  * Ownership: the worker owns its pools; requests belong to their exchanges.
  * Thread: the worker's loop. Metrics are gathered by messages between workers.
@@ -38,6 +37,7 @@ struct tt_api {
     struct api_rbac_cache rbac_cache;  /* RBAC cache, shared by all workers */
     struct tt_change_tracker *changes; /* owned; shared by all workers */
     uint64_t started_ms;               /* wall clock, for metrics */
+    _Atomic uint64_t first_read_index; /* the revision that a worker reached, plus 1; 0 = none */
 };
 
 /* One read index, shared by all requests of a loop iteration. */

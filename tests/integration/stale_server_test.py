@@ -39,6 +39,17 @@ def receive(response):
     return text
 
 
+class LostQuorum(unittest.TestCase):
+    def test_idle_api_threads_serve_metrics(self):
+        with Cluster(3, options=("--api-threads", "8")) as cluster, contextlib.ExitStack() as stack:
+            survivor, *others = cluster.first
+            for server in others:
+                server.kill()
+            for _ in range(32):
+                response = stack.enter_context(survivor.client()).call("GET", "/metrics")
+                self.assertEqual(response.code, 200, response.text)
+
+
 class StaleServer(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(3, relay=True)
