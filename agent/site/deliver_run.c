@@ -14,6 +14,7 @@
 #include "agent/request.h"
 #include "agent/site/deliver_decide.h"
 #include "agent/site/response.h"
+#include "agent/site/run.h"
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -27,251 +28,11 @@
 #include "model/schema/format.h"
 
 #define AGENT_NAMESPACE "tutti-site" /* as tuttictl site join creates it */
-enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20, BODY_MAX = 2 << 20, MESSAGE_MAX = 4096 };
-
-const struct tt_api_resource deliver_resource = {"site.tutti.dev", "v1", "deliveries"};
-
-struct run {
-    struct deliver_order order;         /* its json is valid only during deliver_run */
-    struct tt_arena *arena;             /* owned; wiped when freed */
-    yyjson_val *delivery;               /* parsed */
-    enum tt_placed_readiness readiness; /* of the object's kind */
-    struct tt_cpu_step step;            /* the current one */
-    struct request pending;             /* in flight; only `done` remains valid */
-    struct tt_api_resource resource;
-    const struct tt_kind *kind;   /* NULL: a custom resource */
-    struct tt_str live;           /* the object that a write replaces; in the arena */
-    struct tt_str ns, name;       /* of the object */
-    const char *state;            /* status.state to report; static */
-    const char *denial;           /* message of a 403, during discovery; in the arena */
-    uint64_t report_hash;         /* hash of the whole report */
-    char message[MESSAGE_MAX];    /* reason for a rejection or ReplicaFailure */
-    char health[TT_MISSING_SIZE]; /* why the object is not ready */
-    int64_t replicas, ready;      /* pod counts, for workloads */
-    bool is_autoscaled;           /* an autoscaler at the site owns the count */
-    bool is_new;                  /* the object is being created */
-    bool is_annotating;           /* the write changes only the tenants annotation */
-    bool has_new_namespace;       /* the run has created the namespace */
-    bool is_cached;               /* using the cached object */
-    bool is_paused;               /* the last response had the cause ClusterPaused */
-    bool is_settled;              /* the object has reached its desired state */
-};
+enum { ARENA_CHUNK = 32 << 10, ARENA_MAX = 32 << 20 };
 
 static yyjson_val *parse(const struct run *run, struct tt_str text)
 {
     return response_parse(run->arena, text);
-}
-
-static void response_received(void *ctx, int status, struct tt_str response,
-                              const struct tt_err *err)
-{
-    struct run *run = ctx;
-    TT_AUTO_BUF struct tt_buf compact;
-    tt_buf_init(&compact, TT_JSON_SIZE_MAX);
-    run->step = tt_cpu_share_begin(run->order.cpu, run->order.account);
-    run->is_paused = status == 503 && response_reports_pause(run->arena, response);
-    run->pending.done(run, status, response_compact(response, &compact), err);
-}
-
-static void end(struct run *run, enum deliver_result result)
-{
-    const struct deliver_order order = run->order;
-    tt_cpu_share_end(order.cpu, run->step);
-    if (result != DELIVER_DONE) {
-        tt_buf_reset(order.live);
-    }
-    tt_arena_free(run->arena);
-    tt_free(run);
-    order.done(order.ctx, result);
-}
-
-static void send_or_end(struct run *run, struct tt_api_client *client,
-                        const struct request *request)
-{
-    struct tt_err err;
-    struct request metered = *request;
-    tt_err_init(&err);
-    run->pending = *request;
-    metered.done = response_received;
-    if (request_send(client, &metered, &err) == TT_OK) {
-        tt_cpu_share_end(run->order.cpu, run->step);
-        return;
-    }
-    if (err.code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to send a request for a Delivery; will retry",
-               TT_F_ERR(&err));
-    }
-    end(run, DELIVER_RETRY);
-}
-
-/* ---- reporting to the hub ---- */
-
-static enum deliver_result result_of(const struct run *run)
-{
-    return strcmp(run->state, "Refused") == 0 ? DELIVER_REJECTED
-           : run->health[0] != '\0'           ? DELIVER_PROGRESSING
-                                              : DELIVER_DONE;
-}
-
-/* Records the report. After a failure the hub's state is unknown, so the next report is always
- * sent. */
-static void report_done(void *ctx, int status, struct tt_str response, const struct tt_err *err)
-{
-    struct run *run = ctx;
-    (void)status;   /* err has more detail */
-    (void)response; /* unused */
-    *run->order.report_done = err == NULL ? run->report_hash : ~run->report_hash;
-    if (err != NULL && err->code != TT_ECANCELED) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to report a Delivery's status to the hub",
-               TT_F_ERR(err));
-    }
-    end(run, err != NULL ? DELIVER_RETRY : result_of(run));
-}
-
-static bool is_status_changed(const struct run *run, int64_t generation)
-{
-    yyjson_val *status = yyjson_obj_get(run->delivery, "status");
-    if (*run->order.report_done != 0) {
-        return *run->order.report_done != run->report_hash;
-    }
-    return tt_json_get_i64(status, "observedGeneration", 0) != generation ||
-           tt_json_get_i64(status, "replicas", 0) != run->replicas ||
-           tt_json_get_i64(status, "readyReplicas", 0) != run->ready ||
-           yyjson_is_true(yyjson_obj_get(status, "settled")) != run->is_settled ||
-           yyjson_is_true(yyjson_obj_get(status, "autoscaled")) != run->is_autoscaled ||
-           !tt_str_eq_c(tt_json_get_str(status, "state"), run->state) ||
-           !tt_str_eq_c(tt_json_get_str(status, "healthMessage"), run->health) ||
-           !tt_str_eq_c(tt_json_get_str(status, "message"), run->message);
-}
-
-static void write_report(const struct run *run, int64_t generation, struct tt_buf *body)
-{
-    struct tt_json_writer json;
-    tt_json_begin(&json, body);
-    tt_json_object(&json, NULL);
-    tt_json_object(&json, "status");
-    tt_json_i64(&json, "observedGeneration", generation);
-    tt_json_c(&json, "state", run->state);
-    tt_json_c(&json, "message", run->message);
-    tt_json_c(&json, "healthMessage", run->health);
-    tt_json_i64(&json, "replicas", run->replicas);
-    tt_json_i64(&json, "readyReplicas", run->ready);
-    tt_json_bool(&json, "autoscaled", run->is_autoscaled);
-    tt_json_bool(&json, "settled", run->is_settled);
-    tt_json_object_end(&json);
-    tt_json_object_end(&json);
-}
-
-static void report_status(struct run *run, const char *state)
-{
-    int64_t generation = tt_json_get_i64(run->delivery, "metadata.generation", 0);
-    TT_AUTO_BUF struct tt_buf body;
-    run->state = state;
-    tt_buf_init(&body, BODY_MAX);
-    write_report(run, generation, &body);
-    run->report_hash = tt_str_hash(tt_buf_view(&body));
-    if (!is_status_changed(run, generation)) {
-        end(run, result_of(run));
-        return;
-    }
-    const struct request request = {.method = "PATCH",
-                                    .resource = &deliver_resource,
-                                    .namespace =
-                                        tt_json_get_str(run->delivery, "metadata.namespace"),
-                                    .name = tt_json_get_str(run->delivery, "metadata.name"),
-                                    .subresource = TT_STR("status"),
-                                    .body = tt_buf_view(&body),
-                                    .content_type = REQUEST_MERGE_PATCH,
-                                    .accept = REQUEST_ACCEPT_METADATA,
-                                    .done = report_done,
-                                    .ctx = run};
-    send_or_end(run, run->order.config->hub, &request);
-}
-
-static void set_annotation_rejection(const struct run *run, const char *why)
-{
-    tt_free(*run->order.annotation_rejection);
-    *run->order.annotation_rejection = why != NULL ? tt_xstrdup(why) : NULL;
-}
-
-/* Marks the namespace of an existing object that the run has not written. */
-static void mark_tenants(const struct run *run)
-{
-    if (tt_delivery_has_tenants(run->delivery)) {
-        tenants_mark(run->order.tenants, &run->resource, run->ns, run->name);
-    }
-}
-
-/* Reports a rejection. If only the tenants annotation was rejected, the object remains Applied,
- * because Refused would start a failover. */
-static void reject(struct run *run, const char *why)
-{
-    if (run->live.len > 0) { /* the site rejected an update */
-        mark_tenants(run);
-    }
-    if (run->is_annotating) {
-        set_annotation_rejection(run, why);
-        TT_LOG(TT_LOG_WARN, "site", "failed to update the tenants annotation",
-               TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name),
-               TT_F_STR("reason", tt_str_c(why)));
-        report_status(run, "Applied");
-        return;
-    }
-    (void)tt_elide(tt_str_c(why), run->message, sizeof run->message);
-    run->is_settled = false;
-    run->health[0] = '\0';
-    report_status(run, "Refused");
-}
-
-static bool is_kind(const struct run *run, const char *group, const char *plural)
-{
-    return strcmp(run->resource.group, group) == 0 && strcmp(run->resource.resource, plural) == 0;
-}
-
-static void reject_with_hint(struct run *run, const char *hint, const struct tt_err *err)
-{
-    const char *why = tt_arena_printf(run->arena, "%s: %s", hint, tt_err_cause(err));
-    reject(run, why != NULL ? why : hint);
-}
-
-/* Reports whether repeating the request cannot help until something changes at the site. An
- * unreachable webhook yields a 500. */
-static bool is_rejection(int status, const struct tt_err *err)
-{
-    return status == 500
-               ? strstr(tt_err_cause(err), "webhook") != NULL
-               : status >= 400 && status < 500 && status != 404 && status != 409 && status != 429;
-}
-
-/* Reports whether a local request succeeded. If not, this function has rejected or ended the
- * run. */
-static bool check_response(struct run *run, int status, const struct tt_err *err)
-{
-    if (err == NULL) {
-        return true;
-    }
-    if (is_rejection(status, err)) {
-        struct tt_str cause = tt_str_c(tt_err_cause(err));
-        TT_AUTO_FREE char *why = tt_str_xdup(
-            is_kind(run, "", "secrets") ? deliver_redact_rejection(status, cause) : cause);
-        reject(run, why);
-        return false;
-    }
-    if (err->code != TT_ECANCELED && status != 409) {
-        TT_LOG(TT_LOG_WARN, "site", "failed to apply a Delivery to the local cluster; will retry",
-               TT_F_ERR(err));
-    }
-    /* A pause is not reported as a rejection, which would start a failover. */
-    end(run, run->is_paused ? DELIVER_PAUSED : DELIVER_RETRY);
-    return false;
-}
-
-/* Ends the run after a response that may come from a proxy rather than the API server. */
-static void retry_unexpected(struct run *run, int status)
-{
-    TT_LOG(TT_LOG_WARN, "site", "unexpected response from the local cluster or a proxy; will retry",
-           TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name), TT_F_I64("status", status));
-    end(run, DELIVER_RETRY);
 }
 
 /* ---- writing ---- */
@@ -285,7 +46,7 @@ static void delete_object(struct run *run, struct tt_str live);
 static void cache_object(struct run *run, struct tt_str object)
 {
     tt_buf_reset(run->order.live);
-    if (run->readiness == TT_PLACED_APPLIED && !is_kind(run, "", "secrets")) {
+    if (run->readiness == TT_PLACED_APPLIED && !run_is_kind(run, "", "secrets")) {
         tt_buf_str(run->order.live, object);
     }
     if (!tt_buf_ok(run->order.live)) {
@@ -298,12 +59,12 @@ static void namespace_created(void *ctx, int status, struct tt_str response,
 {
     struct run *run = ctx;
     (void)response; /* unused */
-    if (err != NULL && is_rejection(status, err)) {
-        reject_with_hint(run,
-                         "the namespace does not exist at the site, and the site agent cannot "
-                         "create it; create it there",
-                         err);
-    } else if (status == 409 || check_response(run, status, err)) {
+    if (err != NULL && run_is_rejection(status, err)) {
+        run_reject_with_hint(run,
+                             "the namespace does not exist at the site, and the site agent cannot "
+                             "create it; create it there",
+                             err);
+    } else if (status == 409 || run_check_response(run, status, err)) {
         read_object(run);
     }
 }
@@ -316,11 +77,11 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
     struct run *run = ctx;
     (void)response; /* unused */
     if (err != NULL && status != 403 && status != 404) {
-        end(run, DELIVER_RETRY);
+        run_end(run, DELIVER_RETRY);
         return;
     }
     TT_AUTO_BUF struct tt_buf body;
-    tt_buf_init(&body, BODY_MAX);
+    tt_buf_init(&body, RUN_BODY_MAX);
     tt_buf_printf(&body, /* `check` has validated the name */
                   "{\"apiVersion\":\"v1\",\"kind\":\"Namespace\","
                   "\"metadata\":{\"name\":\"%.*s\",\"labels\":{%s}}}",
@@ -332,7 +93,7 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
                                     .done = namespace_created,
                                     .ctx = run};
     run->has_new_namespace = true;
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 static void create_namespace(struct run *run)
@@ -341,7 +102,7 @@ static void create_namespace(struct run *run)
                                     .path = TT_STR("/apis/site.tutti.dev/v1"),
                                     .done = site_identified,
                                     .ctx = run};
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 static void reject_as_not_served(struct run *run)
@@ -350,10 +111,10 @@ static void reject_as_not_served(struct run *run)
     const char *why = tt_arena_printf(run->arena, "the site does not serve %.*s in %.*s: %s",
                                       TT_STR_ARG(tt_json_get_str(object, "kind")),
                                       TT_STR_ARG(tt_json_get_str(object, "apiVersion")),
-                                      is_kind(run, "infra.tutti.dev", "stacks")
+                                      run_is_kind(run, "infra.tutti.dev", "stacks")
                                           ? "set spec.expandStacks in the Placement"
                                           : "install its CustomResourceDefinition there");
-    reject(run, why != NULL ? why : "the site does not serve this kind");
+    run_reject(run, why != NULL ? why : "the site does not serve this kind");
 }
 
 /* Handles a 404 for a creation, which means that the namespace or the kind is missing. */
@@ -364,7 +125,7 @@ static void handle_not_found(struct run *run, struct tt_str response, const stru
     } else if (strstr(tt_err_cause(err), "namespaces \"") == NULL) {
         reject_as_not_served(run);
     } else if (run->has_new_namespace) {
-        end(run, DELIVER_RETRY);
+        run_end(run, DELIVER_RETRY);
     } else {
         create_namespace(run);
     }
@@ -376,17 +137,17 @@ static void handle_written(struct run *run, struct tt_str response)
 {
     static const char version[] = "metadata.resourceVersion";
     cache_object(run, response);
-    set_annotation_rejection(run, NULL);
+    run_set_annotation_rejection(run, NULL);
     if (run->is_new || !tt_str_eq(tt_json_get_str(parse(run, response), version),
                                   tt_json_get_str(parse(run, run->live), version))) {
         tt_contention_repeat(run->order.contention, tt_clock_ms(run->order.config->clock));
     }
     if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
-        end(run, DELIVER_RETRY); /* the next run deletes the object */
+        run_end(run, DELIVER_RETRY); /* the next run deletes the object */
         return;
     }
     read_status(run, response);
-    report_status(run, "Applied");
+    run_report(run, "Applied");
 }
 
 /* Reports whether the pod template differs from the one that was last applied. */
@@ -410,7 +171,7 @@ static void replacement_checked(void *ctx, int status, struct tt_str response,
     struct run *run = ctx;
     (void)response; /* unused */
     if (status == 409 || (status == 403 && strstr(tt_err_cause(err), "exceeded quota") != NULL) ||
-        check_response(run, status, err)) {
+        run_check_response(run, status, err)) {
         delete_object(run, run->live);
     }
 }
@@ -420,8 +181,8 @@ static void check_replacement(struct run *run)
 {
     TT_AUTO_BUF struct tt_buf path;
     TT_AUTO_BUF struct tt_buf body;
-    tt_buf_init(&path, MESSAGE_MAX);
-    tt_buf_init(&body, BODY_MAX);
+    tt_buf_init(&path, RUN_MESSAGE_MAX);
+    tt_buf_init(&body, RUN_BODY_MAX);
     tt_json_write(&body, tt_json_get(run->delivery, "spec.object"));
     tt_api_path(&path, &run->resource, run->ns, TT_STR_NONE, TT_STR_NONE, TT_STR("dryRun=All"));
     const struct request request = {.method = "POST",
@@ -429,14 +190,14 @@ static void check_replacement(struct run *run)
                                     .body = tt_buf_view(&body),
                                     .done = replacement_checked,
                                     .ctx = run};
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 static void written(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
     if (err == NULL && !response_is_object(run->arena, response)) {
-        retry_unexpected(run, status);
+        run_retry_unexpected(run, status);
     } else if (err == NULL) {
         handle_written(run, response);
     } else if (run->is_cached && (status == 404 || status == 409)) {
@@ -444,10 +205,10 @@ static void written(void *ctx, int status, struct tt_str response, const struct 
     } else if (status == 404 && run->is_new) {
         handle_not_found(run, response, err);
     } else if (status == 422 && !run->is_new && !run->is_annotating &&
-               is_kind(run, "batch", "jobs") && has_new_template(run)) {
+               run_is_kind(run, "batch", "jobs") && has_new_template(run)) {
         check_replacement(run);
     } else {
-        (void)check_response(run, status, err); /* ends the run */
+        (void)run_check_response(run, status, err); /* ends the run */
     }
 }
 
@@ -455,8 +216,8 @@ static void deleted(void *ctx, int status, struct tt_str response, const struct 
 {
     struct run *run = ctx;
     (void)response; /* unused */
-    if (check_response(run, status, err)) {
-        end(run, DELIVER_RETRY); /* deletion may take time; the next run confirms it */
+    if (run_check_response(run, status, err)) {
+        run_end(run, DELIVER_RETRY); /* deletion may take time; the next run confirms it */
     }
 }
 
@@ -472,7 +233,7 @@ static struct request request_of(struct run *run, const char *method)
 static void write_object(struct run *run, bool is_new, yyjson_mut_val *object)
 {
     TT_AUTO_BUF struct tt_buf body;
-    tt_buf_init(&body, BODY_MAX);
+    tt_buf_init(&body, RUN_BODY_MAX);
     tt_renames_convert(object, TT_SPELLING_STORED); /* the previous release accepts it too */
     tt_json_mut_write(&body, object);
     struct request request = request_of(run, is_new ? "POST" : "PUT");
@@ -482,9 +243,9 @@ static void write_object(struct run *run, bool is_new, yyjson_mut_val *object)
     request.scope = tt_delivery_scope(run->delivery);
     request.done = written;
     if (tt_buf_ok(&body)) {
-        send_or_end(run, run->order.config->local, &request);
+        run_send(run, run->order.config->local, &request);
     } else {
-        reject(run, "the object is too large");
+        run_reject(run, "the object is too large");
     }
 }
 
@@ -494,11 +255,11 @@ static void delete_object(struct run *run, struct tt_str live)
     yyjson_doc *doc = NULL;
     TT_AUTO_BUF struct tt_buf body = {0};
     if (tt_json_read(run->arena, live, &doc, NULL) != TT_OK) {
-        reject(run, "failed to parse the object at the site");
+        run_reject(run, "failed to parse the object at the site");
         return;
     }
     yyjson_val *root = yyjson_doc_get_root(doc);
-    tt_buf_init(&body, BODY_MAX);
+    tt_buf_init(&body, RUN_BODY_MAX);
     tt_json_begin(&json, &body);
     tt_json_object(&json, NULL);
     tt_json_c(&json, "propagationPolicy", "Background"); /* a Job orphans its pods by default */
@@ -511,7 +272,7 @@ static void delete_object(struct run *run, struct tt_str live)
     request.body = tt_buf_view(&body);
     request.scope = tt_delivery_scope(run->delivery);
     request.done = deleted;
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 /* ---- reading and deciding ---- */
@@ -524,14 +285,14 @@ static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
         return;
     }
     if (run->is_annotating) {
-        reject(run, "another writer at the site keeps changing the object");
+        run_reject(run, "another writer at the site keeps changing the object");
         return;
     }
     (void)snprintf(run->message, sizeof run->message,
                    "repairs are backing off: another writer at the site keeps %s the object",
                    is_new ? "deleting" : "changing");
     run->is_settled = false;
-    report_status(run, "Applied");
+    run_report(run, "Applied");
 }
 
 static void act(struct run *run, enum deliver_action action, struct tt_str live,
@@ -543,9 +304,9 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
     }
     switch (action) {
     case DELIVER_NOTHING:
-        set_annotation_rejection(run, NULL);
-        mark_tenants(run);
-        report_status(run, "Applied");
+        run_set_annotation_rejection(run, NULL);
+        run_mark_tenants(run);
+        run_report(run, "Applied");
         break;
     case DELIVER_CREATE:
     case DELIVER_REPLACE:
@@ -558,10 +319,10 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         delete_object(run, live);
         break;
     case DELIVER_REMOVED:
-        report_status(run, "Removed");
+        run_report(run, "Removed");
         break;
     case DELIVER_NOT_OWNED:
-        reject(run, "an object with this name exists at the site and is not owned by the hub");
+        run_reject(run, "an object with this name exists at the site and is not owned by the hub");
         break;
     }
 }
@@ -598,7 +359,7 @@ static void decide(struct run *run, struct tt_str live)
 {
     if (tt_cpu_share_wait_ms(run->order.cpu, run->order.account, 0,
                              tt_clock_ms(run->order.config->clock)) > 0) {
-        end(run, DELIVER_RETRY);
+        run_end(run, DELIVER_RETRY);
         return;
     }
     struct tt_err local_err;
@@ -615,7 +376,7 @@ static void decide(struct run *run, struct tt_str live)
     enum deliver_action action = DELIVER_NOTHING;
     yyjson_mut_val *body = NULL;
     if (deliver_decide(&input, &action, &body, &local_err) != TT_OK) {
-        reject(run, tt_err_cause(&local_err));
+        run_reject(run, tt_err_cause(&local_err));
         return;
     }
     if (action != DELIVER_NOT_OWNED) {
@@ -627,7 +388,7 @@ static void decide(struct run *run, struct tt_str live)
 static void handle_not_served(struct run *run)
 {
     if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
-        report_status(run, "Removed");
+        run_report(run, "Removed");
     } else {
         reject_as_not_served(run);
     }
@@ -639,7 +400,7 @@ static void groups_listed(void *ctx, int status, struct tt_str response, const s
     if (err == NULL && response_lacks_version(run->arena, response, &run->resource)) {
         handle_not_served(run);
     } else {
-        retry_unexpected(run, status);
+        run_retry_unexpected(run, status);
     }
 }
 
@@ -649,15 +410,15 @@ static void discovered(void *ctx, int status, struct tt_str response, const stru
     const struct request groups = {
         .method = "GET", .path = TT_STR("/apis"), .done = groups_listed, .ctx = run};
     if (status == 0) {
-        end(run, DELIVER_RETRY);
+        run_end(run, DELIVER_RETRY);
     } else if (status == 404) {
-        send_or_end(run, run->order.config->local, &groups);
+        run_send(run, run->order.config->local, &groups);
     } else if (err == NULL && response_lacks_resource(run->arena, response, &run->resource)) {
         handle_not_served(run);
     } else if (run->denial != NULL) {
-        reject(run, run->denial);
+        run_reject(run, run->denial);
     } else {
-        retry_unexpected(run, 404);
+        run_retry_unexpected(run, 404);
     }
 }
 
@@ -665,14 +426,14 @@ static void discovered(void *ctx, int status, struct tt_str response, const stru
 static void discover(struct run *run)
 {
     if (run->resource.group[0] == '\0') { /* every site serves the core group */
-        retry_unexpected(run, 404);
+        run_retry_unexpected(run, 404);
         return;
     }
     TT_AUTO_FREE char *path =
         tt_xasprintf("/apis/%s/%s", run->resource.group, run->resource.version);
     const struct request request = {
         .method = "GET", .path = tt_str_c(path), .done = discovered, .ctx = run};
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 /* Handles a 403, which may hide a kind that the site does not serve. A server authorizes a request
@@ -697,8 +458,8 @@ static void read_done(void *ctx, int status, struct tt_str response, const struc
     } else if (status == 404) {
         discover(run);
     } else if (err == NULL && !response_is_object(run->arena, response)) {
-        retry_unexpected(run, status);
-    } else if (check_response(run, status, err)) {
+        run_retry_unexpected(run, status);
+    } else if (run_check_response(run, status, err)) {
         decide(run, response);
     }
 }
@@ -714,7 +475,7 @@ static void read_object(struct run *run)
     request.done = read_done;
     run->is_cached = false;
     run->is_annotating = false;
-    send_or_end(run, run->order.config->local, &request);
+    run_send(run, run->order.config->local, &request);
 }
 
 /* Sets the object's resource. Returns false if the Delivery does not determine it. */
@@ -773,7 +534,7 @@ void deliver_run(const struct deliver_order *order)
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     tt_arena_hold_secret(run->arena);
     if (tt_json_read(run->arena, order->json, &doc, NULL) != TT_OK) {
-        end(run, DELIVER_RETRY);
+        run_end(run, DELIVER_RETRY);
         return;
     }
     run->delivery = yyjson_doc_get_root(doc);
@@ -781,12 +542,12 @@ void deliver_run(const struct deliver_order *order)
         TT_LOG(TT_LOG_WARN, "site",
                "the hub cannot decrypt a Delivery; its object is left as it is",
                TT_F_STR("name", tt_json_get_str(run->delivery, "metadata.name")));
-        end(run, DELIVER_REJECTED);
+        run_end(run, DELIVER_REJECTED);
         return;
     }
     const char *why = check(run);
     if (why != NULL) {
-        reject(run, why);
+        run_reject(run, why);
         return;
     }
     run->is_cached = order->live->len > 0;
