@@ -13,6 +13,7 @@
 
 #include "agent/request.h"
 #include "agent/site/deliver_decide.h"
+#include "agent/site/exposure.h"
 #include "agent/site/response.h"
 #include "agent/site/run.h"
 #include "base/elide.h"
@@ -75,8 +76,7 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
 {
     static const struct tt_api_resource namespaces = {"", "v1", "namespaces"};
     struct run *run = ctx;
-    (void)response; /* unused */
-    if (err != NULL && status != 403 && status != 404) {
+    if (err != NULL ? status != 403 && status != 404 : !response_is_tutti(run->arena, response)) {
         run_end(run, DELIVER_RETRY);
         return;
     }
@@ -98,10 +98,8 @@ static void site_identified(void *ctx, int status, struct tt_str response, const
 
 static void create_namespace(struct run *run)
 {
-    const struct request request = {.method = "GET",
-                                    .path = TT_STR("/apis/site.tutti.dev/v1"),
-                                    .done = site_identified,
-                                    .ctx = run};
+    const struct request request = {
+        .method = "GET", .path = TT_STR(RESPONSE_TUTTI_PATH), .done = site_identified, .ctx = run};
     run_send(run, run->order.config->local, &request);
 }
 
@@ -230,15 +228,14 @@ static struct request request_of(struct run *run, const char *method)
                             .ctx = run};
 }
 
-static void write_object(struct run *run, bool is_new, yyjson_mut_val *object)
+static void write_object(struct run *run)
 {
     TT_AUTO_BUF struct tt_buf body;
     tt_buf_init(&body, RUN_BODY_MAX);
-    tt_renames_convert(object, TT_SPELLING_STORED); /* the previous release accepts it too */
-    tt_json_mut_write(&body, object);
-    struct request request = request_of(run, is_new ? "POST" : "PUT");
-    run->is_new = is_new;
-    request.name = is_new ? TT_STR_NONE : run->name;
+    tt_renames_convert(run->body, TT_SPELLING_STORED); /* the previous release accepts it too */
+    tt_json_mut_write(&body, run->body);
+    struct request request = request_of(run, run->is_new ? "POST" : "PUT");
+    request.name = run->is_new ? TT_STR_NONE : run->name;
     request.body = tt_buf_view(&body);
     request.scope = tt_delivery_scope(run->delivery);
     request.done = written;
@@ -281,7 +278,9 @@ static void delete_object(struct run *run, struct tt_str live)
 static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
 {
     if (tt_contention_wait_ms(run->order.contention, tt_clock_ms(run->order.config->clock)) == 0) {
-        write_object(run, is_new, object);
+        run->is_new = is_new;
+        run->body = object;
+        exposure_check(run, write_object);
         return;
     }
     if (run->is_annotating) {

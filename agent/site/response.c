@@ -61,6 +61,12 @@ bool response_reports_pause(struct tt_arena *arena, struct tt_str response)
                      tt_issue_reason(TT_ISSUE_PAUSED)) != NULL;
 }
 
+bool response_is_tutti(struct tt_arena *arena, struct tt_str response)
+{
+    return tt_str_eq_c(tt_json_get_str(response_parse(arena, response), "groupVersion"),
+                       "site.tutti.dev/v1");
+}
+
 bool response_lacks_resource(struct tt_arena *arena, struct tt_str response,
                              const struct tt_api_resource *resource)
 {

@@ -10,6 +10,9 @@
 #include "api/client/api_client.h"
 #include "lib/json/json.h"
 
+/* The discovery path of a group that only tutti serves. */
+#define RESPONSE_TUTTI_PATH "/apis/site.tutti.dev/v1"
+
 /* Returns the root of a response, or NULL if it is not JSON. */
 yyjson_val *response_parse(struct tt_arena *arena, struct tt_str response);
 /* Returns the response, without optional escapes if it is too large to parse with them. Kubernetes
@@ -22,6 +25,8 @@ bool response_is_object(struct tt_arena *arena, struct tt_str response);
 bool response_is_not_found(struct tt_arena *arena, int status, struct tt_str response);
 /* Reports whether the response is a Status with the cause ClusterPaused. */
 bool response_reports_pause(struct tt_arena *arena, struct tt_str response);
+/* Reports whether the response is the APIResourceList of RESPONSE_TUTTI_PATH. */
+bool response_is_tutti(struct tt_arena *arena, struct tt_str response);
 /* Reports whether the response is an APIResourceList that lacks the resource. */
 bool response_lacks_resource(struct tt_arena *arena, struct tt_str response,
                              const struct tt_api_resource *resource);

@@ -21,22 +21,24 @@ struct run {
     struct tt_cpu_step step;            /* the current one */
     struct request pending;             /* in flight; only `done` remains valid */
     struct tt_api_resource resource;
-    const struct tt_kind *kind;    /* NULL: a custom resource */
-    struct tt_str live;            /* the object that a write replaces; in the arena */
-    struct tt_str ns, name;        /* of the object */
-    const char *state;             /* status.state to report; static */
-    const char *denial;            /* message of a 403, during discovery; in the arena */
-    uint64_t report_hash;          /* hash of the whole report */
-    char message[RUN_MESSAGE_MAX]; /* reason for a rejection or ReplicaFailure */
-    char health[TT_MISSING_SIZE];  /* why the object is not ready */
-    int64_t replicas, ready;       /* pod counts, for workloads */
-    bool is_autoscaled;            /* an autoscaler at the site owns the count */
-    bool is_new;                   /* the object is being created */
-    bool is_annotating;            /* the write changes only the tenants annotation */
-    bool has_new_namespace;        /* the run has created the namespace */
-    bool is_cached;                /* using the cached object */
-    bool is_paused;                /* the last response had the cause ClusterPaused */
-    bool is_settled;               /* the object has reached its desired state */
+    yyjson_mut_val *body;           /* the object to write; in the arena */
+    void (*write)(struct run *run); /* the step that follows exposure_check */
+    const struct tt_kind *kind;     /* NULL: a custom resource */
+    struct tt_str live;             /* the object that a write replaces; in the arena */
+    struct tt_str ns, name;         /* of the object */
+    const char *state;              /* status.state to report; static */
+    const char *denial;             /* message of a 403, during discovery; in the arena */
+    uint64_t report_hash;           /* hash of the whole report */
+    char message[RUN_MESSAGE_MAX];  /* reason for a rejection or ReplicaFailure */
+    char health[TT_MISSING_SIZE];   /* why the object is not ready */
+    int64_t replicas, ready;        /* pod counts, for workloads */
+    bool is_autoscaled;             /* an autoscaler at the site owns the count */
+    bool is_new;                    /* the object is being created */
+    bool is_annotating;             /* the write changes only the tenants annotation */
+    bool has_new_namespace;         /* the run has created the namespace */
+    bool is_cached;                 /* using the cached object */
+    bool is_paused;                 /* the last response had the cause ClusterPaused */
+    bool is_settled;                /* the object has reached its desired state */
 };
 
 /* Frees the run and passes the result to its order. */

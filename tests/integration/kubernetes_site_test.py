@@ -10,7 +10,9 @@ import subprocess
 import sys
 import unittest
 
-from cluster import HANG_S, SKIP, Cluster, run_tests, wait_for
+import yaml
+
+from cluster import HANG_S, ROOT, SKIP, Cluster, run_tests, wait_for
 from kube_peer import find_programs
 from kube_site import MISSING, KubernetesSite, node
 from link import Link, url
@@ -21,6 +23,9 @@ FLOW = "/apis/flowcontrol.apiserver.k8s.io/v1"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/shop/deployments"
 GROUP = "/apis/site.tutti.dev/v1"
+INGRESSES = "/apis/networking.k8s.io/v1/namespaces/team/ingresses"
+SERVICES = "/api/v1/namespaces/team/services"
+ALLOW = "site.tutti.dev/allow-"
 
 
 class Kubernetes(SiteCase):
@@ -215,6 +220,83 @@ class Kubernetes(SiteCase):
         self.hub.call("DELETE", f"{GROUP}/namespaces/shop/placements/native")
         wait_for("the Delivery of the Stack is removed", lambda: "native" not in json.dumps(
             self.hub.call("GET", f"{GROUP}/namespaces/site-kube/deliveries")))  # fmt: skip
+
+    def expose(self, kind, name, spec, namespace="team"):
+        """Creates or updates an Ingress or a Service, and its Placement, on the hub."""
+        meta = {"name": name, "labels": {"app": name}}
+        version, path = {"Ingress": ("networking.k8s.io/v1", INGRESSES),
+                         "Service": ("v1", SERVICES)}[kind]  # fmt: skip
+        self.apply(f"{path.replace('team', namespace)}/{name}",
+                   {"apiVersion": version, "kind": kind, "metadata": meta, "spec": spec})
+        self.apply(f"{GROUP}/namespaces/{namespace}/placements/{name}", {
+            "apiVersion": "site.tutti.dev/v1", "kind": "Placement", "metadata": meta,
+            "spec": {"kinds": [kind], "selector": {"matchLabels": meta["labels"]}, "sites": {},
+                     "siteNames": [self.name]}})  # fmt: skip
+
+    def test_tenants_expose_services_only_if_the_site_allows_it(self):
+        def route(host):
+            return {"rules": [{"host": host}]}
+
+        def balancer(port, **spec):
+            return {"type": "LoadBalancer", "ports": [{"name": "a", "port": port}], **spec}
+
+        def set_metadata(**metadata):
+            self.site.call("PATCH", "/api/v1/namespaces/team", {"metadata": metadata}, MERGE)
+
+        def at_site(path):
+            return self.site.call("GET", path, codes=(200, 404)).get("spec", {})
+
+        self.must_join("--namespaces", "team,admins", "--out", self.out)
+        self.start()
+        self.hub.call("POST", "/api/v1/namespaces", {"metadata": {"name": "admins"}}, codes=(201,))
+        self.hub.call("POST", "/api/v1/namespaces", {"metadata": {
+            "name": "team", "annotations": {"tutti.dev/tenants": "true"}}}, codes=(201,))
+        self.expose("Ingress", "own", route("admins.example.com"), "admins")
+        self.expose("Ingress", "route", route("bank.example.com"))
+        self.expose("Service", "balancer", balancer(22))
+        self.expose("Service", "inner", balancer(22, type="ClusterIP"))
+        self.wait_placement("route", "Refused", f"{ALLOW}ingresses=true", "team")
+        self.wait_placement("balancer", "Refused", f"{ALLOW}load-balancers=true", "team")
+        self.wait_placement("inner", "Placed", namespace="team")
+        wait_for("the administrators' Ingress arrives",
+                 lambda: at_site(f"{INGRESSES.replace('team', 'admins')}/own"))  # fmt: skip
+        self.hub.call("PATCH", f"{GROUP}/namespaces/team/placements/inner", {"spec": {
+            "overrides": [{"sites": {}, "spec": {"type": "LoadBalancer"}}]}}, MERGE)
+        self.wait_placement("inner", "Refused", f"{ALLOW}load-balancers=true", "team")
+        self.assertEqual(at_site(f"{SERVICES}/inner")["type"], "ClusterIP")
+
+        for policy in yaml.safe_load_all(read(f"{ROOT}/docs/examples/sites/tenant-policy.yaml")):
+            suffix = "ies" if policy["kind"].endswith("Policy") else "ybindings"
+            self.create(f"{ADMISSION}/validatingadmissionpolic{suffix}", policy)
+        set_metadata(labels={f"{ALLOW}ingresses": "true", f"{ALLOW}load-balancers": "true"})
+
+        def rejection(path, spec, **meta):
+            return self.site.call(
+                "POST", f"{path}?dryRun=All", {"metadata": {"name": "a", **meta}, "spec": spec},
+                {"Impersonate-User": ACCOUNT}, codes=(201, 422)).get("message", "")  # fmt: skip
+
+        wait_for("the policy is in effect", lambda: "ports" in rejection(SERVICES, balancer(22)))
+        own = route("www.team.example.com")
+        self.assertIn("tls", rejection(INGRESSES, own | {"tls": [{"hosts": ["example.com"]}]}))
+        self.assertIn("annotation", rejection(INGRESSES, own, annotations={"example.com/a": ""}))
+        self.expose("Ingress", "route", route("www.bank.example.com"))
+        self.expose("Service", "balancer", balancer(8080, loadBalancerIP="192.0.2.7"))
+        self.wait_placement("route", "Refused", "every rule needs a host", "team")
+        self.wait_placement("balancer", "Refused", "loadBalancerIP is not allowed", "team")
+        self.expose("Ingress", "route", own)
+        self.expose("Service", "balancer", balancer(8080))
+        wait_for("both arrive", lambda: at_site(f"{INGRESSES}/route")
+                 and at_site(f"{SERVICES}/balancer"))  # fmt: skip
+
+        set_metadata(labels={f"{ALLOW}ingresses": None})
+        self.expose("Ingress", "route", route("api.team.example.com"))
+        self.wait_placement("route", "Refused", f"{ALLOW}ingresses=true", "team")
+        self.assertEqual(at_site(f"{INGRESSES}/route")["rules"], own["rules"])
+        self.hub.call("DELETE", f"{GROUP}/namespaces/team/placements/route")
+        wait_for("the Ingress is withdrawn", lambda: not at_site(f"{INGRESSES}/route"))
+        set_metadata(annotations={"tutti.dev/tenants": "false"})
+        self.expose("Ingress", "trusted", own)
+        wait_for("the trusted Ingress arrives", lambda: at_site(f"{INGRESSES}/trusted"))
 
     def test_restart_and_expired_watch(self):
         self.start()

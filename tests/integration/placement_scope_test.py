@@ -81,6 +81,14 @@ class Tenants(PlacementTest):
         wait_for("an administrator's override is delivered",
                  lambda: "'top'" in str(self.deliveries()))
 
+    def test_tutti_site_needs_no_label_for_ingresses_and_load_balancers(self):
+        route = manifest("Ingress", "web", spec={"rules": [{"host": "tenant.example.com"}]})
+        self.create_as_tenant(route, service(type="LoadBalancer"))
+        self.wait_tenants()
+        self.create(placement(kinds=["Ingress", "Service"]))
+        wait_for("both arrive",
+                 lambda: self.placed("Ingress", "web") and self.placed("Service", "web"))
+
     def test_former_field_name_in_an_override(self):
         self.grant("use", "infra.tutti.dev", "serverproviders", "granted")
         pool = manifest("ServerPool", "pool", apiVersion="infra.tutti.dev/v1",
