@@ -37,9 +37,20 @@ enum tt_site_permission {
 /* Prefix of the namespace that holds a site's Deliveries. The site's name follows. */
 #define TT_SITE_NAMESPACE "site-"
 
+/* The writes of an administrator that contain a tenant, and that therefore neither the store's
+ * limits nor low disk space reject (ADR 0882); see api/routes/objects/write_capacity.c. */
+enum tt_containment {
+    TT_CONTAINMENT_NONE = 0,
+    TT_CONTAINMENT_ANY,         /* every create and update */
+    TT_CONTAINMENT_SAFETY,      /* those of an object whose spec.source is Safety */
+    TT_CONTAINMENT_SMALL_EDIT,  /* an update that adds little, such as a suspension */
+    TT_CONTAINMENT_SHRINK_EDIT, /* an update that removes bytes, such as an unlock */
+};
+
 struct tt_strategy {
     enum tt_agent_permission agents; /* permissions of node agents */
     enum tt_site_permission sites;   /* permissions of sites */
+    enum tt_containment containment; /* writes that are exempt from all limits */
     /* Encrypted at rest, never shown to a server, and deleted last with its namespace, because
      * external cleanup may need it. */
     bool is_encrypted;

@@ -3,6 +3,7 @@
 #include "api/routes/objects/write.h"
 #include "base/service_account.h"
 #include "lib/json/find.h"
+#include "model/object/strategy.h"
 
 /* Reports whether the write is exempt from the store's limits. The size of these writes is bounded
  * in other ways, or only administrators can make them. */
@@ -38,29 +39,28 @@ static bool uses_last_reserve(const struct api_write *op)
             tt_str_starts(op->key, TT_STR("o/infra.tutti.dev/terraformstates/")));
 }
 
-/* Reports whether the write is one of the small updates that the containment of a tenant needs. A
- * ServiceAccount, such as a site agent, may be updating these objects on behalf of a tenant. */
-static bool is_containment_edit(const struct api_request *rq, const struct api_write *op,
+/* Reports whether the strategy of the kind lists the write as a step of containing a tenant. A
+ * ServiceAccount, such as a site agent, may be editing an object on behalf of a tenant. */
+static bool is_containment_step(const struct api_request *rq, const struct api_write *op,
                                 int64_t growth)
 {
-    static const struct {
-        const char *prefix;
-        int64_t growth_max;
-    } edits[] = {
-        {"o/infra.tutti.dev/stacks/", TT_CAPACITY_EDIT_GROWTH_MAX},      /* suspend */
-        {"o/infra.tutti.dev/serverpools/", TT_CAPACITY_EDIT_GROWTH_MAX}, /* volume retention */
-        {"o/site.tutti.dev/sites/", TT_CAPACITY_EDIT_GROWTH_MAX},        /* confirm a withdrawal */
-        /* Unlock. A lock must fail, because Terraform could not save its changes. */
-        {"o/infra.tutti.dev/terraformstates/", -1},
-    };
-    if (op->old_revision == 0 ||
-        tt_str_starts(rq->subject.user, TT_STR(TT_SERVICE_ACCOUNT_PREFIX))) {
+    struct tt_object_ref ref;
+    if (!tt_key_parse(op->key, &ref)) {
         return false;
     }
-    for (size_t i = 0; i < sizeof edits / sizeof edits[0]; i++) {
-        if (tt_str_starts(op->key, tt_str_c(edits[i].prefix))) {
-            return growth <= edits[i].growth_max;
-        }
+    bool is_edit =
+        op->old_revision > 0 && !tt_str_starts(rq->subject.user, TT_STR(TT_SERVICE_ACCOUNT_PREFIX));
+    switch (tt_strategy_of(ref.group, ref.resource)->containment) {
+    case TT_CONTAINMENT_ANY:
+        return true;
+    case TT_CONTAINMENT_SAFETY:
+        return tt_str_eq_c(tt_json_find_str(op->text, TT_STR("spec"), TT_STR("source")), "Safety");
+    case TT_CONTAINMENT_SMALL_EDIT:
+        return is_edit && growth <= TT_CAPACITY_EDIT_GROWTH_MAX;
+    case TT_CONTAINMENT_SHRINK_EDIT:
+        return is_edit && growth < 0;
+    case TT_CONTAINMENT_NONE:
+        break;
     }
     return false;
 }
@@ -70,13 +70,8 @@ static bool is_containment_edit(const struct api_request *rq, const struct api_w
 static bool is_containment(const struct api_request *rq, const struct api_write *op,
                            struct tt_version *version, int64_t growth)
 {
-    bool is_step =
-        tt_str_starts(op->key, TT_STR("o/core/resourcequotas/")) ||
-        (tt_str_starts(op->key, TT_STR("o/cost.tutti.dev/scalingbounds/")) &&
-         tt_str_eq_c(tt_json_find_str(op->text, TT_STR("spec"), TT_STR("source")), "Safety")) ||
-        is_containment_edit(rq, op, growth);
-    if (!is_step || rq->subject.kind != TT_SUBJECT_USER ||
-        tt_str_eq_c(rq->path.subresource, "status")) {
+    if (rq->subject.kind != TT_SUBJECT_USER || tt_str_eq_c(rq->path.subresource, "status") ||
+        !is_containment_step(rq, op, growth)) {
         return false;
     }
     struct tt_admission admission = {.version = version,

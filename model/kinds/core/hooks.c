@@ -95,6 +95,7 @@ static const struct tt_kind_hooks kinds[] = {
      .stack_rejection = "create the namespace outside the Stack, with tuttictl apply"},
     {TT_KIND("scheduling.k8s.io", "PriorityClass", "priorityclasses"),
      .strategy.protected_names = protected_priorities},
+    {TT_KIND("", "ResourceQuota", "resourcequotas"), .strategy.containment = TT_CONTAINMENT_ANY},
     {TT_KIND("node.k8s.io", "RuntimeClass", "runtimeclasses"), .strategy.agents = TT_AGENT_READER},
     {TT_KIND("", "Service", "services"), .strategy.agents = TT_AGENT_READER,
      .warnings = service_warnings},

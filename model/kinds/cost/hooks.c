@@ -3,7 +3,7 @@
 
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("cost.tutti.dev", "ScalingBound", "scalingbounds"),
-     .readiness.has_no_condition = true},
+     .strategy.containment = TT_CONTAINMENT_SAFETY, .readiness.has_no_condition = true},
     {TT_KIND("cost.tutti.dev", "PriceBook", "pricebooks"), .readiness.has_no_condition = true},
 };
 

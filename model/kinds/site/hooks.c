@@ -5,7 +5,8 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("site.tutti.dev", "Delivery", "deliveries"),
      .strategy = {.sites = TT_SITE_DELIVERIES, .is_encrypted = true},
      .readiness.has_no_condition = true},
-    {TT_KIND("site.tutti.dev", "Site", "sites"), .strategy.sites = TT_SITE_SELF},
+    {TT_KIND("site.tutti.dev", "Site", "sites"),
+     .strategy = {.sites = TT_SITE_SELF, .containment = TT_CONTAINMENT_SMALL_EDIT}},
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_site, NULL};
