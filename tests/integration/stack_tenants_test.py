@@ -347,6 +347,19 @@ class Isolation(DeputyTest):
         wait_for("the update", lambda: self.value(self.other) == "2", PROMPT_S)
         wait_for("the repair", lambda: self.exists(binding_path(self.hostile)), PROMPT_S)
 
+    def test_binding_is_not_deleted_for_a_replacement_that_is_not_authorized(self):
+        role_path, access = self.bound_role()
+        self.create(binding(self.hostile), **self.run_as_admin())
+        path, rules = binding_path(self.hostile), self.call("GET", role_path)["rules"]
+        self.update(access, suspend=True)
+        self.call("PATCH", role_path, {"rules": role("", "resourcequotas")["object"]["rules"]})
+        self.call("PATCH", self.web, {"spec": {"suspend": False}})
+        wait_for("the failure", lambda: "not currently held" in str(self.call("GET", self.web)))
+        self.assertEqual(self.call("GET", path)["roleRef"]["name"], "edit")
+        self.call("PATCH", role_path, {"rules": rules})
+        self.wait_reason(self.web, "Synced")
+        self.assertEqual(self.call("GET", path)["roleRef"]["name"], "configmaps")
+
     def test_many_rules_do_not_exhaust_the_checks_of_other_namespaces(self):
         bindings = [binding(self.hostile) for _ in range(20)]
         for i, item in enumerate(bindings):

@@ -133,6 +133,10 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * stopped. If so, sets the resource's `state`. */
 bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state);
+/* Returns false, and fails `state`, if the change would delete a RoleBinding whose replacement the
+ * Stack's identity may not create. The check of the spec defers that to the write (ADR 0881). */
+bool stack_authorize_replacement(const struct stack_pass *stack,
+                                 const struct tt_stack_change *change, struct stack_state *state);
 /* Reports whether the change must wait, because an outer Stack is being deleted and the change
  * writes a kind with a deletion check or ends a Stack's retention. That deletion was authorized
  * only for the objects as they were stored at the time (ADR 0878). If so, sets `state`. */

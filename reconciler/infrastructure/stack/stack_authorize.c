@@ -3,6 +3,7 @@
  * Failure: the caller pauses the Stack. */
 #include "reconciler/infrastructure/stack/stack_authorize.h"
 
+#include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/infra/stack_resource.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
@@ -136,6 +137,30 @@ int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity,
         r = authorize(stack, ret_identity, err);
     }
     return r != TT_OK ? r : authorize_rollback(stack, ret_identity, err);
+}
+
+bool stack_authorize_replacement(const struct stack_pass *stack,
+                                 const struct tt_stack_change *change, struct stack_state *state)
+{
+    const struct tt_pass *pass = stack->pass;
+    if (change->kind != TT_STACK_REPLACE || !stack_is_foreign(stack, &state->ref) ||
+        !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
+        return true;
+    }
+    struct tt_admission admission = {.version = pass->version,
+                                     .arena = pass->arena,
+                                     .kinds = pass->kinds,
+                                     .deputy = pass->deputy,
+                                     .now_ms = pass->now_ms};
+    struct tt_err cause;
+    tt_err_init(&cause);
+    int r = admission_authorize_grant(&admission, &change->desired, &cause);
+    if (r != TT_OK) {
+        state->step = STACK_FAILED;
+        state->message = stack_printf(stack, "%s", tt_err_cause(&cause));
+        state->is_rejected = r == TT_EFORBIDDEN;
+    }
+    return r == TT_OK;
 }
 
 /* Reports whether an outer Stack is being deleted. Returns true if one does not fit in memory. */

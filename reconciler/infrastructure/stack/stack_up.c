@@ -656,8 +656,8 @@ static int act_in_order(struct stack_pass *stack, struct tt_stack_change *change
         set_step(state, STACK_REPLACING, TT_STR("its dependents are being deleted"));
         return sync_row(stack, change, err);
     }
-    bool is_allowed = false;
-    int r = stack_check_replacement(stack, change, &is_allowed, err);
+    bool is_allowed = stack_authorize_replacement(stack, change, state);
+    int r = is_allowed ? stack_check_replacement(stack, change, &is_allowed, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }

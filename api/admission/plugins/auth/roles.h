@@ -8,8 +8,9 @@
 
 #include "api/admission/object.h"
 
-/* Checks that admission->subject may grant the permissions of the role or binding `object`. Does
- * not check that it fits within the limits of its namespace. */
+/* Checks that admission->subject may grant the permissions of the role or binding `object`. Without
+ * a subject, checks admission->deputy as for the controller's write. Does not check that `object`
+ * fits within the limits of its namespace. */
 int admission_authorize_grant(struct tt_admission *admission, const struct tt_object *object,
                               struct tt_err *err) TT_MUST_USE;
 /* Repeats admission_authorize_grant for a Role or RoleBinding outside its Stack's namespace, and
