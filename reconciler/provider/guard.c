@@ -42,6 +42,7 @@ struct guard {
     uint64_t file_size;       /* 0: no limit */
     uint64_t nice;            /* added to the program's nice value */
     bool kills_daemons;       /* descendants that have left the process group */
+    DIR *processes;           /* owned; /proc, if kills_daemons */
     char **rules;             /* of the sandbox */
     size_t rule_count;        /* 0: no sandbox */
     char **program;           /* argv, NULL-terminated */
@@ -248,13 +249,10 @@ static int reap(const struct guard *guard)
 }
 
 /* Kills and reaps the guard's children. Returns whether there were any. */
-static bool kill_children(void)
+static bool kill_children(DIR *all)
 {
     bool has_children = false;
-    DIR *all = opendir("/proc");
-    if (all == NULL) {
-        return false;
-    }
+    rewinddir(all);
     for (const struct dirent *entry; (entry = readdir(all)) != NULL;) {
         uint64_t pid = 0;
         siginfo_t info;
@@ -266,7 +264,6 @@ static bool kill_children(void)
             has_children = true;
         }
     }
-    (void)closedir(all); /* it was only read */
     return has_children;
 }
 
@@ -298,6 +295,36 @@ static int open_signals(void)
     return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 }
 
+/* Starts the program, waits until it and its processes have ended, and reports the outcome. */
+static void supervise(struct guard *guard)
+{
+    guard->signals = open_signals();
+    guard->ended = GUARD_EXITED;
+    guard->deadline_ms = tt_clock_ms(tt_clock_real()) + guard->timeout_ms;
+    guard->pid = guard->signals >= 0 ? fork() : -1;
+    if (guard->pid == 0) {
+        exec_program(guard);
+    }
+    if (guard->pid < 0) {
+        report(GUARD_NOT_STARTED, errno);
+        return;
+    }
+    (void)setpgid(guard->pid, guard->pid); /* fails after exec, but the child has set it then */
+    (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
+    watch(guard);
+    int status = reap(guard);
+    while (guard->processes != NULL && kill_children(guard->processes)) {
+        /* The guard inherits their children. */
+    }
+    if (guard->ended != GUARD_EXITED) {
+        report(guard->ended, 0);
+    } else if (WIFSIGNALED(status)) {
+        report(GUARD_SIGNALLED, WTERMSIG(status));
+    } else {
+        report(GUARD_EXITED, WEXITSTATUS(status));
+    }
+}
+
 int tt_guard_run(int argc, char **argv)
 {
     struct guard guard;
@@ -308,29 +335,14 @@ int tt_guard_run(int argc, char **argv)
     (void)close_range(TT_GUARD_REPORT_FD + 1, UINT32_MAX, 0);
     (void)signal(SIGPIPE, SIG_IGN); /* the server may die before the report */
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-    guard.signals = open_signals();
-    guard.ended = GUARD_EXITED;
-    guard.deadline_ms = tt_clock_ms(tt_clock_real()) + guard.timeout_ms;
-    guard.pid = guard.signals >= 0 ? fork() : -1;
-    if (guard.pid == 0) {
-        exec_program(&guard);
-    }
-    if (guard.pid < 0) {
-        report(GUARD_NOT_STARTED, errno);
+    guard.processes = guard.kills_daemons ? opendir("/proc") : NULL;
+    if (guard.kills_daemons && guard.processes == NULL) {
+        report(GUARD_NO_PROC, errno);
     } else {
-        (void)setpgid(guard.pid, guard.pid); /* fails after exec, but the child has set it then */
-        (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
-        watch(&guard);
-        int status = reap(&guard);
-        while (guard.kills_daemons && kill_children()) { /* the guard inherits their children */
-        }
-        if (guard.ended != GUARD_EXITED) {
-            report(guard.ended, 0);
-        } else if (WIFSIGNALED(status)) {
-            report(GUARD_SIGNALLED, WTERMSIG(status));
-        } else {
-            report(GUARD_EXITED, WEXITSTATUS(status));
-        }
+        supervise(&guard);
+    }
+    if (guard.processes != NULL) {
+        (void)closedir(guard.processes); /* it was only read */
     }
     TT_IGNORE(tt_dir_remove_tree(guard.dir, NULL)); /* the server retries */
     return EXIT_SUCCESS;

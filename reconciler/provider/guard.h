@@ -20,6 +20,7 @@ enum guard_outcome {
     GUARD_NOT_STARTED,  /* value: errno */
     GUARD_NOT_CONFINED, /* the sandbox failed; the cause is on stderr */
     GUARD_NO_SPACE,     /* killed because its directory was too large */
+    GUARD_NO_PROC,      /* not started, because its daemons could not be found; value: errno */
 };
 struct guard_report {
     int32_t outcome; /* enum guard_outcome */

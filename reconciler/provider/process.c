@@ -127,6 +127,8 @@ static int report_to_error(const struct tt_process_call *call, const struct guar
                        "the program was killed because its working directory took too much space");
     case GUARD_NOT_STARTED:
         return TT_FAIL_ERRNO(err, report->value, "the program cannot be started");
+    case GUARD_NO_PROC:
+        return TT_FAIL_ERRNO(err, report->value, "the program cannot be supervised: open /proc");
     case GUARD_NOT_CONFINED:
         return TT_FAIL(err, TT_EFORBIDDEN, "the program cannot be sandboxed");
     default:

@@ -78,26 +78,45 @@ static void attach_filter(const struct announcer *announcer)
     }
 }
 
-/* Reads the subnets of the node's interfaces. Keeps the previous ones on failure. */
+/* Reads the subnets of the node's interfaces. Keeps the previous ones on failure. Logs a lasting
+ * problem only once. */
 static void read_subnets(struct announcer *announcer)
 {
     struct ifaddrs *all = NULL;
-    if (getifaddrs(&all) != 0) {
+    size_t ignored_count = 0;
+    bool was_stale = announcer->is_stale;
+    announcer->is_stale = getifaddrs(&all) != 0;
+    if (announcer->is_stale) {
+        if (!was_stale) {
+            TT_LOG(TT_LOG_WARN, "network",
+                   "failed to list the interfaces on which to announce load balancers; will retry",
+                   TT_F_C("err", strerror(errno)));
+        }
         return;
     }
     announcer->subnet_count = 0;
-    for (const struct ifaddrs *at = all; at != NULL && announcer->subnet_count < SUBNETS_MAX;
-         at = at->ifa_next) {
-        if (at->ifa_addr != NULL && at->ifa_netmask != NULL && at->ifa_addr->sa_family == AF_INET &&
-            address_of(at->ifa_netmask) != UINT32_MAX) {
-            struct announcer_subnet *subnet = &announcer->subnets[announcer->subnet_count++];
-            (void)snprintf(subnet->interface, sizeof subnet->interface, "%s", at->ifa_name);
-            subnet->index = if_nametoindex(at->ifa_name);
-            subnet->address = address_of(at->ifa_addr);
-            subnet->mask = address_of(at->ifa_netmask);
+    for (const struct ifaddrs *at = all; at != NULL; at = at->ifa_next) {
+        if (at->ifa_addr == NULL || at->ifa_netmask == NULL || at->ifa_addr->sa_family != AF_INET ||
+            address_of(at->ifa_netmask) == UINT32_MAX) {
+            continue;
         }
+        if (announcer->subnet_count == SUBNETS_MAX) {
+            ignored_count++;
+            continue;
+        }
+        struct announcer_subnet *subnet = &announcer->subnets[announcer->subnet_count++];
+        (void)snprintf(subnet->interface, sizeof subnet->interface, "%s", at->ifa_name);
+        subnet->index = if_nametoindex(at->ifa_name);
+        subnet->address = address_of(at->ifa_addr);
+        subnet->mask = address_of(at->ifa_netmask);
     }
     freeifaddrs(all);
+    if (ignored_count > 0 && !announcer->ignores_subnets) {
+        TT_LOG(TT_LOG_WARN, "network",
+               "the node has too many IPv4 subnets; load balancers are not announced on some",
+               TT_F_U64("limit", SUBNETS_MAX), TT_F_U64("ignored", ignored_count));
+    }
+    announcer->ignores_subnets = ignored_count > 0;
     attach_filter(announcer);
 }
 

@@ -19,6 +19,8 @@ struct announcer {
     struct announcer_subnet *subnets; /* owned; valid if is_open */
     size_t subnet_count;
     bool is_open;
+    bool is_stale;        /* the last attempt to read the subnets failed */
+    bool ignores_subnets; /* the node has more than `subnets` holds */
 };
 enum { ANNOUNCER_ADDRESSES_MAX = 1 << 16 };
 /* Adds an address, in host byte order, to a map for announcer_set. Create the map with tt_free as

@@ -1,6 +1,7 @@
 /* Runs real processes under a real guard. Like tuttid, this test executable is its own guard. */
 #include "reconciler/provider/process.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <sched.h>
 #include <signal.h>
@@ -23,6 +24,21 @@ struct world {
     uint64_t cpu_us;
     char out[TEXT_SIZE], log[TEXT_SIZE], message[TEXT_SIZE];
 };
+
+#define WITHOUT_PROC "echo started # the guard cannot open /proc"
+static bool lacks_proc; /* set in the guard of the script WITHOUT_PROC */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): the linker's names */
+__typeof__(opendir) __wrap_opendir, __real_opendir;
+DIR *__wrap_opendir(const char *path)
+{
+    if (lacks_proc && strcmp(path, "/proc") == 0) {
+        errno = EACCES;
+        return NULL;
+    }
+    return __real_opendir(path);
+}
+/* NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming) */
 
 static int setup(void **state)
 {
@@ -181,6 +197,15 @@ static void daemons_are_killed_on_request(void **state)
     assert_int_equal(kill((pid_t)strtol(world->out, NULL, 10), SIGKILL), 0);
 }
 
+static void program_is_not_started_if_its_daemons_cannot_be_found(void **state)
+{
+    struct world *world = *state;
+    assert_int_not_equal(run(world, WITHOUT_PROC, WITH(.kills_daemons = true)), TT_OK);
+    assert_non_null(strstr(world->message, "/proc"));
+    assert_string_equal(world->out, "");
+    assert_int_equal(run(world, WITHOUT_PROC, PLAIN), TT_OK);
+}
+
 /* Starts a script, waits until it writes a line to the pipe named in its environment, and stores
  * that line in `line`. */
 static void start_and_read_line(struct world *world, const char *script, char line[64])
@@ -309,6 +334,7 @@ static void program_that_fills_the_file_system_is_killed(void **state)
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "guard") == 0) {
+        lacks_proc = strcmp(argv[argc - 1], WITHOUT_PROC) == 0;
         return tt_guard_run(argc - 2, argv + 2);
     }
     const struct CMUnitTest tests[] = {
@@ -318,6 +344,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(missing_executable_is_reported),
         cmocka_unit_test(timeout_kills_the_process_and_its_children),
         cmocka_unit_test(daemons_are_killed_on_request),
+        cmocka_unit_test(program_is_not_started_if_its_daemons_cannot_be_found),
         cmocka_unit_test(cancelled_process_can_clean_up),
         cmocka_unit_test(death_by_signal_is_reported),
         cmocka_unit_test(cpu_time_includes_killed_descendants),
