@@ -172,7 +172,7 @@ static void slice_free(void *value)
     tt_list_remove(&slice->link);
     tt_free(slice->ports.all);
     for (size_t i = 0; i < slice->endpoint_count; i++) {
-        reverse_remove(&slice->endpoints[i].reverse);
+        reverse_remove_endpoint(&slice->endpoints[i]);
         tt_free(slice->endpoints[i].host);
     }
     tt_free(slice->endpoints);
@@ -280,7 +280,7 @@ static void replace_slice(struct services *services, struct tt_str ns, struct tt
         struct endpoint *endpoint = &slice->endpoints[i];
         endpoint->service = slice->service;
         if (endpoint->is_ready) {
-            reverse_add(services->by_endpoint, &endpoint->reverse, endpoint->address);
+            reverse_add_endpoint(services->by_endpoint, endpoint);
         }
     }
     services_mark_changed(services, slice->service);

@@ -103,8 +103,8 @@ struct services_host {
     const char *host;    /* hostname or NULL */
 };
 /* Writes up to `count_max` names of the ready endpoint `address` to `out` and returns their number:
- * one for each Service that is headless or gives it a hostname. May omit names if thousands of
- * endpoints have that address. */
+ * one for each Service that is headless or gives it a hostname. The namespaces that list the
+ * address share `count_max` and a limit on the endpoints that the lookup visits. */
 size_t services_hosts(const struct services *services, uint32_t address, struct services_host *out,
                       size_t count_max);
 enum { SERVICES_VARIABLES_MAX = 2048 };

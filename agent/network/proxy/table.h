@@ -37,7 +37,8 @@ struct ports {
     size_t count;     /* at most TT_SERVICE_PORTS_MAX */
 };
 struct endpoint {
-    struct reverse_link reverse;   /* in services->by_endpoint if it is ready */
+    struct reverse_link reverse;   /* in `group` */
+    struct reverse_group *group;   /* in services->by_endpoint; NULL unless it is ready */
     const struct service *service; /* borrowed; of its slice */
     char *host;                    /* owned; hostname or NULL */
     uint64_t node;                 /* tt_str_hash of nodeName */

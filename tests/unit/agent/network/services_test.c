@@ -12,6 +12,7 @@
 #include "agent/network/services.h"
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/siphash.h"
 
 enum { TEXT_MAX = 1 << 20 };
 
@@ -184,20 +185,65 @@ static void reverse_lookups_follow_changes(void **state)
     assert_string_equal(services_owner(f->services, 0x0a600101), "shop/next");
 }
 
+static size_t bucket_of(uint32_t address)
+{
+    return tt_keyed_hash(tt_str((const char *)&address, sizeof address)) % REVERSE_BUCKETS;
+}
+
+/* Adds the slice `number` of the Service, which lists `address` 1,000 times. */
+static void put_repeated(struct fixture *f, const char *ns, const char *service, int number,
+                         uint32_t address)
+{
+    char text[TT_IPV4_TEXT_SIZE];
+    TT_AUTO_FREE char *name = tt_xasprintf("s%d", number);
+    tt_ipv4_format(address, text);
+    tt_buf_reset(&f->out);
+    tt_buf_printf(&f->out,
+                  "{\"metadata\":{\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
+                  "\"addressType\":\"IPv4\",\"endpoints\":[",
+                  service);
+    for (int i = 0; i < 1000; i++) {
+        tt_buf_printf(&f->out, "%s{\"addresses\":[\"%s\"]}", i > 0 ? "," : "", text);
+    }
+    tt_buf_c(&f->out, "]}");
+    set(f, services_set_slice, ns, name, f->out.ptr);
+}
+
 static void other_addresses_do_not_hide_a_reverse_name(void **state)
+{
+    struct fixture *f = *state;
+    struct services_host hosts[4];
+    uint32_t colliding = 0x0a010003;
+    while (bucket_of(colliding) != bucket_of(0x0a010002)) {
+        colliding++;
+    }
+    put(f, "shop", "db", "\"clusterIP\":\"None\"");
+    put_endpoints(f, "db", "db", "{\"addresses\":[\"10.1.0.2\"]}");
+    for (int i = 0; i < 5; i++) {
+        put_repeated(f, "shop", "other", i, colliding);
+    }
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 1);
+}
+
+static void other_namespace_does_not_hide_a_reverse_name(void **state)
 {
     struct fixture *f = *state;
     struct services_host hosts[4];
     put(f, "shop", "db", "\"clusterIP\":\"None\"");
     put_endpoints(f, "db", "db", "{\"addresses\":[\"10.1.0.2\"]}");
-    for (int i = 0; i < 1000; i++) { /* its two halves have the same XOR as those of 10.1.0.2 */
-        tt_buf_printf(&f->out, "%s{\"addresses\":[\"10.0.0.3\"]}", i > 0 ? "," : "");
-    }
     for (int i = 0; i < 5; i++) {
-        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
-        put_endpoints(f, name, "other", f->out.ptr);
+        put_repeated(f, "shop2", "absent", i, 0x0a010002);
     }
     assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 4), 1);
+    /* The other namespace has enough names to fill the response. */
+    for (int i = 0; i < 4; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
+        put(f, "shop2", name, "\"clusterIP\":\"None\"");
+        put_repeated(f, "shop2", name, i, 0x0a010002);
+    }
+    assert_int_equal(services_hosts(f->services, 0x0a010002, hosts, 2), 2);
+    assert_true(strcmp(hosts[0].service, "shop/db") == 0 ||
+                strcmp(hosts[1].service, "shop/db") == 0);
 }
 
 static void reverse_lookups_do_not_scan_all_endpoints(void **state)
@@ -205,20 +251,15 @@ static void reverse_lookups_do_not_scan_all_endpoints(void **state)
     struct fixture *f = *state;
     struct services_host hosts[4];
     put(f, "shop", "db", "\"clusterIP\":\"10.96.1.1\"");
-    for (int i = 0; i < 1000; i++) {
-        tt_buf_printf(&f->out, "%s{\"addresses\":[\"10.1.0.2\"]}", i > 0 ? "," : "");
+    for (int i = 0; i < 10; i++) {
+        put_repeated(f, i % 2 == 0 ? "shop" : "bank", "db", i, 0x0a010002);
     }
-    uint64_t start_ns = tt_clock_thread_ns();
-    for (int i = 0; i < 200; i++) {
-        TT_AUTO_FREE char *name = tt_xasprintf("s%d", i);
-        put_endpoints(f, name, "db", f->out.ptr);
-    }
-    uint64_t load_ns = tt_clock_thread_ns() - start_ns;
     for (uint32_t i = 0; i < 1000; i++) {
-        assert_int_equal(services_hosts(f->services, 0x0a010002 + i, hosts, 4), 0);
+        struct reverse_lookup lookup = {.hosts = hosts, .count_max = 4};
+        reverse_find_hosts(f->services->by_endpoint, 0x0a010002 + i, &lookup);
+        assert_int_equal(lookup.count, 0);
+        assert_int_equal(lookup.visit_count, i == 0 ? REVERSE_VISITS_MAX : 0);
     }
-    /* With scans, the lookups take many times as long as parsing the endpoints. */
-    assert_in_range(tt_clock_thread_ns() - start_ns - load_ns, 0, load_ns);
 }
 
 /* Adds a Service with 64 ports and `count` endpoints. `extra` holds further members of its spec. */
@@ -524,6 +565,8 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test(deferred_rules_are_removed_when_their_endpoint_is_reused),
         cmocka_unit_test_setup_teardown(reverse_lookups_follow_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(other_namespace_does_not_hide_a_reverse_name, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(other_addresses_do_not_hide_a_reverse_name, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(reverse_lookups_do_not_scan_all_endpoints, set_up,
