@@ -95,9 +95,10 @@ struct vpa_container *vpa_container(struct vpa_pass *vpa, struct tt_str name);
 /* Returns the requests and limits that `spec`, a container of a pod, would have after a resize to
  * the requests in `list`. Returns its current size if `vpa` does not know the container. */
 struct tt_size vpa_size(struct vpa_pass *vpa, yyjson_val *spec, enum vpa_list list);
-/* Clears the floors (minimum requests) eight days after the last raise, and raises a memory floor
- * to 120 % of the limit at which the container was OOM-killed. If vpa->regression is set, enters
- * RolledBack and makes the previous values of decreased requests the floors. Resizes no pod. */
+/* Clears the floors (minimum requests) eight days after the last raise or OOM kill, and raises a
+ * memory floor to 120 % of the limit at which the container was OOM-killed. If vpa->regression is
+ * set, enters RolledBack and makes the previous values of decreased requests the floors. Resizes no
+ * pod. */
 void vpa_protect(struct vpa_pass *vpa);
 /* Finds the Node of a Server and reads its usage as one container (vpa_server.c). If no Node has
  * the Server's name and address, reports NoMetrics, adds no container and returns TT_OK. */

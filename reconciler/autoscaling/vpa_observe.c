@@ -8,6 +8,7 @@ enum {
     WATCH_MS = 3600 * 1000, /* after a change, for failing probes */
     START_MS_MAX = 300000,  /* for a new container to become ready */
     OOM_AGE_MS_MAX = 3600 * 1000,
+    RESIZE_MS_MAX = 30000, /* from the start of a phase until a node has applied its first resize */
 };
 
 struct vpa_container *vpa_container(struct vpa_pass *vpa, struct tt_str name)
@@ -256,6 +257,22 @@ static void find_regression(struct vpa_pass *vpa, const struct tt_view *pod, boo
     }
 }
 
+/* Returns the memory limit that the container had at its OOM kill at `oom_ms`, which the pod's
+ * status does not record. A node can report a kill together with the resize that followed it, so a
+ * kill early in a phase counts for the limit before that phase if it is lower. */
+static int64_t limit_at_kill(struct vpa_pass *vpa, yyjson_val *spec, yyjson_val *status,
+                             uint64_t oom_ms)
+{
+    int64_t limit = tt_size_of(status).limits[TT_MEMORY];
+    limit = limit > 0 ? limit : tt_size_of(spec).limits[TT_MEMORY];
+    if (vpa->phase == VPA_NONE || oom_ms > vpa->phase_ms + RESIZE_MS_MAX) {
+        return limit;
+    }
+    const struct tt_size before =
+        vpa_size(vpa, spec, vpa->phase == VPA_ROLLED_BACK ? VPA_NEW : VPA_PREVIOUS);
+    return VPA_MIN(limit, before.limits[TT_MEMORY]);
+}
+
 static void read_container(struct vpa_pass *vpa, const struct tt_view *pod, yyjson_val *spec,
                            struct vpa_pod *info)
 {
@@ -281,7 +298,8 @@ static void read_container(struct vpa_pass *vpa, const struct tt_view *pod, yyjs
     uint64_t oom_ms = oom_time(status);
     if (oom_ms > vpa_time(vpa, "status.floorsTime") && oom_ms >= vpa->phase_ms &&
         oom_ms + OOM_AGE_MS_MAX > vpa->pass->now_ms) {
-        container->oom_memory = VPA_MAX(container->oom_memory, size.limits[TT_MEMORY]);
+        int64_t limit = limit_at_kill(vpa, spec, status, oom_ms);
+        container->oom_memory = VPA_MAX(container->oom_memory, limit);
     }
 }
 

@@ -267,6 +267,69 @@ static void failing_probe_reverts_the_canary(void **state)
     assert_rolled_back(f, "readiness probe");
 }
 
+/* Adds an OOM kill at `at_ms` to the pod's status. */
+static void report_oom_kill(struct fixture *f, size_t pod, uint64_t at_ms)
+{
+    TT_AUTO_BUF struct tt_buf json;
+    char at[TT_TIME_TEXT_SIZE];
+    (void)tt_time_format(at_ms, at);
+    tt_buf_init(&json, 4096);
+    tt_buf_printf(&json,
+                  "[{\"name\":\"main\",\"ready\":true,\"lastState\":{\"terminated\":{"
+                  "\"reason\":\"OOMKilled\",\"finishedAt\":\"%s\"}},\"resources\":",
+                  at);
+    yyjson_val *statuses = tt_json_get(stored(f, pod_ref(pod)), "status.containerStatuses");
+    tt_json_write(&json, yyjson_obj_get(yyjson_arr_get_first(statuses), "resources"));
+    tt_buf_c(&json, "}]");
+    set(f, pod_ref(pod), "status.containerStatuses", json.ptr);
+}
+
+static const char *memory_floor(struct fixture *f)
+{
+    yyjson_val *floor = yyjson_arr_get_first(tt_json_get(stored(f, VPA), "status.floors"));
+    return yyjson_get_str(tt_json_get(floor, "requests.memory"));
+}
+
+/* Returns a canary that was OOM-killed at 460Mi. Its node has yet to restore the limit of 2Gi. */
+static size_t start_oom_rollback(struct fixture *f)
+{
+    size_t canary = start_canary(f);
+    report_oom_kill(f, canary, f->world->now_ms);
+    run_for(f, 4);
+    assert_string_equal(text(f, VPA, "status.rollout.phase"), "RolledBack");
+    assert_int_equal(size_of(f, canary).limits[TT_MEMORY], MI(2048));
+    assert_string_equal(memory_floor(f), "1Gi");
+    return canary;
+}
+
+static void oom_kill_is_not_attributed_to_a_later_limit(void **state)
+{
+    struct fixture *f = *state;
+    size_t canary = start_oom_rollback(f);
+    run_for(f, 60);
+    uint64_t killed_ms = f->world->now_ms;
+    report_oom_kill(f, canary, killed_ms);
+    run_for(f, 20);
+    assert_string_equal(memory_floor(f), "1Gi");
+    report(f, canary, true);
+    report_oom_kill(f, canary, killed_ms);
+    run_for(f, 20);
+    assert_string_equal(memory_floor(f), "1Gi");
+    report_oom_kill(f, canary, f->world->now_ms);
+    run_for(f, 20);
+    assert_string_equal(memory_floor(f), "2458Mi");
+}
+
+static void oom_kill_reported_with_the_rollback_is_attributed_to_the_lower_limit(void **state)
+{
+    struct fixture *f = *state;
+    size_t canary = start_oom_rollback(f);
+    report(f, canary, true);
+    report_oom_kill(f, canary, f->world->now_ms);
+    run_for(f, 20);
+    assert_string_equal(memory_floor(f), "1Gi");
+}
+
 static void restart_on_resize(struct tt_object *pod)
 {
     yyjson_mut_val *container =
@@ -535,6 +598,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(rollout_reaches_all_pods_and_throttling_reverts_it, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(failing_probe_reverts_the_canary, setup, teardown),
+        cmocka_unit_test_setup_teardown(oom_kill_is_not_attributed_to_a_later_limit, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            oom_kill_reported_with_the_rollback_is_attributed_to_the_lower_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(rollback_restarts_ready_pods_one_at_a_time, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(stopped_target_keeps_its_requests, setup, teardown),
