@@ -19,6 +19,7 @@
 #include "lib/json/members.h"
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/infra/takeover.h"
+#include "model/kinds/network/service_address.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
@@ -52,6 +53,12 @@ static bool is_stack(const struct deliver_input *input)
 {
     return input->kind != NULL && tt_str_eq_c(input->kind->group, "infra.tutti.dev") &&
            tt_str_eq_c(input->kind->kind, "Stack");
+}
+
+static bool is_service(const struct deliver_input *input)
+{
+    return input->kind != NULL && input->kind->group.len == 0 &&
+           tt_str_eq_c(input->kind->kind, "Service");
 }
 
 static bool mark(yyjson_mut_doc *doc, yyjson_mut_val *object, const char *field, const char *name,
@@ -511,6 +518,9 @@ static int decide_update(const struct deliver_input *input, yyjson_mut_doc *live
     }
     if (r != TT_OK) {
         return r;
+    }
+    if (is_service(input)) { /* the site may own the type or the traffic policy */
+        tt_service_drop_unused_ports(yyjson_mut_obj_get(merged, "spec"));
     }
     *ret_action = update_action(input, live, merged);
     *ret_body = merged;

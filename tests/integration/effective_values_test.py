@@ -79,6 +79,16 @@ class EffectiveValues(unittest.TestCase):
         self.assertNotIn("odePort", str(update(200, type="ClusterIP")["spec"]))
         self.assertIn(forbidden, update(422, ports=ports)["message"])
 
+    def test_an_empty_node_port_is_unset(self):
+        """Helm charts render `nodePort: null` or 0 regardless of the type."""
+        for empty in 0, None:
+            spec = {"ports": [{"port": 80, "nodePort": empty}], "healthCheckNodePort": empty}
+            path = self.create("services", spec)
+            for kind in "ClusterIP", "NodePort", "ClusterIP":
+                service = self.get(path) | {"spec": spec | {"type": kind}}
+                port = self.cluster.call("PUT", path, service, codes=(200,))["spec"]["ports"][0]
+                self.assertEqual("nodePort" in port, kind == "NodePort")
+
     def test_a_stack_may_have_a_node_port_that_the_type_does_not_use(self):
         service = {"apiVersion": "v1", "kind": "Service",
                    "spec": {"ports": [{"port": 80, "nodePort": 31004}]}}  # fmt: skip

@@ -396,6 +396,45 @@ static void site_inputs_never_reach_the_stack_of_a_tenant(void **state)
     assert_int_equal(update_locals(locals, added, true, &written), TT_EFORBIDDEN);
 }
 
+/* Decides the update of a Service whose type the site owns and has set to `live_type`. Returns the
+ * node port that the update sets, or 0. */
+static int64_t update_node_port(const char *live_type)
+{
+    static const char manifest[] = "{\"kind\":\"Service\",\"spec\":{\"type\":\"NodePort\","
+                                   "\"ports\":[{\"port\":80,\"nodePort\":30081}]}}";
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    TT_AUTO(tt_registry) registry = NULL;
+    TT_AUTO_FREE char *live = tt_xasprintf(
+        "{\"spec\":{\"type\":\"%s\",\"ports\":[{\"port\":80}]},\"metadata\":{" MARKED "}}",
+        live_type);
+    yyjson_doc *doc = NULL, *local = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    struct tt_kinds *kinds = tt_registry_get(registry);
+    assert_int_equal(tt_json_read(arena, tt_str_c(manifest), &doc, NULL), TT_OK);
+    assert_int_equal(tt_json_read(arena, TT_STR("[\"spec.type\"]"), &local, NULL), TT_OK);
+    const struct deliver_input input = {.arena = arena,
+                                        .kind =
+                                            tt_kinds_kind(kinds, TT_STR("v1"), TT_STR("Service")),
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_doc_get_root(doc),
+                                        .local_fields = yyjson_doc_get_root(local),
+                                        .live = tt_str_c(live)};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    assert_int_equal(action, DELIVER_REPLACE);
+    tt_kinds_unref(kinds);
+    return tt_json_mut_get_i64(yyjson_mut_arr_get_first(tt_json_mut_get(body, "spec.ports")),
+                               "nodePort", 0);
+}
+
+static void node_port_is_omitted_if_the_type_at_the_site_does_not_use_it(void **state)
+{
+    (void)state;
+    assert_int_equal(update_node_port("ClusterIP"), 0);
+    assert_int_equal(update_node_port("LoadBalancer"), 30081);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -406,6 +445,7 @@ int main(void)
         cmocka_unit_test(local_fields_are_owned_by_the_site),
         cmocka_unit_test(local_fields_remove_nothing_from_a_new_object),
         cmocka_unit_test(local_fields_are_limited),
+        cmocka_unit_test(node_port_is_omitted_if_the_type_at_the_site_does_not_use_it),
         cmocka_unit_test(changed_spec_is_taken_over),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
         cmocka_unit_test(stack_inputs_reach_the_site_as_the_hub_authorized_them),
