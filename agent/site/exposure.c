@@ -6,19 +6,25 @@
 #include "model/kinds/core/system_namespace.h"
 #include "model/kinds/site/tenants.h"
 
-const char *exposure_label(const struct tt_api_resource *resource, yyjson_mut_val *object)
+/* With the value "true" on a Namespace of the site, these allow a hub tenant's objects. */
+#define INGRESSES_LABEL      "site.tutti.dev/allow-ingresses"
+#define LOAD_BALANCERS_LABEL "site.tutti.dev/allow-load-balancers"
+
+/* Returns the label that a tenant's `object`, as it will be written, requires, or NULL. */
+static const char *required_label(const struct tt_api_resource *resource, yyjson_mut_val *object)
 {
     if (strcmp(resource->group, "networking.k8s.io") == 0 &&
         strcmp(resource->resource, "ingresses") == 0) {
-        return EXPOSURE_INGRESSES_LABEL;
+        return INGRESSES_LABEL;
     }
     return resource->group[0] == '\0' && strcmp(resource->resource, "services") == 0 &&
                    tt_str_eq_c(tt_json_mut_get_str(object, "spec.type"), "LoadBalancer")
-               ? EXPOSURE_LOAD_BALANCERS_LABEL
+               ? LOAD_BALANCERS_LABEL
                : NULL;
 }
 
-bool exposure_is_allowed(yyjson_val *ns, const char *label)
+/* Reports whether the Namespace `ns` has `label`, or its users are trusted. */
+static bool is_allowed(yyjson_val *ns, const char *label)
 {
     yyjson_val *annotations = tt_json_get(ns, "metadata.annotations");
     return yyjson_equals_str(yyjson_obj_get(tt_json_get(ns, "metadata.labels"), label), "true") ||
@@ -28,8 +34,8 @@ bool exposure_is_allowed(yyjson_val *ns, const char *label)
 static void namespace_read(void *ctx, int status, struct tt_str response, const struct tt_err *err)
 {
     struct run *run = ctx;
-    const char *label = exposure_label(&run->resource, run->body);
-    if (err == NULL && exposure_is_allowed(response_parse(run->arena, response), label)) {
+    const char *label = required_label(&run->resource, run->body);
+    if (err == NULL && is_allowed(response_parse(run->arena, response), label)) {
         run->write(run);
         return;
     }
@@ -71,7 +77,7 @@ void exposure_check(struct run *run, void (*write)(struct run *run))
     const struct request request = {
         .method = "GET", .path = TT_STR(RESPONSE_TUTTI_PATH), .done = site_identified, .ctx = run};
     if (!tt_delivery_has_tenants(run->delivery) || run->is_annotating ||
-        exposure_label(&run->resource, run->body) == NULL) {
+        required_label(&run->resource, run->body) == NULL) {
         write(run);
         return;
     }
