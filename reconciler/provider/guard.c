@@ -32,7 +32,7 @@
 #include "reconciler/provider/sandbox.h"
 
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 8 };
-enum { SPACE_CHECK_MS = 250 };
+enum { SPACE_CHECK_MS = 250, ORPHANS_PER_TURN_MAX = 1024 };
 
 struct guard {
     char *dir;                /* working directory, removed on exit */
@@ -136,6 +136,20 @@ static void end_group(struct guard *guard, enum guard_outcome why)
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + GRACE_MS;
 }
 
+/* Reaps the orphans that have exited, which would otherwise each hold a process ID for as long as
+ * the program runs. */
+static void reap_orphans(const struct guard *guard)
+{
+    for (unsigned i = 0; i < ORPHANS_PER_TURN_MAX; i++) {
+        siginfo_t info = {.si_pid = 0};
+        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0 ||
+            info.si_pid == guard->pid) {
+            return;
+        }
+        (void)waitpid(info.si_pid, NULL, WNOHANG); /* it has exited */
+    }
+}
+
 /* Reports whether the child has exited, without reaping it. */
 static bool has_exited(const struct guard *guard)
 {
@@ -212,24 +226,34 @@ static bool exceeds_share(const struct guard *guard)
     return is_exceeded;
 }
 
+/* Ends the group if it has exceeded its time or its space. Signals do not postpone this check,
+ * because the program can cause any number of them. */
+static void check_limits(struct guard *guard, uint64_t now_ms)
+{
+    if (now_ms >= guard->deadline_ms) {
+        end_group(guard, GUARD_TIMED_OUT);
+    } else if (exceeds_share(guard)) {
+        end_group(guard, GUARD_NO_SPACE);
+    }
+}
+
 static void watch(struct guard *guard)
 {
+    uint64_t check_ms = tt_clock_ms(tt_clock_real()) + SPACE_CHECK_MS;
     while (!has_exited(guard)) {
         struct pollfd fds[] = {{.fd = guard->signals, .events = POLLIN},
                                {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD}};
         uint64_t now = tt_clock_ms(tt_clock_real());
-        uint64_t left = guard->deadline_ms > now ? guard->deadline_ms - now : 0;
-        int count = poll(fds, 2, (int)tt_u64_min(left, SPACE_CHECK_MS));
-        if (count == 0 && left <= SPACE_CHECK_MS) {
-            end_group(guard, GUARD_TIMED_OUT);
-        } else if (count == 0 && exceeds_share(guard)) {
-            end_group(guard, GUARD_NO_SPACE);
-        }
-        if (count > 0 && fds[1].revents != 0) {
+        uint64_t due_ms = tt_u64_min(guard->deadline_ms, check_ms);
+        if (now >= due_ms) {
+            check_limits(guard, now);
+            check_ms = tt_clock_ms(tt_clock_real()) + SPACE_CHECK_MS;
+        } else if (poll(fds, 2, (int)(due_ms - now)) > 0 && fds[1].revents != 0) {
             guard->is_orphaned = true;
             end_group(guard, GUARD_CANCELLED);
         }
         read_signals(guard);
+        reap_orphans(guard);
     }
 }
 

@@ -225,6 +225,7 @@ static void start(struct tf_plugin *plugin)
         .file_count = plugin->token != NULL,
         .profile = tt_str_c(plugin->profile).len > 0 ? plugin->profile : NULL,
         .is_packaged = plugin->profile != NULL,
+        .kills_daemons = true,
         .timeout_ms = UINT32_MAX, /* the host stops it */
         .memory_size_max = MEMORY_SIZE_MAX,
         .output_size_max = OUTPUT_SIZE_MAX,

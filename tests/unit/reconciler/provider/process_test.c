@@ -197,6 +197,13 @@ static void daemons_are_killed_on_request(void **state)
     assert_int_equal(kill((pid_t)strtol(world->out, NULL, 10), SIGKILL), 0);
 }
 
+static void orphans_are_reaped_while_the_program_runs(void **state)
+{
+    const char *script =
+        "p=$(sleep 0.05 >&- & echo $!); while [ -e /proc/$p ]; do sleep 0.01; done";
+    assert_int_equal(run(*state, script, PLAIN), TT_OK);
+}
+
 static void program_is_not_started_if_its_daemons_cannot_be_found(void **state)
 {
     struct world *world = *state;
@@ -344,6 +351,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(missing_executable_is_reported),
         cmocka_unit_test(timeout_kills_the_process_and_its_children),
         cmocka_unit_test(daemons_are_killed_on_request),
+        cmocka_unit_test(orphans_are_reaped_while_the_program_runs),
         cmocka_unit_test(program_is_not_started_if_its_daemons_cannot_be_found),
         cmocka_unit_test(cancelled_process_can_clean_up),
         cmocka_unit_test(death_by_signal_is_reported),
