@@ -40,7 +40,7 @@ static const struct {
 };
 enum { MANAGED_KEYS = sizeof managed_keys / sizeof managed_keys[0], KEY_LIST_SIZE_MAX = 256 << 10 };
 /* Each field costs a search of the object. A Placement's spec.local and a resource's ignoreChanges
- * have at most 64 each. */
+ * have at most 64 each, and the hub lists a renamed field under both names. */
 enum { LOCAL_FIELDS_MAX = 256 };
 enum { SCRATCH_CHUNK = 32 << 10, SCRATCH_MAX = 32 << 20 };
 

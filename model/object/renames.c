@@ -350,15 +350,17 @@ bool tt_renames_affect(const struct tt_kind *kind)
     return set_of(kind) != NULL;
 }
 
-struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent, struct tt_str name)
+struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent, struct tt_str name,
+                               enum tt_spelling to)
 {
     const struct rename_set *set = set_of(kind);
+    enum tt_spelling from = to == TT_SPELLING_CURRENT ? TT_SPELLING_STORED : TT_SPELLING_CURRENT;
     for (size_t i = 0; set != NULL && set->spec_group == NULL && i < set->count; i++) {
         const struct rename *rename = &set->list[i];
         if (rename->type == RENAME_FIELD &&
-            tt_str_eq_c(name, rename->names[TT_SPELLING_STORED] + FIELD_PREFIX_SIZE) &&
+            tt_str_eq_c(name, rename->names[from] + FIELD_PREFIX_SIZE) &&
             tt_str_eq_c(parent, rename->path)) {
-            return tt_str_c(rename->names[TT_SPELLING_CURRENT] + FIELD_PREFIX_SIZE);
+            return tt_str_c(rename->names[to] + FIELD_PREFIX_SIZE);
         }
     }
     return name;

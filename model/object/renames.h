@@ -60,11 +60,11 @@ struct tt_str tt_renames_serve(struct tt_arena *arena, struct tt_str stored);
 
 /* Reports whether objects of the kind can contain a field or value that has been renamed. */
 bool tt_renames_affect(const struct tt_kind *kind);
-/* Returns the current name of the field `name` below `parent`, or `name` itself if it was not
+/* Returns the spelling `to` of the field `name` below `parent`, or `name` itself if it was not
  * renamed or `kind` is CustomResourceDefinition. `parent` is a dotted path of current names with
  * "*" for each list index. */
-struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent,
-                               struct tt_str name);
+struct tt_str tt_renames_field(const struct tt_kind *kind, struct tt_str parent, struct tt_str name,
+                               enum tt_spelling to);
 /* Adds one deprecation warning for each distinct former name of a renamed field or value in the
  * JSON body of a request. Adds none for a Delivery or a body that cannot be parsed. */
 void tt_renames_warn(const struct tt_kind *kind, struct tt_str body, struct tt_issues *warnings);

@@ -173,7 +173,7 @@ static int bind_field(struct evaluator *ev, const struct tt_source *source,
     TT_AUTO_BUF struct tt_buf buf;
     yyjson_val *root;
     tt_buf_init(&buf, TT_JSON_SIZE_MAX);
-    struct tt_str path = tt_source_path(source, &buf);
+    struct tt_str path = tt_path_rename(source->kind, source->path, TT_SPELLING_CURRENT, &buf);
     const char *leak = tt_source_leak(source, ev->is_secret);
     if (leak != NULL) {
         return TT_FAIL(err, TT_EINVALID, "%s", leak);

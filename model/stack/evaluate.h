@@ -36,8 +36,6 @@ struct tt_source {
  * no object. Adds the cost to interp->work; the caller checks the limit. */
 void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand *operand,
                     struct tt_source *ret_source);
-/* Returns source->path with renamed fields under their current names. May use `buf`. */
-struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf);
 /* Returns a static message if using the source in a field could leak a secret, otherwise NULL.
  * Sensitive values and attributes, and objects of encrypted kinds except for their metadata,
  * require `is_secret_field`, which is true for the data of a Secret and for a sensitive parameter

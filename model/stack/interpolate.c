@@ -148,7 +148,8 @@ static int resolve(struct tt_interpolate *interp, struct tt_str text, const stru
     if (r != TT_OK) {
         return r;
     }
-    yyjson_val *value = tt_value_at(root, tt_source_path(&source, &path), interp->work);
+    struct tt_str field = tt_path_rename(source.kind, source.path, TT_SPELLING_CURRENT, &path);
+    yyjson_val *value = tt_value_at(root, field, interp->work);
     r = tt_work_charge(interp->work, tt_value_size(value), err);
     /* A null field of an object has no value yet, but a Stack publishes only known outputs. */
     bool is_unset = yyjson_is_null(value) && source.kind != NULL && !tt_kind_is_stack(source.kind);
@@ -188,7 +189,8 @@ static const struct tt_type *check_source(struct tt_interpolate *interp, struct 
     }
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, TT_JSON_SIZE_MAX);
-    const struct tt_type *type = tt_path_type(source->kind->type, tt_source_path(source, &path));
+    struct tt_str field = tt_path_rename(source->kind, source->path, TT_SPELLING_CURRENT, &path);
+    const struct tt_type *type = tt_path_type(source->kind->type, field);
     if (type == NULL) {
         issue(interp, target, text, "no such field in a ",
               tt_arena_printf(interp->issues->arena, "%.*s", TT_STR_ARG(source->kind->kind)));

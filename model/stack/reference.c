@@ -168,3 +168,31 @@ const struct tt_type *tt_path_type(const struct tt_type *type, struct tt_str pat
     }
     return type;
 }
+
+struct tt_str tt_path_rename(const struct tt_kind *kind, struct tt_str path, enum tt_spelling to,
+                             struct tt_buf *buf)
+{
+    enum { RENAMED_DEPTH_MAX = 16 }; /* no renamed field is nested more deeply */
+    struct tt_str rest = path, member;
+    const char *copied = path.ptr;
+    uint64_t index;
+    if (kind == NULL || !tt_renames_affect(kind)) {
+        return path;
+    }
+    TT_AUTO_BUF struct tt_buf parent;
+    tt_buf_init(&parent, TT_JSON_SIZE_MAX);
+    tt_buf_reset(buf);
+    for (unsigned depth = 0; depth < RENAMED_DEPTH_MAX && tt_path_next(&rest, &member); depth++) {
+        struct tt_str name =
+            tt_renames_field(kind, tt_buf_view(&parent), member, TT_SPELLING_CURRENT);
+        tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
+        tt_buf_str(buf, to == TT_SPELLING_CURRENT
+                            ? name
+                            : tt_renames_field(kind, tt_buf_view(&parent), name, to));
+        copied = member.ptr + member.len;
+        tt_buf_c(&parent, parent.len > 0 ? "." : "");
+        tt_buf_str(&parent, tt_str_to_u64(member, &index) ? TT_STR("*") : name);
+    }
+    tt_buf_str(buf, tt_str_skip(path, (size_t)(copied - path.ptr)));
+    return tt_buf_ok(buf) ? tt_buf_view(buf) : path;
+}

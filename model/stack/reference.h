@@ -15,6 +15,7 @@
 #define MODEL_STACK_REFERENCE_H
 
 #include "lib/json/json.h"
+#include "model/object/renames.h"
 #include "model/schema/schema.h"
 
 enum tt_segment {
@@ -59,6 +60,10 @@ bool tt_reference_parse(struct tt_str text, struct tt_reference *ret_reference);
  * brackets, in *ret_member: "conditions[0].type" yields "conditions", "0" and "type" in turn.
  * Returns false at the end or if the path is malformed. */
 bool tt_path_next(struct tt_str *path, struct tt_str *ret_member);
+/* Returns the path with the renamed fields of `kind`, which may be NULL, in the spelling `to`. The
+ * result is `path` or the new content of `buf`. */
+struct tt_str tt_path_rename(const struct tt_kind *kind, struct tt_str path, enum tt_spelling to,
+                             struct tt_buf *buf);
 /* Returns the JSON value at a field path below `root`, such as "status.conditions[0].type", or NULL
  * if it is absent or null. */
 yyjson_val *tt_path_value(yyjson_val *root, struct tt_str path);

@@ -1,7 +1,6 @@
 /* Finds what a reference denotes, and decides where its value may be used. */
 #include "model/stack/evaluate.h"
 
-#include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
 #include "model/stack/expand.h"
@@ -15,8 +14,6 @@
 /* Costs in the bytes of *work. Maps and parameters are searched linearly. An external reference
  * costs more, because it is also authorized. */
 enum { REFERENCE_COST = 128, EXTERNAL_COST = 384, COMPARISON_COST = 2, COMPARISON_SIZE = 16 };
-
-enum { RENAMED_DEPTH_MAX = 16 }; /* no renamed field is nested more deeply */
 
 /* Counts a search for `name` among `count` names. */
 static void charge_search(size_t *work, size_t count, struct tt_str name)
@@ -142,28 +139,6 @@ void tt_source_find(const struct tt_interpolate *interp, const struct tt_operand
                                    : "invalid reference: use NAME.FIELD, parameters.NAME or "
                                      "KIND/NAME:FIELD; write $${ for a literal ${";
     }
-}
-
-struct tt_str tt_source_path(const struct tt_source *source, struct tt_buf *buf)
-{
-    struct tt_str rest = source->path, member;
-    const char *copied = rest.ptr;
-    uint64_t index;
-    if (source->kind == NULL || !tt_renames_affect(source->kind)) {
-        return source->path;
-    }
-    TT_AUTO_BUF struct tt_buf parent;
-    tt_buf_init(&parent, TT_JSON_SIZE_MAX);
-    for (unsigned depth = 0; depth < RENAMED_DEPTH_MAX && tt_path_next(&rest, &member); depth++) {
-        struct tt_str name = tt_renames_field(source->kind, tt_buf_view(&parent), member);
-        tt_buf_append(buf, copied, (size_t)(member.ptr - copied));
-        tt_buf_str(buf, name);
-        copied = member.ptr + member.len;
-        tt_buf_c(&parent, parent.len > 0 ? "." : "");
-        tt_buf_str(&parent, tt_str_to_u64(member, &index) ? TT_STR("*") : name);
-    }
-    tt_buf_str(buf, tt_str_skip(source->path, (size_t)(copied - source->path.ptr)));
-    return tt_buf_ok(buf) ? tt_buf_view(buf) : source->path;
 }
 
 /* Reports whether a path below metadata includes the last-applied annotation, which contains the

@@ -5,6 +5,7 @@
 #include "base/intmath.h"
 #include "model/kinds/network/service_address.h"
 #include "model/object/keys.h"
+#include "model/stack/reference.h"
 #include "reconciler/sites/manifest.h"
 
 bool binder_init(struct binder *binder, const struct placement_input *input, struct tt_err *err)
@@ -34,6 +35,44 @@ struct placement_binding *binder_find(struct binder *binder, struct tt_str site,
     return tt_map_get(binder->latest, tt_buf_view(&binder->key));
 }
 
+const struct tt_kind *binder_kind(const struct tt_kinds *kinds,
+                                  const struct placement_binding *binding)
+{
+    return tt_kinds_kind(kinds, tt_json_mut_get_str(binding->object, "apiVersion"),
+                         tt_json_mut_get_str(binding->object, "kind"));
+}
+
+/* Adds the other name of each renamed field to binding->local. A site compares the Delivery's
+ * object, which has the former names, with objects that have the current ones. Returns false if the
+ * arena is full. */
+static bool add_renamed_local(const struct binder *binder, struct placement_binding *binding)
+{
+    const struct tt_kind *kind = binder_kind(binder->in->kinds, binding);
+    yyjson_mut_doc *doc = binder->in->doc;
+    yyjson_mut_val *all = NULL;
+    yyjson_val *field;
+    size_t index, count;
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_JSON_SIZE_MAX);
+    yyjson_arr_foreach(binding->local, index, count, field)
+    {
+        const struct tt_str listed = tt_json_str_of(field);
+        struct tt_str other = tt_path_rename(kind, listed, TT_SPELLING_STORED, &buf);
+        if (tt_str_eq(other, listed)) {
+            other = tt_path_rename(kind, listed, TT_SPELLING_CURRENT, &buf);
+        }
+        if (tt_str_eq(other, listed)) {
+            continue;
+        }
+        all = all != NULL ? all : yyjson_val_mut_copy(doc, binding->local);
+        if (!yyjson_mut_arr_add_strncpy(doc, all, other.ptr, other.len)) {
+            return false;
+        }
+    }
+    binding->local = all != NULL ? placement_freeze(binder->in->arena, all) : binding->local;
+    return binding->local != NULL;
+}
+
 int binder_add(struct binder *binder, const struct placement_binding *binding)
 {
     struct placement_bindings *all = &binder->bindings;
@@ -48,6 +87,8 @@ int binder_add(struct binder *binder, const struct placement_binding *binding)
     if (last != NULL && added->object == NULL) {
         added->object = added->primary->object;
         added->local = added->primary->local;
+    } else if (added->local != NULL && !add_renamed_local(binder, added)) {
+        return TT_TOO_LARGE(binder->err, "the namespace's placement data");
     }
     if (added->object != NULL && strcmp(added->resource, "services") == 0) {
         /* A site rejects them, for example after an override of the type. */

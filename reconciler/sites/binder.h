@@ -23,9 +23,12 @@ void binder_fini(struct binder *binder);
 /* Returns the last binding of an object at a site, or NULL. `type` is a tt_placed_type. */
 struct placement_binding *binder_find(struct binder *binder, struct tt_str site, const char *type,
                                       struct tt_str name);
+/* Returns the kind of the binding's manifest, or NULL if it has no manifest. */
+const struct tt_kind *binder_kind(const struct tt_kinds *kinds,
+                                  const struct placement_binding *binding);
 /* Appends a copy of the binding. If the object is already bound to the site, sets the copy's
- * `primary` and, if it has no `object`, takes `object` and `local` from that binding. Returns
- * TT_ETOOLARGE beyond PLACEMENT_BINDINGS_MAX. */
+ * `primary` and, if it has no `object`, takes `object` and `local` from that binding. The copy's
+ * `local` has both names of a renamed field. Returns TT_ETOOLARGE beyond PLACEMENT_BINDINGS_MAX. */
 int binder_add(struct binder *binder, const struct placement_binding *binding) TT_MUST_USE;
 /* Appends the field paths in the array `fields`, which may be NULL, to binding->local, the fields
  * that the site controls. Modifies neither array, but binding->local may then borrow `fields`. */

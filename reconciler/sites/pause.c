@@ -46,6 +46,34 @@ static int authorize_reads(struct tt_admission *identity, struct tt_str ns,
     return r;
 }
 
+/* Checks that the Placement at index `at` leaves no field to the sites that needs a permission. A
+ * site could keep a value that the identity may not use, and most kinds record no author. */
+static int authorize_local_fields(const struct placement_pass *run, size_t at, struct tt_err *err)
+{
+    yyjson_val *local = tt_json_get(run->rows.placements.views[at].root, "spec.local");
+    if (yyjson_arr_size(local) == 0) {
+        return TT_OK;
+    }
+    struct tt_map *checked = tt_map_new(PLACEMENT_BINDINGS_MAX, NULL); /* types */
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
+        const struct placement_binding *binding = &run->bindings.items[i];
+        if (binding->placement != at || binding->local == NULL ||
+            tt_map_get(checked, tt_str_c(binding->resource)) != NULL) {
+            continue;
+        }
+        const struct tt_kind *kind = binder_kind(run->pass->kinds, binding);
+        struct tt_err cause;
+        tt_err_init(&cause);
+        r = kind == NULL || tt_delivered_check_local(kind, local, &cause) == TT_OK
+                ? tt_map_set(checked, tt_str_c(binding->resource), checked, err)
+                : TT_FAIL(err, TT_EFORBIDDEN, "in %s/%.*s: %s", binding->resource,
+                          TT_STR_ARG(binding->name), tt_err_cause(&cause));
+    }
+    tt_map_free(checked);
+    return r;
+}
+
 /* Authorizes the bindings of one Placement, each for the Placement's identity or for its own. */
 struct authorizer {
     struct tt_pass *pass;         /* borrowed, like all members */
@@ -230,7 +258,7 @@ static bool keeps_account(const struct tt_kinds *kinds, const struct placement_b
         tt_kinds_kind(kinds, tt_json_get_str(binding->source, "apiVersion"),
                       tt_json_get_str(binding->source, "kind"));
     return account.len > 0 && tt_str_eq(account, tt_json_mut_get_str(binding->object, field)) &&
-           kind != NULL && !tt_delivered_depends_on_local(kind, binding->local);
+           kind != NULL && tt_delivered_check_local(kind, binding->local, NULL) == TT_OK;
 }
 
 static int authorize_binding(struct authorizer *authorizer, const struct placement_binding *binding,
@@ -303,6 +331,9 @@ static int authorize_placement(struct placement_pass *run, struct authorizer aut
         }
         if (r == TT_OK) {
             r = authorize_reads(&identity->admission, view->ref.ns, &run->bindings, at, err);
+        }
+        if (r == TT_OK) {
+            r = authorize_local_fields(run, at, err);
         }
         if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
             r = authorize_bindings(authorizer, &run->bindings, at, err);

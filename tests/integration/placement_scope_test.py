@@ -100,6 +100,29 @@ class Tenants(PlacementTest):
         self.wait_condition("Paused", '"forbidden"')
         self.assertEqual(self.deliveries(), {})
 
+    def test_site_owned_field_that_needs_a_grant(self):
+        """The site would combine an administrator's provider with the tenant's settings."""
+        pools = f"/apis/infra.tutti.dev/v1/namespaces/{self.namespace}/serverpools"
+
+        def at_site(**spec):
+            found = self.site.call("GET", f"{pools}/pool", codes=(200, 404)).get("spec", {})
+            return spec.items() <= found.items()
+
+        self.hub.call("POST", pools, manifest("ServerPool", "pool", apiVersion="infra.tutti.dev/v1",
+            spec={"replicas": 0, "maxConcurrentReplacements": 2,
+                  "server": {"provider": "forbidden"}}), codes=(201,))  # fmt: skip
+        self.place_as_tenant(kinds=["ServerPool"])
+        wait_for("the pool arrives", lambda: at_site(maxConcurrentReplacements=2))
+        for field, reported in (("spec.server.provider", "spec.server.provider"),
+                                ("spec.elsewhere", "spec.additionalLocations")):  # fmt: skip
+            self.patch_as_tenant("Placement", "all", local=[field])
+            self.wait_condition("Paused", f"cannot authorize {reported}")
+        self.patch_as_tenant("Placement", "all", local=["spec.maxConcurrentReplacements"])
+        self.hub.call("PATCH", f"{pools}/pool", {"spec": {
+            "maxConcurrentReplacements": 3, "failureSeconds": 7}}, MERGE)  # fmt: skip
+        wait_for("the other change arrives", lambda: at_site(failureSeconds=7))
+        self.assertTrue(at_site(maxConcurrentReplacements=2), "a renamed field can be site-owned")
+
     def test_field_that_the_site_drops_does_not_change_the_required_grant(self):
         """With a playbook, the provider would be authorized as an installer."""
         for resource in ("playbooks", "installers"):

@@ -146,17 +146,20 @@ static int check_not_local(const struct delivered *object, const char *const *pa
 {
     yyjson_val *field;
     size_t i, count;
-    for (; paths != NULL && *paths != NULL; paths++) {
-        yyjson_arr_foreach(object->local, i, count, field)
-        {
-            struct tt_str path = tt_json_str_of(field);
-            if (is_overlapping(path, tt_str_c(*paths)) &&
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_JSON_SIZE_MAX);
+    yyjson_arr_foreach(object->local, i, count, field)
+    {
+        struct tt_str path =
+            tt_path_rename(object->kind, tt_json_str_of(field), TT_SPELLING_CURRENT, &buf);
+        for (const char *const *used = paths; used != NULL && *used != NULL; used++) {
+            if (is_overlapping(path, tt_str_c(*used)) &&
                 (!object->is_written_by_agent ||
                  tt_placed_may_be_local(object->kind->kind, path))) {
                 return TT_FAIL(err, TT_EFORBIDDEN,
                                "the hub cannot authorize %s, which keeps its value at the site: "
                                "remove it from ignoreChanges or spec.local",
-                               *paths);
+                               *used);
             }
         }
     }
@@ -356,16 +359,16 @@ bool tt_delivered_has_restricted_fields(struct tt_str group, struct tt_str plura
            admission_plugin_matches(&admission_pod_affinity_plugin, group, plural);
 }
 
-bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local)
+int tt_delivered_check_local(const struct tt_kind *kind, yyjson_val *local, struct tt_err *err)
 {
     const struct delivered object = {.kind = kind, .local = local, .is_written_by_agent = true};
-    for (size_t i = 0; local != NULL && i < RULE_COUNT; i++) {
-        if (admission_plugin_applies(rules[i].plugin, kind) &&
-            check_identity(&rules[i], &object, NULL) != TT_OK) {
-            return true;
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && local != NULL && i < RULE_COUNT; i++) {
+        if (admission_plugin_applies(rules[i].plugin, kind)) {
+            r = check_identity(&rules[i], &object, err);
         }
     }
-    return false;
+    return r;
 }
 
 /* Adds the permissions on addresses that the subject has for all names to admission->used_scope.

@@ -19,9 +19,10 @@ bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural)
  * PriorityClass or an external IP. tt_authorize_delivered checks those that the hub has not
  * admitted, because they come from an override or an expanded Stack (ADR 0888). */
 bool tt_delivered_has_restricted_fields(struct tt_str group, struct tt_str plural);
-/* Reports whether `local`, the fields that the site owns, overlaps a field on which the permissions
+/* Checks that `local`, the fields that the site owns, overlaps no field on which the permissions
  * of an object of this kind depend, such as its ServiceAccount. `local` may be NULL. */
-bool tt_delivered_depends_on_local(const struct tt_kind *kind, yyjson_val *local);
+int tt_delivered_check_local(const struct tt_kind *kind, yyjson_val *local,
+                             struct tt_err *err) TT_MUST_USE;
 /* Checks that admission->subject, which must not be NULL, has the permissions that `manifest` uses
  * at a site, including those of the resources of a Stack, or may act as the ServiceAccount that it
  * names. Accepts any manifest from a superuser. `local` lists the fields that the site owns, and

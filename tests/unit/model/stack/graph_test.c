@@ -292,7 +292,8 @@ static uint64_t convert_path(const struct tt_kind *kind, const char *path, size_
     TT_AUTO_BUF struct tt_buf buf;
     tt_buf_init(&buf, 1 << 20);
     uint64_t began = steps_now();
-    assert_true(tt_str_eq(tt_source_path(&source, &buf), source.path));
+    assert_true(tt_str_eq(tt_path_rename(source.kind, source.path, TT_SPELLING_CURRENT, &buf),
+                          source.path));
     return steps_now() - began;
 }
 
