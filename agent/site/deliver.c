@@ -1,8 +1,8 @@
 /* Each Delivery has a task. Tasks run concurrently, but each has at most one run at a time. A task
  * is due immediately when its Delivery has a new generation, shortly after its local object
  * changes, RESYNC_MS after a successful run, and sooner after a failed one or while the object is
- * not ready. In each namespace, changed Secrets and ConfigMaps are applied before other changes, so
- * that restarted pods read the new data.
+ * not ready. In each namespace, changed Secrets, ConfigMaps and Roles are applied before other
+ * changes, so that restarted pods read the new data, and RoleBindings find their Roles.
  *
  * The informer caches the Deliveries, so reconciliation continues while the hub is unreachable. A
  * task is removed with its Delivery, without touching the local object. */
@@ -25,7 +25,7 @@ enum {
     RETRY_MS = 2000,
     REJECTED_MS = 30000,
     PROGRESSING_MS = 30000, /* in case the object is not watched */
-    CONFIG_WAIT_MS = 10000, /* how long a change waits for Secrets and ConfigMaps at most */
+    CONFIG_WAIT_MS = 10000, /* the longest wait for Secrets, ConfigMaps and Roles */
     WATCHES_MAX = 256,
     ORPHANS_MAX = 1000, /* per watch */
     ORPHANS_NAMED_MAX = 3,
@@ -50,7 +50,7 @@ struct task {
     uint64_t reported;               /* see deliver_order.reported */
     struct tt_contention contention; /* see deliver_order.contention */
     char *annotation_rejection;      /* owned; why the site rejects the tenants annotation */
-    bool is_config;                  /* it delivers a Secret or ConfigMap */
+    bool is_config;                  /* it delivers a Secret, ConfigMap or Role */
     bool is_running;
     bool is_updating; /* the current run applies a new desired state */
     bool is_dirty;    /* something changed since the run started */
@@ -193,6 +193,8 @@ static void run(struct deliver *deliver, struct task *task)
                                         .tenants = deliver->tenants,
                                         .annotation_rejection = &task->annotation_rejection,
                                         .account = tt_cpu_account(namespace_of(task)),
+                                        .is_recent =
+                                            now_ms(deliver) < task->changed_ms + CONFIG_WAIT_MS,
                                         .watch = watch_kind,
                                         .done = run_done,
                                         .ctx = task};
@@ -218,8 +220,8 @@ static bool may_start(const struct deliver *deliver, struct tt_str ns, uint64_t 
     return wait_ms == 0 && tt_share_has_room(deliver->slots, ns);
 }
 
-/* Returns the set of namespaces that have a changed Secret or ConfigMap to apply. The caller frees
- * it. */
+/* Returns the set of namespaces that have a changed Secret, ConfigMap or Role to apply. The caller
+ * frees it. */
 static struct tt_map *find_pending_config(const struct deliver *deliver)
 {
     struct tt_map *namespaces = tt_map_new(TASKS_MAX, NULL);
@@ -297,8 +299,9 @@ static struct task *task_new(struct deliver *deliver, struct tt_str name)
     task->deliver = deliver;
     task->name = tt_str_xdup(name);
     struct tt_str rest = tt_str_skip(name, namespace_of(task).len);
-    task->is_config =
-        tt_str_starts(rest, TT_STR(".secrets.")) || tt_str_starts(rest, TT_STR(".configmaps."));
+    task->is_config = tt_str_starts(rest, TT_STR(".secrets.")) ||
+                      tt_str_starts(rest, TT_STR(".configmaps.")) ||
+                      tt_str_starts(rest, TT_STR(".roles."));
     tt_buf_init(&task->live, LIVE_SIZE_MAX);
     if (tt_map_set(deliver->tasks, name, task, &err) != TT_OK) {
         TT_LOG(TT_LOG_ERROR, "site", "the hub has too many Deliveries for this site",

@@ -274,13 +274,61 @@ static void delete_object(struct run *run, struct tt_str live)
 
 /* ---- reading and deciding ---- */
 
+#define BOUND_ROLE_ADVICE                                                                          \
+    "in a namespace with tenants, a RoleBinding requires a Role that the hub owns: deliver the "   \
+    "Role under a name that the site does not use, or create the RoleBinding at the site"
+
+static void role_read(void *ctx, int status, struct tt_str response, const struct tt_err *err)
+{
+    struct run *run = ctx;
+    bool is_missing = response_is_not_found(run->arena, status, response);
+    if (is_missing && run->order.is_recent) {
+        run_end(run, DELIVER_RETRY);
+    } else if (is_missing) {
+        run_reject(run, "its Role does not exist at the site; " BOUND_ROLE_ADVICE);
+    } else if (err != NULL) {
+        (void)run_check_response(run, status, err); /* ends the run */
+    } else if (!response_is_object(run->arena, response)) {
+        run_retry_unexpected(run, status);
+    } else if (!tt_str_eq_c(tt_placed_by(parse(run, response)), run->order.config->owner)) {
+        run_reject(run, "its Role at the site is not owned by the hub; " BOUND_ROLE_ADVICE);
+    } else {
+        write_object(run);
+    }
+}
+
+/* Writes run->body if the restrictions on tenants allow it. The hub has authorized a RoleBinding
+ * against its own Role, so the site's Role of that name must come from the hub (ADR 0892). */
+static void check_and_write(struct run *run)
+{
+    static const struct tt_api_resource roles = {"rbac.authorization.k8s.io", "v1", "roles"};
+    if (!tt_delivery_has_tenants(run->delivery) || run->is_annotating ||
+        !run_is_kind(run, roles.group, "rolebindings") ||
+        !tt_str_eq_c(tt_json_mut_get_str(run->body, "roleRef.kind"), "Role")) {
+        exposure_check(run, write_object);
+        return;
+    }
+    const struct request request = {.method = "GET",
+                                    .resource = &roles,
+                                    .namespace = run->ns,
+                                    .name = tt_json_mut_get_str(run->body, "roleRef.name"),
+                                    .accept = REQUEST_ACCEPT_METADATA ",application/json",
+                                    .done = role_read,
+                                    .ctx = run};
+    if (request.name.len == 0 || format_path_segment(request.name) != NULL) {
+        run_reject(run, "roleRef.name is not a valid name");
+    } else {
+        run_send(run, run->order.config->local, &request);
+    }
+}
+
 /* Writes the object, unless a writer at the site keeps reverting it and a backoff is running. */
 static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
 {
     if (tt_contention_wait_ms(run->order.contention, tt_clock_ms(run->order.config->clock)) == 0) {
         run->is_new = is_new;
         run->body = object;
-        exposure_check(run, write_object);
+        check_and_write(run);
         return;
     }
     if (run->is_annotating) {

@@ -34,6 +34,7 @@ struct deliver_order {
     struct tenants *tenants;             /* borrowed */
     char **annotation_rejection;         /* borrowed; the run replaces the owned reason, or NULL */
     uint64_t account;                    /* of the object's namespace, in `cpu` */
+    bool is_recent;                      /* the object's dependencies may still be arriving */
     /* Called when an object whose status changes over time exists. Borrows its arguments. */
     void (*watch)(void *ctx, const struct tt_api_resource *resource, struct tt_str ns);
     void (*done)(void *ctx, enum deliver_result result); /* called exactly once */

@@ -61,6 +61,11 @@ def stack(name, *resources, **spec):
     return manifest("Stack", name, spec={"resources": list(resources), **spec})
 
 
+def role_binding(role):
+    return manifest("RoleBinding", role, subjects=[{"kind": "ServiceAccount", "name": "default"}],
+                    roleRef={"apiGroup": RBAC.partition("/")[0], "kind": "Role", "name": role})
+
+
 def secret_volume(name, **fields):
     return {"name": name, "secret": {"secretName": name, **fields}}
 
@@ -282,6 +287,28 @@ class Applications(PlacementTest):
         broken = {"conditions": [{"type": "Ready", "status": "False", "message": "no parts"}]}
         self.site.call("PATCH", f"{self.path('Widget', 'one')}/status", {"status": broken}, MERGE)
         self.wait_condition("Placing", "widgets--example-com/one: no parts")
+
+    def test_tenant_binds_only_roles_of_the_hub(self):
+        rules = [{"verbs": ["get"], "apiGroups": [""], "resources": ["secrets"]}]
+        self.site.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}},
+                       codes=(201,))  # fmt: skip
+        self.site.call("POST", self.path("Role"), manifest("Role", "taken", rules=rules),
+                       codes=(201,))  # fmt: skip
+        self.create_as_tenant()
+        self.wait_tenants()
+        self.create(*(manifest("Role", name) for name in ("free", "taken")),
+                    role_binding("free"), role_binding("taken"),
+                    placement(kinds=["RoleBinding"], skipDependencies=["Role/taken"]))  # fmt: skip
+        self.wait_condition("Refused", "its Role at the site is not owned by the hub")
+        wait_for("the hub's Role is bound", lambda: self.placed("RoleBinding", "free"))
+        self.assertIsNone(self.placed("RoleBinding", "taken"))
+
+        # The site takes over the Role. Its binding stays, but accepts no other subjects.
+        release = {"metadata": {"annotations": {"site.tutti.dev/hub": None}}}
+        self.site.call("PATCH", self.path("Role", "free"), release, MERGE)
+        self.patch("RoleBinding", "free", subjects=[{"kind": "User", "name": "other"}])
+        self.wait_condition("Refused", "rolebindings/free: its Role at the site is not owned")
+        self.assertEqual(self.placed("RoleBinding", "free")["subjects"][0]["name"], "default")
 
     def test_one_cluster_restarts_a_workload(self):
         request, checksum = "secrets.tutti.dev/restart-on-change", "secrets.tutti.dev/checksum"

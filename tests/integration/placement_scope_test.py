@@ -5,7 +5,7 @@ Usage: placement_scope_test.py [unittest arguments]
 """
 from cluster import run_tests, wait_for
 from placement_applications_test import (CRDS, MERGE, RBAC, WIDGETS, PlacementTest, deployment,
-                                         manifest, placement, stack)  # fmt: skip
+                                         manifest, placement, role_binding, stack)  # fmt: skip
 
 POLICY = "site.tutti.dev/deletion-policy"
 ROLLING_BACK = "infra.tutti.dev/rolling-back"
@@ -158,6 +158,45 @@ class Tenants(PlacementTest):
         self.create(placement(kinds=["Stack"]))
         self.wait_condition("Refused", "outside the scope of its author")
         self.assertIsNone(self.placed("Stack", "shop"))
+
+    def test_stack_binds_only_its_own_roles_and_those_of_the_hub(self):
+        def role(name, **entry):
+            return {"name": f"role-{name}", "object": manifest("Role", name, rules=[]), **entry}
+
+        def binding(name):
+            return {"name": name, "object": role_binding(name)}
+
+        def messages():
+            entries = (self.placed("Stack", "shop") or {}).get("status", {}).get("resources", [])
+            return {one["name"]: one.get("message", "") for one in entries}
+
+        rules = [{"verbs": ["get"], "apiGroups": [""], "resources": ["secrets"]}]
+        self.site.call("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}},
+                       codes=(201,))  # fmt: skip
+        for name in "taken", "adopted":
+            self.site.call("POST", self.path("Role"), manifest("Role", name, rules=rules),
+                           codes=(201,))  # fmt: skip
+        allowed = ("early", "late", "outer", "inner", "placed")
+        self.create(*(manifest("Role", name) for name in (*allowed, "taken", "adopted")),
+                    manifest("RoleBinding", "own", roleRef={"kind": "ClusterRole", "name": "admin"},
+                             subjects=[{"kind": "User", "name": self.namespace}]))  # fmt: skip
+        self.patch("Role", "placed", metadata={"labels": {"placed": "true"}})
+        inner = stack("inner", binding("outer"), role("inner"))
+        (response,) = self.create_as_tenant(stack(
+            "shop", role("early"), binding("early"), binding("late"), role("late"), role("outer"),
+            {"name": "nested", "object": inner}, binding("inner"), binding("placed"), role("taken"),
+            binding("taken"), role("adopted", adopt=True), binding("adopted"), suspend=True))
+        self.assertEqual(response.code, 201, response.text)
+        self.wait_tenants()
+        self.create(placement("role", kinds=["Role"], selector={"matchLabels": {"placed": "true"}}),
+                    placement(kinds=["Stack"]))  # fmt: skip
+        wait_for("the permitted bindings exist",
+                 lambda: all(self.placed("RoleBinding", name) for name in allowed))
+        for name in "taken", "adopted":
+            self.assertIsNone(self.placed("RoleBinding", name))
+            self.assertEqual(self.placed("Role", name)["rules"], rules)
+            self.assertIn("that this stack or its hub owns", messages()[name])
+        self.assertIn("cannot adopt", messages()["role-adopted"])
 
     def test_scope_follows_the_namespaces_of_a_stack(self):
         other = f"{self.namespace}-b"

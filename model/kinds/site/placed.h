@@ -28,6 +28,14 @@ static inline bool tt_is_placed(yyjson_val *object)
            yyjson_obj_get(annotations, TT_PLACED_BY_FORMER) != NULL;
 }
 
+/* Returns the hub that owns the object, or "" if the site does. */
+static inline struct tt_str tt_placed_by(yyjson_val *object)
+{
+    yyjson_val *annotations = tt_json_get(object, "metadata.annotations");
+    yyjson_val *hub = yyjson_obj_get(annotations, TT_PLACED_BY);
+    return tt_json_str_of(hub != NULL ? hub : yyjson_obj_get(annotations, TT_PLACED_BY_FORMER));
+}
+
 /* When a placed object counts as ready at the site. */
 enum tt_placed_readiness {
     TT_PLACED_APPLIED, /* data only; ready once applied */

@@ -5,6 +5,7 @@
 
 #include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/infra/stack_resource.h"
+#include "model/kinds/site/placed.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
@@ -216,6 +217,70 @@ bool stack_row_awaits_outer(const struct stack_pass *stack,
                       tt_is_same_object(&entry.ref, &resource->ref) &&
                       (resource->is_retained || !entry.is_retained);
     return !is_covered && wait_for_outer(stack, state);
+}
+
+/* Replaces *view, a Stack, with its outermost Stack. Returns false if that is unknown. A manifest
+ * can set the owner annotation, so only a parent that admission has recorded counts. */
+static bool find_outermost(const struct stack_pass *stack, struct tt_view *view)
+{
+    for (unsigned depth = 0; depth <= STACK_NESTING_MAX; depth++) {
+        const struct tt_view nested = *view;
+        struct tt_str uid = tt_view_str(&nested, "status.author.stack.uid");
+        if (uid.len == 0) {
+            return true;
+        }
+        if (!stack_get_parent(stack, &nested, view) || !tt_str_eq(tt_view_uid(view), uid)) {
+            return false;
+        }
+    }
+    return false;
+}
+
+/* Reports whether the Role exists, and belongs to the same outermost Stack or to its hub. */
+static bool may_bind(const struct stack_pass *stack, const struct tt_object_ref *ref)
+{
+    struct tt_view role, owner, root = stack->view;
+    if (tt_pass_get(stack->pass, ref, &role, NULL) != TT_OK || role.root == NULL) {
+        return false;
+    }
+    if (tt_is_marked_by(role.root, &stack->id)) {
+        return true;
+    }
+    if (!find_outermost(stack, &root)) {
+        return false;
+    }
+    return tt_is_placed(role.root)
+               ? tt_str_eq(tt_placed_by(role.root), tt_placed_by(root.root))
+               : stack_get_parent(stack, &role, &owner) && find_outermost(stack, &owner) &&
+                     tt_str_eq(tt_view_uid(&owner), tt_view_uid(&root));
+}
+
+bool stack_awaits_role(const struct stack_pass *stack, const struct tt_stack_change *change,
+                       struct stack_state *state)
+{
+    const struct tt_deputy *deputy = stack->identity.deputy;
+    if (deputy == NULL || deputy->subject.scope.len == 0 ||
+        !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
+        return false;
+    }
+    yyjson_mut_val *object = change->desired.root;
+    const struct tt_object_ref role = {state->ref.group, TT_STR("roles"), state->ref.ns,
+                                       tt_json_mut_get_str(object, "roleRef.name")};
+    if (change->is_adoption && tt_str_eq(state->ref.resource, role.resource)) {
+        state->message = TT_STR("for the removal of the site's own Role, which a tenant's stack "
+                                "cannot adopt: use another name");
+    } else if (tt_str_eq_c(tt_json_mut_get_str(object, "roleRef.kind"), "Role") &&
+               !may_bind(stack, &role)) {
+        state->message = stack_printf(stack,
+                                      "for a Role %.*s that this stack or its hub owns: deliver "
+                                      "the Role under a name that the site does not use",
+                                      TT_STR_ARG(role.name));
+    } else {
+        return false;
+    }
+    state->step = STACK_WAITING;
+    state->is_deferred = true; /* the cache does not track the Role */
+    return true;
 }
 
 int stack_authorize_deletion(struct stack_pass *stack, struct tt_str name,

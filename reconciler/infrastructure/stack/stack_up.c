@@ -517,7 +517,8 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
         return true;
     }
     if (change->unknown_count == 0) {
-        return stack_awaits_start(stack, change, state) || stack_awaits_outer(stack, change, state);
+        return stack_awaits_start(stack, change, state) ||
+               stack_awaits_outer(stack, change, state) || stack_awaits_role(stack, change, state);
     }
     set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     return true;
@@ -561,8 +562,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
         return r;
     }
     struct tt_str conflict = tt_pass_contested(stack->pass, &state->ref).conflict;
-    if (state->step == STACK_READY &&
-        conflict.len > 0) { /* the other writer may be backing off too */
+    if (state->step == STACK_READY && conflict.len > 0) { /* the other writer may back off too */
         mark_contested(stack, state, conflict);
         is_ready = false;
     }
