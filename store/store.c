@@ -37,7 +37,7 @@ struct tt_store *tt_store_new(void)
 {
     struct tt_store *store = TT_NEW(struct tt_store);
     store->usage = store_usage_new();
-    store->write_rate = store_write_rate_new();
+    store->write_rate = tt_write_rate_new(TT_WRITE_BURST_MS, TT_WRITE_WAIT_MS_MAX);
     state_init(store);
     tt_list_init(&store->listeners);
     store->once = store_once_new();
@@ -58,7 +58,7 @@ void tt_store_free(struct tt_store *store)
     store_once_free(store->once);
     store_dedup_free(store->dedup);
     store_usage_free(store->usage);
-    store_write_rate_free(store->write_rate);
+    tt_write_rate_free(store->write_rate);
     store_decoder_fini(&store->decoder);
     tt_free(store);
 }

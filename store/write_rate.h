@@ -10,6 +10,7 @@
 #ifndef STORE_WRITE_RATE_H
 #define STORE_WRITE_RATE_H
 
+#include "store/txn.h"
 #include "store/version.h"
 
 enum {
@@ -28,8 +29,22 @@ void tt_write_rate_charge(const struct tt_version *version, struct tt_write_char
 /* Returns how long the account must wait until its debt is repaid, or 0. */
 uint64_t tt_write_rate_wait_ms(const struct tt_version *version, uint64_t account, uint64_t now_ms);
 
-struct store_write_rate;
-struct store_write_rate *store_write_rate_new(void);
-void store_write_rate_free(struct store_write_rate *rate);
+/* A separate set of buckets, whose arguments replace TT_WRITE_BURST_MS and TT_WRITE_WAIT_MS_MAX.
+ * The caller owns it. */
+struct tt_write_rate;
+struct tt_write_rate *tt_write_rate_new(uint64_t burst_ms, uint64_t wait_ms_max);
+void tt_write_rate_free(struct tt_write_rate *rate);
+/* Like tt_write_rate_charge and tt_write_rate_wait_ms, for the buckets of `rate`. */
+void tt_write_rate_take(struct tt_write_rate *rate, struct tt_write_charge charge);
+uint64_t tt_write_rate_debt_ms(struct tt_write_rate *rate, uint64_t account, uint64_t now_ms);
+
+/* The bucket to which the leader charges a transaction while disk space is low. */
+struct tt_write_meter {
+    uint64_t account;
+    uint64_t bytes_per_second; /* 0: the transaction is accepted and not charged */
+    bool may_reject;           /* the transaction is rejected while the bucket is in debt */
+};
+typedef struct tt_write_meter tt_write_meter_fn(const struct tt_version *version,
+                                                const struct tt_txn *txn);
 
 #endif
