@@ -27,6 +27,7 @@ struct api_audit {
     size_t count, size;
     bool has_secret_reads;  /* that are not proposed yet; they are recorded even on failure */
     struct tt_err *failure; /* held back; NULL if none */
+    struct tt_str user;     /* who signs in, if the caller is anonymous; in the arena */
     api_handler next;
     struct api_response response; /* held back */
     struct tt_http_part body;
@@ -49,6 +50,17 @@ static struct api_audit *state_of(struct api_request *rq)
         *rq->audit = (struct api_audit){.count = 0};
     }
     return rq->audit;
+}
+
+/* Makes the user of a sign-in the actor of its record, so that the leader can limit the rate of
+ * each user while disk space is low. */
+static void set_user(struct api_request *rq, const struct tt_audit_event *event)
+{
+    if (event != NULL && event->user.len > 0 && rq->subject.actor.len == 0) {
+        struct tt_str user = tt_str_head(event->user, TT_AUDIT_TEXT_SIZE_MAX);
+        const char *copy = tt_arena_strndup(rq->arena, user.ptr, user.len);
+        rq->audit->user = tt_str(copy, copy != NULL ? user.len : 0);
+    }
 }
 
 /* Replaces the content of the worker's buffer with the encoded event, and returns the buffer. */
@@ -196,6 +208,7 @@ void api_audit_before_response(struct api_request *rq, const struct tt_audit_eve
         rq->lacks_record = true;
         return;
     }
+    set_user(rq, event);
     struct pending_event **link = &audit->events;
     for (; *link != NULL; link = &(*link)->next) {
         if (tt_str_eq((*link)->encoded, encoded)) {
@@ -287,7 +300,8 @@ static int on_committed(struct api_request *rq, const struct api_outcome *outcom
 
 static int propose(struct api_request *rq, const struct tt_buf *events, struct tt_err *err)
 {
-    const struct tt_txn txn = {.actor = rq->subject.actor,
+    const struct tt_txn txn = {.actor =
+                                   rq->audit->user.len > 0 ? rq->audit->user : rq->subject.actor,
                                .verb = TT_STR(TT_TXN_VERB_ESSENTIAL),
                                .audit = tt_buf_view(events)};
     struct tt_bytes *command = NULL;
@@ -316,6 +330,7 @@ int api_audit_commit(struct api_request *rq, const struct tt_audit_event *event,
         return api_no_memory(err);
     }
     rq->audit->next = next;
+    set_user(rq, event);
     struct tt_buf *events = encode_event(rq, event);
     append_pending(rq, events);
     return propose(rq, events, err);
