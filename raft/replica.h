@@ -17,6 +17,7 @@
 #include "raft/node/node.h"
 #include "raft/transport/transport.h"
 #include "raft/wal/log_thread.h"
+#include "store/write_rate.h"
 
 struct tt_replica_config {
     const char *data_dir;                 /* all strings are copied */
@@ -33,6 +34,7 @@ struct tt_replica_config {
     struct tt_store_reclaimer *reclaimer; /* borrowed while any version lives; NULL: free inline */
     uint64_t snapshot_log_size_min;       /* bytes; 0 = default */
     uint32_t snapshot_trailing;           /* trailing entries kept after a snapshot; 0 = default */
+    tt_write_meter_fn *low_space_meter;   /* called on the core thread; NULL: no rate limits */
     /* Used only if the data directory has no member yet: */
     const char *cluster_id;          /* identical on all members */
     uint64_t member_id;              /* this server's ID */

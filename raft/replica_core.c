@@ -352,12 +352,13 @@ void replica_core_init(struct replica_core *core, const struct tt_replica_config
     core->status = tt_cell_new(sizeof(struct tt_cluster_status));
     core->store = tt_store_new();
     tt_store_reclaim_with(core->store, config->reclaimer);
-    core->fsm.store = core->store;
+    tt_node_store_init(&core->fsm, core->store, config->low_space_meter);
 }
 
 void replica_core_fini(struct replica_core *core)
 {
     tt_node_free(TT_TAKE(core->node));
+    tt_node_store_fini(&core->fsm);
     replica_snapshots_fini(core);
     tt_wal_free(TT_TAKE(core->wal));
     tt_node_load_fini(&core->disk);

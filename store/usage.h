@@ -17,6 +17,10 @@
 /* The verb of a transaction that is accepted even when disk space is low, because deletions or
  * the liveness of nodes depend on it. */
 #define TT_TXN_VERB_ESSENTIAL "essential"
+/* The verb of such a transaction from a controller, if a tenant can cause it repeatedly. While disk
+ * space is low, the leader limits their rate (ADR 0890). Earlier releases reject them then, so only
+ * the leader itself may propose one. */
+#define TT_TXN_VERB_METERED "metered"
 
 /* In bytes; 0 is unlimited, as in a new store. */
 struct tt_store_limits {

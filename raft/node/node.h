@@ -82,9 +82,9 @@ struct tt_fsm {
     /* Writes the timestamp into a command within its entry, which is not shared yet. Called on the
      * leader just before appending. */
     int (*stamp)(void *ctx, uint8_t *command, size_t size, uint64_t wall_ms, struct tt_err *err);
-    /* Reports whether a command can grow the store. False for deletes, trims, compaction, leases
-     * and essential transactions, which are still allowed below disk_free_growth_min (rule 8). */
-    bool (*grows)(void *ctx, struct tt_str command);
+    /* Reports whether the leader may append a command below disk_free_growth_min (rule 8), and if
+     * so charges it to its writer. `now_ms` is monotonic. */
+    bool (*admit_low_space)(void *ctx, struct tt_str command, uint64_t now_ms);
     /* Verifies that a forwarded command is a transaction that every member can apply; any other
      * command would stop them all. Called on the leader before it accepts the command. */
     int (*check)(void *ctx, struct tt_str command, struct tt_err *err);

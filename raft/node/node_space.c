@@ -49,7 +49,7 @@ int node_space_check(const struct tt_node *node, struct tt_str command)
         return TT_ENOSPACE;
     }
     bool is_short = node_space_short(node) || voters_short(node);
-    return is_short && fsm->grows(fsm->ctx, command) ? TT_ENOSPACE : 0;
+    return is_short && !fsm->admit_low_space(fsm->ctx, command, node->now_ms) ? TT_ENOSPACE : 0;
 }
 
 uint64_t tt_node_successor(const struct tt_node *node)

@@ -10,12 +10,18 @@
 #define RAFT_NODE_NODE_STORE_H
 
 #include "raft/node/node.h"
+#include "store/write_rate.h"
 
 enum { TT_NODE_STORE_POSITION_BITS = 12 };
 
 struct tt_node_store {
-    struct tt_store *store; /* the store that commands are currently applied to */
+    struct tt_store *store;        /* the store that commands are currently applied to */
+    tt_write_meter_fn *meter;      /* selects a bucket while disk space is low; may be NULL */
+    struct tt_write_rate *buckets; /* owned */
 };
+void tt_node_store_init(struct tt_node_store *adapter, struct tt_store *store,
+                        tt_write_meter_fn *meter);
+void tt_node_store_fini(struct tt_node_store *adapter);
 struct tt_fsm tt_node_store_fsm(struct tt_node_store *adapter);
 
 /* Builds the payload of a log entry that holds only a copy of `command`, which must not be empty.

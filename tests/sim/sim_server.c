@@ -48,10 +48,10 @@ static int fsm_stamp(void *ctx, uint8_t *command, size_t size, uint64_t wall_ms,
     return server->fsm.stamp(server->fsm.ctx, command, size, wall_ms, err);
 }
 
-static bool fsm_grows(void *ctx, struct tt_str command)
+static bool fsm_admit_low_space(void *ctx, struct tt_str command, uint64_t now_ms)
 {
     struct sim_server *server = ctx;
-    return server->fsm.grows(server->fsm.ctx, command);
+    return server->fsm.admit_low_space(server->fsm.ctx, command, now_ms);
 }
 
 static int fsm_check(void *ctx, struct tt_str command, struct tt_err *err)
@@ -212,7 +212,7 @@ static void create_node(struct sim_server *server)
     config.log = sim_disk_queue(server);
     server->fsm = config.fsm;
     config.fsm = (struct tt_fsm){.stamp = fsm_stamp,
-                                 .grows = fsm_grows,
+                                 .admit_low_space = fsm_admit_low_space,
                                  .check = fsm_check,
                                  .apply = fsm_apply,
                                  .publish = fsm_publish,

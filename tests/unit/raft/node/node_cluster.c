@@ -95,10 +95,11 @@ static int server_stamp(void *ctx, uint8_t *command, size_t size, uint64_t wall_
     return 0;
 }
 
-static bool server_grows(void *ctx, struct tt_str command)
+static bool server_admit_low_space(void *ctx, struct tt_str command, uint64_t now_ms)
 {
     (void)ctx;
-    return command.ptr[0] != '-';
+    (void)now_ms;
+    return command.ptr[0] == '-';
 }
 
 static int server_check(void *ctx, struct tt_str command, struct tt_err *err)
@@ -237,8 +238,8 @@ void server_start(struct server *server)
                       .read = server_snapshot_read,
                       .stage = server_snapshot_stage,
                       .ctx = server},
-        .fsm = {server_stamp, server_grows, server_check, server_apply, server_publish, server_hash,
-                server},
+        .fsm = {server_stamp, server_admit_low_space, server_check, server_apply, server_publish,
+                server_hash, server},
     };
     server->clock = (struct tt_clock){cluster_clock_ns, cluster_clock_wall, server->cluster};
     server->log_first = NULL;
