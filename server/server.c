@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "api/admission/low_space/meter.h"
 #include "api/compliance/scanner.h"
 #include "api/routes/features.h"
 #include "api/stepfunctions/states.h"
@@ -226,6 +227,7 @@ static int open_replica(struct server *server, struct tt_err *err)
     bool joins = join.member_count > 0;
     const struct tt_clock *clock = server_store_clock_init(&server->store_clock, tt_clock_real());
     const struct tt_replica_config config = {.data_dir = o->data_dir,
+                                             .low_space_meter = tt_low_space_meter,
                                              .name = o->name,
                                              .cluster = server->cluster,
                                              .api_address = o->api_advertise,

@@ -185,7 +185,7 @@ static void add_record(struct tt_store *store, const struct tt_audit_event *even
     tt_audit_head_advance(&state->audit[chain], bytes);
 }
 
-static bool is_system_actor(struct tt_str actor)
+bool tt_audit_is_system_actor(struct tt_str actor)
 {
     if (!tt_str_starts(actor, TT_STR("spiffe://"))) {
         return actor.len == 0 || tt_str_eq_c(actor, "tutti:bootstrap");
@@ -234,7 +234,7 @@ void store_audit_txn(struct tt_store *store, const struct tt_txn *txn,
     struct tt_audit_event event = {.user = txn->actor, .impersonator = txn->impersonator};
     size_t count = add_events(store, txn, changes, is_named, &event);
     if (count == 0) {
-        event.is_system = is_system_actor(txn->actor);
+        event.is_system = tt_audit_is_system_actor(txn->actor);
     }
     event.subresource = event.detail = event.diff = TT_STR_NONE;
     event.code = event.count = 0;

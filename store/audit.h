@@ -71,6 +71,8 @@ enum tt_audit_chain { TT_AUDIT_USERS, TT_AUDIT_SYSTEM, TT_AUDIT_OVERFLOW, TT_AUD
  * otherwise "user/NAME". The identity is the first of `impersonator`, `on_behalf_of` and `user`
  * that is set. */
 struct tt_str tt_audit_tenant(const struct tt_audit_event *event, char out[TT_AUDIT_TENANT_SIZE]);
+/* Reports whether the actor of a transaction is a server, a node or a site. */
+bool tt_audit_is_system_actor(struct tt_str actor);
 
 /* The state of a chain after `count` records. The empty chain is all zeros. */
 struct tt_audit_head {

@@ -83,6 +83,16 @@ static bool is_deletion_overhead(const struct tt_pass *pass, int64_t growth)
     return growth <= (int64_t)pass->write_count * DELETION_GROWTH_MAX;
 }
 
+/* Reports whether the write marks an unencrypted object for deletion for the first time. */
+static bool is_first_mark(const struct tt_pass *pass, const struct tt_pass_write *write)
+{
+    const struct tt_item *old = tt_capacity_is_deleting(write->json, write->splice)
+                                    ? tt_version_get(pass->version, write->key)
+                                    : NULL;
+    return old != NULL && old->value.codec == TT_CODEC_JSON &&
+           !tt_capacity_is_deleting(old->value.bytes, old->value.splice);
+}
+
 /* Returns the bytes that an exempt pass may add above the ceiling. A tenant can repeat a
  * pass that writes a terminating object, but can delete each object only once. */
 static int64_t growth_above_ceiling(const struct tt_pass *pass)
@@ -92,16 +102,28 @@ static int64_t growth_above_ceiling(const struct tt_pass *pass)
     }
     int64_t growth = 0;
     for (size_t i = 0; i < pass->write_count; i++) {
-        const struct tt_pass_write *write = &pass->writes[i];
-        const struct tt_item *old = tt_capacity_is_deleting(write->json, write->splice)
-                                        ? tt_version_get(pass->version, write->key)
-                                        : NULL;
-        if (old != NULL && old->value.codec == TT_CODEC_JSON &&
-            !tt_capacity_is_deleting(old->value.bytes, old->value.splice)) {
-            growth += DELETION_MARK_MAX;
-        }
+        growth += is_first_mark(pass, &pass->writes[i]) ? DELETION_MARK_MAX : 0;
     }
     return growth;
+}
+
+/* Reports whether a tenant can use an exempt pass to keep writing to the log. It can remove or mark
+ * each object only once, but could make each such pass rewrite a large row or encrypted object. */
+static bool is_repeatable(const struct tt_pass *pass, const struct tt_txn_op *ops)
+{
+    bool advances = false, puts = false, rewrites = false;
+    for (size_t i = 0; i < pass->write_count; i++) {
+        bool is_object = tt_str_starts(ops[i].key, TT_STR("o/"));
+        if (ops[i].kind == TT_OP_DELETE || ops[i].kind == TT_OP_TRIM) {
+            advances = advances || is_object;
+        } else {
+            advances = advances || is_first_mark(pass, &pass->writes[i]);
+            puts = true;
+            rewrites = rewrites || !is_object || ops[i].value.codec != TT_CODEC_JSON;
+        }
+    }
+    return puts && (pass->is_teardown || !pass->is_bounded) && (rewrites || !advances) &&
+           tt_capacity_has_tenants(pass->version, pass->ns);
 }
 
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
@@ -114,7 +136,9 @@ int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, s
         .priority = deletes ? TT_WRITE_REPORT : TT_WRITE_PROGRESS};
     bool is_essential =
         pass->is_essential || (deletes && is_deletion_overhead(pass, request.growth));
-    *ret_verb = is_essential ? TT_STR(TT_TXN_VERB_ESSENTIAL) : TT_STR("reconcile");
+    *ret_verb = !is_essential              ? TT_STR("reconcile")
+                : is_repeatable(pass, ops) ? TT_STR(TT_TXN_VERB_METERED)
+                                           : TT_STR(TT_TXN_VERB_ESSENTIAL);
     if (!is_essential) {
         return tt_capacity_check(pass->version, &request, err);
     }

@@ -6,7 +6,8 @@
  * A pass that sets is_essential, or takes part in a deletion and adds little else, skips the second
  * step, and is also accepted when disk space is low. Above the ceiling of pass->ns, such a pass is
  * rejected nevertheless, unless it adds nothing, sets is_bounded, or adds only what a deletion
- * needs (ADR 0875). One terminating object per namespace may add more (ADR 0883).
+ * needs (ADR 0875). One terminating object per namespace may add more (ADR 0883). While disk space
+ * is low, the leader limits the rate of such passes if a tenant can repeat them (ADR 0890).
  *
  * Ownership: borrows the pass.
  * Thread: the engine's loop.
@@ -27,9 +28,9 @@
 int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content,
                              struct tt_err *err) TT_MUST_USE;
 /* Checks the `count` puts and deletes of the pass's transaction against the store's limits, and
- * charges its internal rows to pass->ns. Sets *ret_verb to TT_TXN_VERB_ESSENTIAL or "reconcile".
- * Returns TT_EFORBIDDEN (the namespace's share) or TT_ENOSPACE (the store) if it does not fit. A
- * pass with an empty pass->ns always fits. */
+ * charges its internal rows to pass->ns. Sets *ret_verb to "reconcile", TT_TXN_VERB_ESSENTIAL or
+ * TT_TXN_VERB_METERED. Returns TT_EFORBIDDEN (the namespace's share) or TT_ENOSPACE (the store) if
+ * it does not fit. A pass with an empty pass->ns always fits. */
 int pass_capacity_check_all(const struct tt_pass *pass, struct tt_txn_op *ops, size_t count,
                             struct tt_str *ret_verb, struct tt_err *err) TT_MUST_USE;
 /* Tries to acquire the teardown slot of its namespace for the terminating object `view`, and sets

@@ -378,6 +378,64 @@ class FullDisk(FaultTest):
             cluster.ctl(*rotate)
             self.assertIn("no longer trusted", cluster.ctl(*rotate, "--retire"))
 
+    def test_tenant_cannot_repeat_writes_while_disk_space_is_low(self):
+        cluster = Cluster(1)
+        cluster.first[0].data_dir = f"{self.small_disk()}/s1"
+        core = "/api/v1/namespaces/shop"
+        leases = "/apis/coordination.k8s.io/v1/namespaces/shop/leases"
+        held = {"finalizers": ["a.dev/b", "a.dev/c"]}
+
+        def accepted(method, path, body=lambda _: None, user="ann", count=40):
+            """Returns how often a request succeeds before the first 507."""
+            with cluster.client(user=user) as client:
+                for i in range(count):
+                    response = client.call(method, path.format(9000 - i), body(i),
+                                           MERGE if method == "PATCH" else None)
+                    if response.code == 507:
+                        return i
+                    self.assertEqual(response.code, 200, response.text)
+            return count
+
+        def remove_finalizer(i):
+            return {"metadata": {"finalizers": held["finalizers"][i + 1:]}}
+
+        def annotation(size):
+            return lambda i: {"metadata": {"annotations": {"a": str(i % 10) * size}}}
+
+        with cluster:
+            wait_for_log(cluster)
+            cluster.call("POST", "/api/v1/namespaces", {"metadata": {
+                "name": "shop", "annotations": {"tutti.dev/tenants": "true"}}}, codes=(201,))
+            users = [{"kind": "User", "name": name} for name in ("ann", "operator")]
+            for user in users:
+                cluster.issue("user", user["name"])
+            for path, body in (
+                (f"{RBAC}/namespaces/shop/rolebindings", named(
+                    "all", roleRef={"kind": "ClusterRole", "name": "cluster-admin"},
+                    subjects=users)),
+                (f"{core}/pods", {"metadata": {"name": "p", **held}, "spec": {
+                    "nodeName": "n1", "containers": [{"name": "c", "image": "i"}]}}),
+                (f"{core}/configmaps", {"metadata": {"name": "m", **held,
+                                                     "annotations": {"a": "x" * 250_000}}}),
+                (f"{core}/secrets", named("s")),
+                (leases, named("l")),
+            ):  # fmt: skip
+                cluster.call("POST", path, body, codes=(201,))
+            self.leave_free(200)
+            self.wait_noticed(cluster, 256)
+
+            self.assertEqual(accepted("DELETE", f"{core}/configmaps/m", count=1), 1)
+            self.assertIn(accepted("PATCH", f"{core}/configmaps/m", annotation(250_000)),
+                          range(16, 24))  # fmt: skip
+            self.assertLess(accepted("PATCH", f"{leases}/l", annotation(250_000)), 4)
+            self.assertEqual(accepted("PATCH", f"{leases}/l", annotation(1), "operator"), 40)
+            self.assertEqual(accepted("GET", f"{core}/secrets/s", count=1), 1)
+            self.assertIn(accepted("DELETE", core + "/pods/p?gracePeriodSeconds={}"), range(1, 40))
+            self.assertEqual(accepted("DELETE", f"{core}/pods?gracePeriodSeconds=0", count=1), 1)
+            for path in (f"{core}/configmaps/m", f"{core}/pods/p"):
+                self.assertEqual(accepted("PATCH", path, remove_finalizer, count=2), 2)
+                cluster.call("GET", path, codes=(404,))
+
     def test_tenant_is_contained_while_the_disk_and_the_store_are_full(self):
         """Follows "Containing a hostile tenant" in docs/ops/security.md."""
         cluster = Cluster(1)

@@ -271,8 +271,9 @@ static int outcome_error(const struct api_outcome *outcome, struct tt_err *err)
                        "or may not have been applied");
     case TT_ENOSPACE:
         return TT_FAIL(err, TT_ENOSPACE,
-                       "the servers are low on disk space: only deletions are accepted, and "
-                       "only while 64 MiB are free; enlarge or clean up their disks");
+                       "the servers are low on disk space: only deletions and a limited "
+                       "rate of related updates are accepted, and only while 64 MiB are free; "
+                       "enlarge or clean up their disks");
     case TT_EBUSY:
         return TT_FAIL(err, TT_EBUSY, "Too many requests, please try again later.");
     default:

@@ -97,6 +97,37 @@ static void object_is_exempt_only_when_it_is_marked(void **state)
     assert_int_equal(check(pass), TT_EFORBIDDEN);
 }
 
+static bool is_metered(const struct tt_pass *pass)
+{
+    struct tt_bytes *command = NULL;
+    assert_int_equal(tt_pass_encode(pass, TT_STR("test"), &command, NULL), TT_OK);
+    bool is_found = tt_str_find_str(tt_bytes_view(command), TT_STR(TT_TXN_VERB_METERED)) >= 0;
+    tt_bytes_unref(command);
+    return is_found;
+}
+
+static void only_repeatable_passes_are_metered(void **state)
+{
+    struct world *world = *state;
+    tt_store_set_limits(world->store, (struct tt_store_limits){0, 0});
+    TT_AUTO(tt_pass) pass = shop_pass(world);
+    annotate(pass, "m0", 1);
+    pass->is_essential = true;
+    assert_true(is_metered(pass));
+    pass->is_bounded = true;
+    assert_false(is_metered(pass));
+    pass->is_teardown = true; /* the holder of the teardown slot retries its failures */
+    assert_true(is_metered(pass));
+    const struct tt_view held = get_map(pass, "held");
+    assert_int_equal(tt_pass_delete(pass, &held, -1, NULL), TT_OK);
+    assert_false(is_metered(pass));
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, 8);
+    tt_buf_str(&row, TT_STR("{}"));
+    assert_int_equal(tt_pass_put_row(pass, TT_STR("a"), TT_STR("b"), &row, NULL), TT_OK);
+    assert_true(is_metered(pass));
+}
+
 static void excess_does_not_count_against_other_namespaces(void **state)
 {
     struct world *world = *state;
@@ -142,6 +173,7 @@ int main(void)
         TEST(essential_pass_stops_at_the_ceiling),
         TEST(teardown_adds_little_above_the_ceiling),
         TEST(object_is_exempt_only_when_it_is_marked),
+        TEST(only_repeatable_passes_are_metered),
         TEST(excess_does_not_count_against_other_namespaces),
         TEST(long_errors_are_not_stored_above_the_hard_limit),
     };
