@@ -483,6 +483,7 @@ class FullDisk(FaultTest):
             server.options = ["--store-limit", "1Mi"]
             self.leave_free(200)
             server.start()
+            wait_for("the first measurement", lambda: server.wait_status()["diskFreeBytes"] > 0)
             self.wait_noticed(cluster, 256)
             wait_for("the limit", lambda: "may store" in str(cluster.call(
                 "POST", f"{core}/configmaps", named("more"), codes=(403, 507))))  # fmt: skip
