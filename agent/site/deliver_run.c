@@ -297,6 +297,18 @@ static void role_read(void *ctx, int status, struct tt_str response, const struc
     }
 }
 
+/* Reports whether the RoleBinding's subjects are among those at the site, in the same order. */
+static bool adds_no_subject(const struct run *run)
+{
+    yyjson_arr_iter bound = yyjson_arr_iter_with(yyjson_obj_get(parse(run, run->live), "subjects"));
+    yyjson_mut_arr_iter next = yyjson_mut_arr_iter_with(yyjson_mut_obj_get(run->body, "subjects"));
+    yyjson_mut_val *subject = yyjson_mut_arr_iter_next(&next);
+    for (yyjson_val *found; subject != NULL && (found = yyjson_arr_iter_next(&bound)) != NULL;) {
+        subject = tt_json_same(subject, found) ? yyjson_mut_arr_iter_next(&next) : subject;
+    }
+    return !run->is_new && subject == NULL;
+}
+
 /* Writes run->body if the restrictions on tenants allow it. The hub has authorized a RoleBinding
  * against its own Role, so the site's Role of that name must come from the hub (ADR 0892). */
 static void check_and_write(struct run *run)
@@ -304,7 +316,8 @@ static void check_and_write(struct run *run)
     static const struct tt_api_resource roles = {"rbac.authorization.k8s.io", "v1", "roles"};
     if (!tt_delivery_has_tenants(run->delivery) || run->is_annotating ||
         !run_is_kind(run, roles.group, "rolebindings") ||
-        !tt_str_eq_c(tt_json_mut_get_str(run->body, "roleRef.kind"), "Role")) {
+        !tt_str_eq_c(tt_json_mut_get_str(run->body, "roleRef.kind"), "Role") ||
+        adds_no_subject(run)) {
         exposure_check(run, write_object);
         return;
     }

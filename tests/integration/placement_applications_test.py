@@ -309,6 +309,9 @@ class Applications(PlacementTest):
         self.patch("RoleBinding", "free", subjects=[{"kind": "User", "name": "other"}])
         self.wait_condition("Refused", "rolebindings/free: its Role at the site is not owned")
         self.assertEqual(self.placed("RoleBinding", "free")["subjects"][0]["name"], "default")
+        self.patch("RoleBinding", "free", subjects=[])
+        wait_for("access is revoked",
+                 lambda: not self.placed("RoleBinding", "free").get("subjects"))
 
     def test_one_cluster_restarts_a_workload(self):
         request, checksum = "secrets.tutti.dev/restart-on-change", "secrets.tutti.dev/checksum"
