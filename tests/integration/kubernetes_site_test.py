@@ -276,6 +276,7 @@ class Kubernetes(SiteCase):
                 {"Impersonate-User": ACCOUNT}, codes=(201, 422)).get("message", "")  # fmt: skip
 
         wait_for("the policy is in effect", lambda: "ports" in rejection(SERVICES, balancer(22)))
+        self.assertIn("externalIPs", rejection(SERVICES, balancer(80, externalIPs=["192.0.2.7"])))
         own = route("www.team.example.com")
         self.assertIn("tls", rejection(INGRESSES, own | {"tls": [{"hosts": ["example.com"]}]}))
         self.assertIn("annotation", rejection(INGRESSES, own, annotations={"example.com/a": ""}))

@@ -30,6 +30,8 @@ spec:
     messageExpression: "'every tls entry needs hosts that end with ' + variables.domain"
   - expression: "!variables.isBalancer || !has(object.spec.loadBalancerIP)"
     message: loadBalancerIP is not allowed
+  - expression: "variables.isIngress || !has(object.spec.externalIPs)"
+    message: externalIPs is not allowed
   # A load balancer such as that of k3s uses the ports of the nodes.
   - expression: >-
       !variables.isBalancer || object.spec.ports.all(p, p.port in [80, 443, 8080, 8443])
