@@ -79,8 +79,17 @@ static bool admit_txn(struct tt_node_store *adapter, const Tt__Txn *decoded, siz
                       uint64_t now_ms)
 {
     struct tt_txn_op ops[TT_TXN_OPS_MAX];
-    struct tt_txn txn = {
-        .ops = ops, .actor = str_of(decoded->actor), .verb = str_of(decoded->verb)};
+    struct tt_compare compares[TT_TXN_COMPARES_MAX];
+    struct tt_txn txn = {.compares = compares,
+                         .ops = ops,
+                         .actor = str_of(decoded->actor),
+                         .verb = str_of(decoded->verb),
+                         .request_id = str_of(decoded->request_id)};
+    for (size_t i = 0; i < decoded->n_compares && i < TT_TXN_COMPARES_MAX; i++) {
+        const Tt__Compare *compare = decoded->compares[i];
+        compares[txn.compare_count++] =
+            (struct tt_compare){str_of(compare->key), compare->mod_revision};
+    }
     for (; txn.op_count < decoded->n_ops && txn.op_count < TT_TXN_OPS_MAX; txn.op_count++) {
         ops[txn.op_count] = op_of(decoded->ops[txn.op_count]);
     }

@@ -418,6 +418,8 @@ class FullDisk(FaultTest):
                 (f"{core}/configmaps", {"metadata": {"name": "m", **held,
                                                      "annotations": {"a": "x" * 250_000}}}),
                 (f"{core}/secrets", named("s")),
+                (f"{core}/secrets", {"metadata": {"name": "large", **held,
+                                                  "annotations": {"a": "x" * 250_000}}}),
                 (leases, named("l")),
             ):  # fmt: skip
                 cluster.call("POST", path, body, codes=(201,))
@@ -435,6 +437,15 @@ class FullDisk(FaultTest):
             for path in (f"{core}/configmaps/m", f"{core}/pods/p"):
                 self.assertEqual(accepted("PATCH", path, remove_finalizer, count=2), 2)
                 cluster.call("GET", path, codes=(404,))
+
+            # The first request uses the key, so the others are logged but not applied.
+            large, key = f"{core}/secrets/large", {"Tutti-Request-Id": "a"}
+            with cluster.client(user="operator") as client:
+                client.call("DELETE", f"{core}/secrets/s", None, key)
+                codes = {client.call("DELETE", large, None, key).code for _ in range(24)}
+            self.assertIn(507, codes)
+            self.assertEqual(accepted("DELETE", large, user="admin", count=1), 1)
+            self.assertEqual(accepted("PATCH", large, annotation(250_000), "admin", 24), 24)
 
     def test_tenant_is_contained_while_the_disk_and_the_store_are_full(self):
         """Follows "Containing a hostile tenant" in docs/ops/security.md."""

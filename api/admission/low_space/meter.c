@@ -16,6 +16,7 @@ enum {
     /* These limits keep a tenant from rewriting a large object once for each of many finalizers. */
     FREE_FINALIZERS_MAX = 8,
     FREE_SIZE_MAX = 4 << 10,
+    FREE_MARK_SIZE_MAX = 16 << 10, /* concurrent requests can each log the same mark */
 };
 
 /* In ascending order; a transaction has the highest class of its operations. */
@@ -80,9 +81,10 @@ static enum write_class class_of(const struct tt_version *version, const struct 
     if (old != NULL && tt_capacity_is_deleting(old->value.bytes, old->value.splice)) {
         return class_of_update(op, old->value.bytes);
     }
-    return is_client && !tt_str_starts(op->key, TT_STR("o/coordination.k8s.io/leases/"))
-               ? WRITE_FREE
-               : WRITE_REPEATABLE;
+    if (!is_client || tt_str_starts(op->key, TT_STR("o/coordination.k8s.io/leases/"))) {
+        return WRITE_REPEATABLE;
+    }
+    return op->value.bytes.len <= FREE_MARK_SIZE_MAX ? WRITE_FREE : WRITE_PROGRESS;
 }
 
 /* Reports whether two keys belong to the same resource. A client's write can also update a
@@ -97,7 +99,8 @@ static bool is_same_resource(struct tt_str a, struct tt_str b)
 static enum write_class class_of_txn(const struct tt_version *version, const struct tt_txn *txn,
                                      bool is_client)
 {
-    enum write_class highest = WRITE_FREE;
+    /* A transaction with a used idempotency key is logged but not applied, so it can be repeated. */
+    enum write_class highest = txn->request_id.len > 0 ? WRITE_PROGRESS : WRITE_FREE;
     for (size_t i = 0; i < txn->op_count && highest < WRITE_REPEATABLE; i++) {
         if (!is_client || is_same_resource(txn->ops[0].key, txn->ops[i].key)) {
             enum write_class found = class_of(version, &txn->ops[i], is_client);
@@ -124,6 +127,12 @@ static uint64_t account_of(struct tt_str actor, struct tt_str ns, bool is_progre
     return 6 * tt_cpu_account(actor) + 2 * tt_cpu_account(ns) + is_progress;
 }
 
+static bool is_exempt(const struct tt_txn *txn)
+{
+    return txn->compare_count > 0 &&
+           tt_str_eq_c(txn->compares[txn->compare_count - 1].key, TT_LOW_SPACE_EXEMPT_KEY);
+}
+
 static struct tt_write_meter client_meter(const struct tt_version *version,
                                           const struct tt_txn *txn)
 {
@@ -133,9 +142,9 @@ static struct tt_write_meter client_meter(const struct tt_version *version,
     bool is_limited = ns.len > 0 ? tt_capacity_has_tenants(version, ns)
                                  : !is_account || tt_capacity_has_tenants(version, home);
     /* A transaction without operations holds audit records, or looks up an idempotency key. */
-    enum write_class found = !is_limited          ? WRITE_FREE
-                             : txn->op_count == 0 ? WRITE_REPEATABLE
-                                                  : class_of_txn(version, txn, true);
+    enum write_class found = !is_limited || is_exempt(txn) ? WRITE_FREE
+                             : txn->op_count == 0          ? WRITE_REPEATABLE
+                                                           : class_of_txn(version, txn, true);
     return (struct tt_write_meter){.account = account_of(actor, ns, found == WRITE_PROGRESS),
                                    .bytes_per_second =
                                        found != WRITE_FREE ? CLIENT_BYTES_PER_SECOND : 0,

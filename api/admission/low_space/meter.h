@@ -9,6 +9,10 @@
 
 #include "store/write_rate.h"
 
+/* A transaction whose last compare has this key is an administrator's, and is not charged. The row
+ * never exists, so the compare holds, and earlier releases accept it like any other. */
+#define TT_LOW_SPACE_EXEMPT_KEY "t/exempt/low-space"
+
 /* Returns the bucket for `txn`, which is essential, metered, or writes nothing but Leases. The
  * rate of the result is 0 if the transaction is not charged. */
 struct tt_write_meter tt_low_space_meter(const struct tt_version *version,

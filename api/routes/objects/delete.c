@@ -4,6 +4,7 @@
  * remove the row, or mark it if something still holds it. A collection is deleted in batches, each
  * a transaction of up to BATCH_OPS compared rows. A batch whose compare fails is admitted again.
  * Failure: a failed precondition is a conflict and changes nothing. */
+#include "api/admission/low_space/meter.h"
 #include "api/admission/reviews/budget.h"
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
@@ -268,8 +269,8 @@ struct collection_op {
 };
 enum { DEPENDENCIES_MAX = 64 /* other rows that a batch may depend on */ };
 struct batch {
-    /* RBAC rows, one row per op, and the rows that admission depends on. */
-    struct tt_compare compares[API_RBAC_ROWS_MAX + BATCH_OPS + DEPENDENCIES_MAX];
+    /* RBAC rows, one row per op, the rows that admission depends on, and an exemption. */
+    struct tt_compare compares[API_RBAC_ROWS_MAX + BATCH_OPS + DEPENDENCIES_MAX + 1];
     size_t dependency_count; /* compares added by admission */
     size_t compare_count;
     struct tt_txn_op ops[BATCH_OPS]; /* deletes, and puts of marked objects */
@@ -540,6 +541,10 @@ static int collection_batch(struct api_request *rq, struct tt_version *version, 
     if (batch->op_count == 0 || op->options.dry_run) {
         next_batch(rq);
         return TT_OK;
+    }
+    if (batch->size > 0 && api_write_is_unmetered(rq, version, arena)) {
+        batch->compares[batch->compare_count++] =
+            (struct tt_compare){TT_STR(TT_LOW_SPACE_EXEMPT_KEY), 0};
     }
     struct tt_txn txn = {.compares = batch->compares,
                          .compare_count = batch->compare_count,

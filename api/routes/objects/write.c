@@ -12,6 +12,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/convert.h"
+#include "api/admission/low_space/meter.h"
 #include "api/admission/network/reservation.h"
 #include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
@@ -396,6 +397,11 @@ static int propose(struct api_request *rq, struct api_write *op, struct tt_versi
     int r = api_write_check_capacity(rq, version, changes, &is_essential, err);
     if (r != TT_OK) {
         return on_rejected(rq, op, r, err);
+    }
+    if (is_essential && changes[0].kind == TT_OP_PUT &&
+        api_write_is_unmetered(rq, version, op->admission.arena)) {
+        /* If it does not fit, the write is only subject to the rate limit. */
+        TT_IGNORE(tt_admission_compare(&op->admission, TT_STR(TT_LOW_SPACE_EXEMPT_KEY), 0, NULL));
     }
     struct tt_txn txn = {
         .compares = op->admission.compares,

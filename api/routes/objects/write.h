@@ -143,6 +143,10 @@ void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
 /* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
  * and returns its error code. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);
+/* Reports whether the request's essential writes are exempt from the rate limits for low disk space
+ * (TT_LOW_SPACE_EXEMPT_KEY). A ServiceAccount's are not, because it may act for a tenant. */
+bool api_write_is_unmetered(const struct api_request *rq, struct tt_version *version,
+                            struct tt_arena *arena);
 /* Checks the puts and deletes in `changes` against the store's limits. Sets *ret_is_essential to
  * whether the write must also succeed when disk space is low. */
 int api_write_check_capacity(const struct api_request *rq, struct tt_version *version,

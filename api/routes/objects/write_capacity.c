@@ -65,20 +65,30 @@ static bool is_containment_step(const struct api_request *rq, const struct api_w
     return false;
 }
 
+static bool is_administrator(const struct api_request *rq, struct tt_version *version,
+                             struct tt_arena *arena)
+{
+    struct tt_admission admission = {.version = version,
+                                     .arena = arena,
+                                     .subject = &rq->subject,
+                                     .rbac = api_rbac_index(rq->worker)};
+    return rq->subject.kind == TT_SUBJECT_USER && tt_capacity_is_administrator(&admission);
+}
+
+bool api_write_is_unmetered(const struct api_request *rq, struct tt_version *version,
+                            struct tt_arena *arena)
+{
+    return !tt_str_starts(rq->subject.user, TT_STR(TT_SERVICE_ACCOUNT_PREFIX)) &&
+           is_administrator(rq, version, arena);
+}
+
 /* Reports whether an administrator takes a step of containing a tenant, which neither a limit nor
  * low disk space may block (ADR 0882). */
 static bool is_containment(const struct api_request *rq, const struct api_write *op,
                            struct tt_version *version, int64_t growth)
 {
-    if (rq->subject.kind != TT_SUBJECT_USER || tt_str_eq_c(rq->path.subresource, "status") ||
-        !is_containment_step(rq, op, growth)) {
-        return false;
-    }
-    struct tt_admission admission = {.version = version,
-                                     .arena = op->admission.arena,
-                                     .subject = &rq->subject,
-                                     .rbac = op->admission.rbac};
-    return tt_capacity_is_administrator(&admission);
+    return !tt_str_eq_c(rq->path.subresource, "status") && is_containment_step(rq, op, growth) &&
+           is_administrator(rq, version, op->admission.arena);
 }
 
 int api_write_check_capacity(const struct api_request *rq, struct tt_version *version,

@@ -113,6 +113,15 @@ static void repeatable_writes_share_a_bucket(void **state)
     assert_true(progress != 0 && progress != account);
 }
 
+static void idempotency_key_makes_a_deletion_repeatable(void **state)
+{
+    TT_AUTO(tt_version) version = tt_store_version(((struct fixture *)*state)->store);
+    const struct tt_txn_op removal = {.kind = TT_OP_DELETE, .key = TT_STR(POD)};
+    const struct tt_txn txn = {
+        .ops = &removal, .op_count = 1, .actor = TT_STR("ann"), .request_id = TT_STR("a")};
+    assert_true(tt_low_space_meter(version, &txn).bytes_per_second);
+}
+
 static void only_possible_tenants_are_limited(void **state)
 {
     struct fixture *f = *state;
@@ -148,6 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(steps_of_a_deletion_are_free),
         TEST(repeatable_writes_share_a_bucket),
+        TEST(idempotency_key_makes_a_deletion_repeatable),
         TEST(only_possible_tenants_are_limited),
         TEST(effects_delay_passes_but_are_not_rejected),
     };
