@@ -4,6 +4,7 @@
  * Failure: an unreadable row, or Stacks nested too deeply to follow, reject the deletion. */
 #include "api/admission/protection.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugins/infra/stack_resource.h"
@@ -390,7 +391,23 @@ int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_r
                : TT_FAIL(err, r == TT_ECONFLICT ? TT_EFORBIDDEN : r, "%s", tt_err_cause(&why));
 }
 
-int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object,
+/* Reports whether an administrator revokes access or releases the objects of a Stack, which the
+ * protection of a tenant's Stack must not prevent. Neither deletes data (ADR 0894). */
+static bool is_containment(struct tt_admission *admission,
+                           const struct tt_protection_target *target, bool orphans)
+{
+    const struct tt_object_ref *ref = &target->ref;
+    struct tt_str name = target->stack, ns = TT_STR("");
+    bool is_step = is_resource(ref, TT_RBAC_GROUP, "rolebindings") ||
+                   is_resource(ref, TT_RBAC_GROUP, "roles") ||
+                   is_resource(ref, "", "serviceaccounts") ||
+                   (orphans && is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL));
+    return is_step && admission->subject != NULL && tt_str_cut(&name, '/', &ns) && is_label(ns) &&
+           tt_capacity_has_tenants(admission->version, ns) &&
+           tt_capacity_is_administrator(admission);
+}
+
+int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object, bool orphans,
                      struct tt_err *err)
 {
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
@@ -400,7 +417,9 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
         .scanned_size = admission->scanned_size};
     struct tt_err why;
     tt_err_init(&why);
-    int r = tt_protection_check(admission->version, &target, &why);
+    int r = is_containment(admission, &target, orphans)
+                ? TT_OK
+                : tt_protection_check(admission->version, &target, &why);
     if (r == TT_OK && is_resource(&target.ref, "", "namespaces") && admission->subject != NULL) {
         const struct search outside = {.version = admission->version,
                                        .ref = &target.ref,

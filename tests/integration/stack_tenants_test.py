@@ -418,6 +418,21 @@ class Containment(DeputyTest):
         self.wait_revoked()
         self.assertTrue(self.exists(role) and self.exists(f"{self.bindings}/admin"))
 
+    def test_protection_does_not_block_containment(self):
+        access = binding(self.ns, "ann") | {"protect": True}
+        inner = {"name": "inner", "protect": True, "object": stack("inner", config_map("free"))}
+        self.call("POST", self.stacks, stack("web", access, inner), "ann")
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        orphan = f"{self.stacks}/inner?propagationPolicy=Orphan"
+        for path, user in ((f"{self.bindings}/access", "ann"), (orphan, "ann"),
+                           (f"{self.stacks}/inner", "admin")):  # fmt: skip
+            self.forbidden("is protected", "DELETE", path, user=user)
+        hard = {"count/rolebindings.rbac.authorization.k8s.io": "0"}
+        self.call("POST", f"{self.namespace}/resourcequotas", named("contain", spec={"hard": hard}))
+        self.call("DELETE", self.bindings)
+        self.wait_revoked()
+        self.call("DELETE", orphan)
+
     def test_full_share_does_not_block_containment(self):
         """Follows "Containing a hostile tenant" in docs/ops/security.md."""
         web, apps = f"{self.stacks}/web", f"/apis/apps/v1/namespaces/{self.ns}/deployments"

@@ -274,7 +274,8 @@ static int review_finalize(struct api_write *op, const struct tt_object *object,
                                .doc = object->doc,
                                .object = object->root,
                                .old = old->root};
-    int r = op->action == API_WRITE_DELETE ? tt_admit_cascade(&op->admission, old, err) : TT_OK;
+    int r =
+        op->action == API_WRITE_DELETE ? tt_admit_cascade(&op->admission, old, false, err) : TT_OK;
     return r ? r : tt_review_readonly(&op->admission, &review, err);
 }
 
