@@ -425,3 +425,93 @@ int pause_keeps(struct placement_pass *run, struct tt_str site, const struct tt_
     }
     return TT_OK;
 }
+
+/* ---- blocked Placements ---- */
+
+/* Reports whether the binding has an update that is not written because its Placement is paused. */
+static bool is_withheld(const struct placement_pass *run, const struct placement_binding *binding)
+{
+    enum comparison result = run->results[binding - run->bindings.items];
+    return run->tallies[binding->placement].paused != NULL &&
+           (result == OUT_OF_DATE || result == DELETES_DATA);
+}
+
+static void record_blocked(struct placement_pass *run, size_t at,
+                           const struct placement_binding *withheld)
+{
+    if (run->tallies[at].blocked == NULL) {
+        run->tallies[at].blocked = tt_arena_printf(
+            run->pass->arena,
+            "%.*s: %s/%.*s is not updated, because the Placement %.*s takes precedence and is "
+            "paused",
+            TT_STR_ARG(withheld->site), withheld->resource, TT_STR_ARG(withheld->name),
+            TT_STR_ARG(run->rows.placements.views[withheld->placement].ref.name));
+    }
+}
+
+/* Adds the Sites that the Placement selects to `sites`, by name. */
+static int index_sites(const struct placement_pass *run, yyjson_val *placement,
+                       struct tt_map *sites, struct tt_err *err)
+{
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < run->rows.sites.count; i++) {
+        const struct tt_view *site = &run->rows.sites.views[i];
+        bool is_selected = false;
+        tt_arena_reset(run->scratch);
+        r = placement_selects_site(run->scratch, placement, site->root, &is_selected, err);
+        if (r == TT_OK && is_selected) {
+            r = tt_map_set(sites, site->ref.name, site->root, err);
+        }
+    }
+    return r;
+}
+
+/* Searches the bindings of earlier Placements for a withheld workload that the Placement at index
+ * `at` selects for the same site. The bindings of a workload are adjacent, so it is matched once,
+ * as placement_decide has charged. */
+static int find_blocked_workload(struct placement_pass *run, size_t at, struct tt_err *err)
+{
+    yyjson_val *placement = run->rows.placements.items[at], *previous = NULL;
+    struct tt_map *sites = tt_map_new(run->rows.sites.count + 1, NULL);
+    const struct tt_label_selector *selector = NULL;
+    int r = index_sites(run, placement, sites, err);
+    if (r == TT_OK) {
+        r = tt_label_selector_ifrom(run->scratch, tt_json_get(placement, "spec.selector"),
+                                    &selector, err);
+    }
+    for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
+        const struct placement_binding *binding = &run->bindings.items[i];
+        yyjson_val *workload = binding->stack != NULL ? binding->stored_stack : binding->source;
+        if (binding->placement >= at || workload == NULL || workload == previous ||
+            !is_withheld(run, binding) || tt_map_get(sites, binding->site) == NULL) {
+            continue;
+        }
+        previous = workload;
+        if (tt_label_selector_imatch(selector, tt_json_get(workload, "metadata.labels")) &&
+            tt_placement_may_select(placement, workload)) {
+            record_blocked(run, at, binding);
+            break;
+        }
+    }
+    tt_map_free(sites);
+    return r;
+}
+
+int pause_report_blocked(struct placement_pass *run, struct tt_err *err)
+{
+    size_t first = SIZE_MAX; /* the first Placement that withholds a workload */
+    for (size_t i = 0; i < run->bindings.count; i++) {
+        const struct placement_binding *binding = &run->bindings.items[i];
+        if (binding->primary != NULL && is_withheld(run, binding->primary)) {
+            record_blocked(run, binding->placement, binding->primary);
+        }
+        if (binding->source != NULL && binding->placement < first && is_withheld(run, binding)) {
+            first = binding->placement;
+        }
+    }
+    int r = TT_OK;
+    for (size_t at = first; r == TT_OK && at < run->rows.placements.count; at++) {
+        r = run->tallies[at].paused == NULL ? find_blocked_workload(run, at, err) : TT_OK;
+    }
+    return r;
+}

@@ -27,5 +27,9 @@ void pause_write_scope(const struct placement_pass *run, const struct placement_
  * index of a paused Placement. */
 int pause_keeps(struct placement_pass *run, struct tt_str site, const struct tt_view *delivery,
                 bool *ret_keeps, struct tt_err *err) TT_MUST_USE;
+/* Sets `blocked` in the tally of each Placement that selects or needs an object whose Delivery is
+ * out of date because a paused Placement takes precedence. Call it after all bindings have been
+ * compared. */
+int pause_report_blocked(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -569,6 +569,7 @@ static int apply_all(struct placement_pass *run, struct tt_err *err)
     }
     waves_evaluate(run);
     r = write_changes(run, err);
+    r = r == TT_OK ? pause_report_blocked(run, err) : r;
     return r == TT_OK ? placement_remove_confirmations(run, err) : r;
 }
 

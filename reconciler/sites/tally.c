@@ -247,6 +247,9 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     if (tally->rejection != NULL) {
         return (struct tt_condition){"Ready", "False", "Refused", tt_str_c(tally->rejection)};
     }
+    if (tally->blocked != NULL) {
+        return (struct tt_condition){"Ready", "False", "Blocked", tt_str_c(tally->blocked)};
+    }
     if (tally->stranded != NULL) {
         return (struct tt_condition){"Ready", "False", "SiteLost", tt_str_c(tally->stranded)};
     }

@@ -17,6 +17,7 @@ struct tally {
     size_t wave;                       /* the first unsettled wave; later ones wait */
     const char *failure;               /* why the namespace is blocked */
     const char *paused;                /* which permission its identity lacks */
+    const char *blocked;               /* an update that another, paused Placement withholds */
     const char *missing;               /* the first required dependency that the hub lacks */
     const char *rejection;             /* the first object that a site rejected */
     const char *lagging;               /* an object that is not up to date yet */

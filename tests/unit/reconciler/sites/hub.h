@@ -7,6 +7,7 @@
 #ifndef TESTS_UNIT_RECONCILER_SITES_HUB_H
 #define TESTS_UNIT_RECONCILER_SITES_HUB_H
 
+#include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/sites/sites.h"
 #include "tests/unit/reconciler/settle.h"
@@ -101,6 +102,12 @@ static inline void include_stacks(struct tt_object *placement)
     yyjson_mut_val *kinds = yyjson_mut_arr(placement->doc);
     assert_true(yyjson_mut_arr_add_str(placement->doc, kinds, "Stack"));
     assert_true(tt_json_set(placement->doc, placement->root, "spec.kinds", kinds));
+}
+
+static inline void set_unauthorized_author(struct tt_object *object)
+{
+    assert_true(tt_json_set(object->doc, object->root, "status.author",
+                            TT_JSON_BUILD(object->doc, "{user: %}", TT_IN("nobody"))));
 }
 
 /* ---- mass changes ---- */

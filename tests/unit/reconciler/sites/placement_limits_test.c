@@ -193,12 +193,6 @@ static void add_labels(struct tt_object *object)
     }
 }
 
-static void set_unauthorized_author(struct tt_object *object)
-{
-    assert_true(tt_json_set(object->doc, object->root, "status.author",
-                            TT_JSON_BUILD(object->doc, "{user: %}", TT_IN("nobody"))));
-}
-
 static void matching_of_paused_placements_and_deliveries_is_limited(void **state)
 {
     struct world *world = *state;

@@ -118,12 +118,82 @@ static void unreachable_sites_are_reported_when_placement_fails(void **state)
     check(world, all, "status.unreachableSites", unreachable);
 }
 
+static void set_replicas(struct tt_object *placement)
+{
+    assert_true(tt_json_set(placement->doc, placement->root, "spec.replicas",
+                            yyjson_mut_sint(placement->doc, 3)));
+}
+
+static void set_data(struct tt_object *map)
+{
+    assert_true(tt_json_set_str(map->doc, map->root, "data.a", TT_STR("2")));
+}
+
+static bool is_blocked_by_a(struct world *world, const char *name)
+{
+    const struct tt_object_ref ref = world_ref("site.tutti.dev", "placements", "shop", name);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    struct tt_str message = tt_json_get_str(tt_view_condition(&view, "Ready"), "message");
+    return tt_str_find_str(message, TT_STR("Placement a takes precedence and is paused")) >= 0;
+}
+
+/* Creates and pauses the Placement "a", which precedes "all" for the Deployment "web". */
+static void pause_first_placement(struct world *world)
+{
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"selector\":{\"matchLabels\":{"
+                 "\"app\":\"web\"}},\"replicas\":2,\"sites\":{}}}");
+    settle(world);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "a"),
+               set_unauthorized_author);
+    settle(world);
+    assert_false(is_blocked_by_a(world, "all"));
+}
+
+static void workload_of_a_paused_placement_blocks_later_ones(void **state)
+{
+    struct world *world = *state;
+    pause_first_placement(world);
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"other-app\"},\"spec\":{\"selector\":{\"matchLabels\":{"
+                 "\"app\":\"none\"}},\"sites\":{}}}");
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"other-site\"},\"spec\":{\"selector\":{},\"sites\":{"
+                 "\"matchLabels\":{\"kind\":\"none\"}}}}");
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "a"), set_replicas);
+    settle(world);
+    check_ready(world, "Blocked");
+    assert_true(is_blocked_by_a(world, "all"));
+    assert_false(is_blocked_by_a(world, "other-app"));
+    assert_false(is_blocked_by_a(world, "other-site"));
+    check(world, delivery("shop.deployments.web"), "spec.object.spec.replicas", "2");
+}
+
+static void dependency_of_a_paused_placement_blocks_later_ones(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "apps/v1", "Deployment", "shop",
+                 "{\"metadata\":{\"name\":\"worker\"},\"spec\":{\"selector\":{\"matchLabels\":{"
+                 "\"a\":\"b\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}},\"spec\":{"
+                 "\"containers\":[{\"name\":\"w\",\"image\":\"w:1\",\"envFrom\":[{"
+                 "\"configMapRef\":{\"name\":\"conf\"}}]}]}}}}");
+    pause_first_placement(world);
+    world_edit(world, world_ref("", "configmaps", "shop", "conf"), set_data);
+    settle(world);
+    assert_true(is_blocked_by_a(world, "all"));
+    check(world, delivery("shop.configmaps.conf"), "spec.object.data.a", "\"1\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(site_cannot_inflate_a_placement),
         TEST(unreachable_site_shows_its_last_heartbeat),
         TEST(unknown_site_name_is_reported),
+        TEST(workload_of_a_paused_placement_blocks_later_ones),
+        TEST(dependency_of_a_paused_placement_blocks_later_ones),
         TEST(unreachable_sites_are_reported_when_placement_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
