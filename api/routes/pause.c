@@ -2,12 +2,14 @@
  * end, and the request that ends it.
  *
  * Reads are linearizable. Resuming a cluster that is not paused succeeds and changes nothing. */
-#include "store/pause.h"
+#include "api/routes/pause.h"
 
 #include "api/routes/features.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "base/share.h"
+#include "store/pause.h"
 #include "store/txn.h"
 
 enum { EFFECTS_MAX = 2000, ARENA_CHUNK = 16 << 10, ARENA_MAX = 32 << 20 };
@@ -37,7 +39,15 @@ static void write_effect(struct tt_json_writer *w, yyjson_val *row)
     tt_json_object_end(w);
 }
 
-static int respond_effects(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+/* Returns the namespace of the effect's object, or "" if it is cluster-scoped. */
+static struct tt_str namespace_of(yyjson_val *row)
+{
+    struct tt_str key = tt_json_get_str(row, "key");
+    ptrdiff_t slash = tt_str_find(key, '/');
+    return slash > 0 ? tt_str_head(key, (size_t)slash) : TT_STR("");
+}
+
+int api_pause_write_effects(struct tt_version *version, struct tt_buf *buf, struct tt_err *err)
 {
     TT_AUTO(tt_scan) scan = NULL;
     int r = tt_scan_new(version, TT_STR("t/effects/"), TT_STR("t/effects0"), 0, &scan, err);
@@ -45,30 +55,47 @@ static int respond_effects(struct api_request *rq, struct tt_version *version, s
         return r;
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
-    struct tt_buf *buf = &rq->worker->text;
+    struct tt_share_pool *pool = tt_share_pool_new(EFFECTS_MAX);
+    struct tt_share *shares[EFFECTS_MAX];
     struct tt_json_writer w;
-    uint64_t count = 0;
-    tt_buf_reset(buf);
+    size_t listed = 0, omitted = 0;
     tt_json_begin(&w, buf);
     tt_json_object(&w, NULL);
     tt_json_array(&w, "items");
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
         yyjson_doc *doc = NULL;
         tt_arena_reset(arena);
-        if (tt_json_read(arena, item->value.bytes, &doc, NULL) == TT_OK &&
-            tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "state"), "open") &&
-            count++ < EFFECTS_MAX) {
+        if (tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK ||
+            !tt_str_eq_c(tt_json_get_str(yyjson_doc_get_root(doc), "state"), "open")) {
+            continue;
+        }
+        struct tt_share *share = tt_share_take(pool, namespace_of(yyjson_doc_get_root(doc)));
+        if (share != NULL) {
+            shares[listed++] = share;
             write_effect(&w, yyjson_doc_get_root(doc));
+        } else {
+            omitted++;
         }
     }
     tt_json_array_end(&w);
-    tt_json_u64(&w, "remainingItemCount", count > EFFECTS_MAX ? count - EFFECTS_MAX : 0);
+    tt_json_u64(&w, "remainingItemCount", omitted);
     tt_json_object_end(&w);
-    if (!tt_buf_ok(buf)) {
-        return api_no_memory(err);
+    while (listed > 0) {
+        tt_share_release(shares[--listed]);
     }
-    api_respond_json(rq, 200, tt_buf_view(buf));
-    return TT_OK;
+    tt_share_pool_free(pool);
+    return tt_buf_ok(buf) ? TT_OK : api_no_memory(err);
+}
+
+static int respond_effects(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    struct tt_buf *buf = &rq->worker->text;
+    tt_buf_reset(buf);
+    int r = api_pause_write_effects(version, buf, err);
+    if (r == TT_OK) {
+        api_respond_json(rq, 200, tt_buf_view(buf));
+    }
+    return r;
 }
 
 static int handle_effects(struct api_request *rq, struct tt_err *err)
