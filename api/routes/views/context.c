@@ -75,19 +75,31 @@ static bool is_exhausted(void *ctx)
     return now_ns >= view->check_ns;
 }
 
+/* Fails with `cause`, and names the namespace that accounts for much of the work, if one does. */
+static int exceed_limit(const struct api_view_context *view, const char *cause, struct tt_err *err)
+{
+    return view->largest_size > view->work / 4
+               ? TT_FAIL(err, TT_ETOOLARGE,
+                         "%s; the namespace %.*s has the most data: delete its large objects, or "
+                         "query the other namespaces one at a time",
+                         cause, TT_STR_ARG(view->largest_ns))
+               : TT_FAIL(err, TT_ETOOLARGE, "%s", cause);
+}
+
 int api_view_check_time(struct api_view_context *view, struct tt_err *err)
 {
-    return is_exhausted(view) ? TT_FAIL(err, TT_ETOOLARGE, "the view needs too much CPU time")
-                              : TT_OK;
+    return is_exhausted(view) ? exceed_limit(view, "the view needs too much CPU time", err) : TT_OK;
 }
 
 static int charge(struct api_view_context *view, size_t size, struct tt_err *err)
 {
     view->work += ITEM_WORK + size;
-    return view->work <= view->work_max
-               ? api_view_check_time(view, err)
-               : TT_FAIL(err, TT_ETOOLARGE, "the view needs more than %zu MiB of objects",
-                         view->work_max >> 20);
+    if (view->work <= view->work_max) {
+        return api_view_check_time(view, err);
+    }
+    TT_AUTO_FREE char *cause =
+        tt_xasprintf("the view needs more than %zu MiB of objects", view->work_max >> 20);
+    return exceed_limit(view, cause, err);
 }
 
 /* Authorizes a get, or a list if `name` is NULL, and appends the key or prefix to read. */
@@ -221,12 +233,32 @@ static int find_range(struct api_view_context *view, const struct tt_view_list *
                                    &ret_range->fields, err);
 }
 
+/* The bytes that a list across namespaces has parsed in its current namespace. */
+struct usage {
+    struct tt_str ns;
+    size_t size;
+};
+
+static void record_usage(struct api_view_context *view, const struct range *range,
+                         const struct tt_item *item, struct usage *usage)
+{
+    struct tt_str rest = tt_str_skip(item->key, range->from.len), ns = TT_STR("");
+    (void)tt_str_cut(&rest, '/', &ns);
+    *usage =
+        (struct usage){ns, (tt_str_eq(ns, usage->ns) ? usage->size : 0) + item->value.bytes.len};
+    if (usage->size > view->largest_size) {
+        view->largest_ns = ns;
+        view->largest_size = usage->size;
+    }
+}
+
 static int visit_objects(void *ctx, const struct tt_view_list *list, tt_view_visit visit,
                          void *visit_ctx, struct tt_err *err)
 {
     struct api_view_context *view = ctx;
     TT_AUTO(tt_scan) scan = NULL;
     struct range range;
+    struct usage usage = {.ns = TT_STR("")};
     int r = api_view_check_time(view, err);
     if (r != TT_OK) {
         return r;
@@ -243,6 +275,9 @@ static int visit_objects(void *ctx, const struct tt_view_list *list, tt_view_vis
             tt_str_find_str(item->value.bytes, list->mentions) < 0) {
             r = charge(view, item->value.bytes.len / SEARCH_DISCOUNT, err);
             continue;
+        }
+        if (range.kind->namespaced && list->ns.len == 0) {
+            record_usage(view, &range, item, &usage);
         }
         tt_arena_reset(scratch);
         r = parse(view, range.kind, item, scratch, &object, err);

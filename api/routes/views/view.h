@@ -35,6 +35,10 @@ struct api_view_context {
     size_t work_max;                 /* a view may lower it */
     uint64_t began_ns, deadline_ns;  /* CPU time of the thread */
     uint64_t check_ns;               /* monotonic; the deadline cannot have passed before this */
+    /* The namespace with the most bytes in one list across namespaces, which the caller was
+     * authorized for. The name lives as long as `version`. */
+    struct tt_str largest_ns;
+    size_t largest_size;
 };
 /* Appends the document, without any newline, to `out`. Must not respond or suspend the request. */
 typedef int (*api_view_render)(struct api_view_context *view, struct tt_buf *out,
