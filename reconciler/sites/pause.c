@@ -510,8 +510,12 @@ int pause_report_blocked(struct placement_pass *run, struct tt_err *err)
         }
     }
     int r = TT_OK;
-    for (size_t at = first; r == TT_OK && at < run->rows.placements.count; at++) {
-        r = run->tallies[at].paused == NULL ? find_blocked_workload(run, at, err) : TT_OK;
+    for (size_t at = first, steps = 0;
+         r == TT_OK && at < run->rows.placements.count && steps <= STEPS_MAX; at++) {
+        if (run->tallies[at].paused == NULL) {
+            steps += PAIR_STEPS * run->bindings.count;
+            r = find_blocked_workload(run, at, err);
+        }
     }
     return r;
 }

@@ -29,7 +29,7 @@ int pause_keeps(struct placement_pass *run, struct tt_str site, const struct tt_
                 bool *ret_keeps, struct tt_err *err) TT_MUST_USE;
 /* Sets `blocked` in the tally of each Placement that selects or needs an object whose Delivery is
  * out of date because a paused Placement takes precedence. Call it after all bindings have been
- * compared. */
+ * compared. The search is bounded, so it can skip the last of hundreds of Placements. */
 int pause_report_blocked(struct placement_pass *run, struct tt_err *err) TT_MUST_USE;
 
 #endif
