@@ -21,6 +21,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
@@ -29,6 +30,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/intmath.h"
+#include "reconciler/provider/broker.h"
 #include "reconciler/provider/sandbox.h"
 
 enum { GRACE_MS = 5000, ARGUMENTS_MIN = 8 };
@@ -48,6 +50,7 @@ struct guard {
     char **program;           /* argv, NULL-terminated */
     pid_t pid;                /* the child and its process group */
     int signals;              /* signalfd for SIGCHLD and SIGTERM */
+    struct broker broker; /* decides system calls for the sandbox */
     uint64_t deadline_ms;     /* monotonic time of the next signal */
     enum guard_outcome ended; /* GUARD_EXITED unless the guard terminated it */
     bool is_orphaned;         /* the server has died */
@@ -88,19 +91,19 @@ static void raise_oom_score(void)
     }
 }
 
-static void enter_sandbox(const struct guard *guard)
+static void enter_sandbox(const struct guard *guard, int channel)
 {
     struct tt_err err;
     tt_err_init(&err);
     if (guard->rule_count > 0 &&
-        sandbox_enter(guard->dir, guard->rules, guard->rule_count, &err) != TT_OK) {
+        sandbox_enter(guard->dir, guard->rules, guard->rule_count, channel, &err) != TT_OK) {
         (void)dprintf(STDERR_FILENO, "%s\n", tt_err_cause(&err));
         report(GUARD_NOT_CONFINED, 0);
         _exit(EXIT_FAILURE);
     }
 }
 
-_Noreturn static void exec_program(const struct guard *guard)
+_Noreturn static void exec_program(const struct guard *guard, int channel)
 {
     sigset_t none;
     (void)sigemptyset(&none);
@@ -110,7 +113,7 @@ _Noreturn static void exec_program(const struct guard *guard)
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     TT_IGNORE(nice((int)guard->nice) < 0); /* lowering the priority needs no privilege */
     raise_oom_score();
-    enter_sandbox(guard);
+    enter_sandbox(guard, channel);
     limit(RLIMIT_CORE, 0); /* a core dump may contain Secrets */
     if (guard->cpu_s > 0) {
         limit(RLIMIT_CPU, guard->cpu_s);
@@ -242,15 +245,19 @@ static void watch(struct guard *guard)
     uint64_t check_ms = tt_clock_ms(tt_clock_real()) + SPACE_CHECK_MS;
     while (!has_exited(guard)) {
         struct pollfd fds[] = {{.fd = guard->signals, .events = POLLIN},
-                               {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD}};
+                               {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD},
+{.fd = guard->broker.fd, .events = POLLIN}};
         uint64_t now = tt_clock_ms(tt_clock_real());
         uint64_t due_ms = tt_u64_min(guard->deadline_ms, check_ms);
         if (now >= due_ms) {
             check_limits(guard, now);
             check_ms = tt_clock_ms(tt_clock_real()) + SPACE_CHECK_MS;
-        } else if (poll(fds, 2, (int)(due_ms - now)) > 0 && fds[1].revents != 0) {
+        } else if (poll(fds, 3, (int)(due_ms - now)) > 0 && fds[1].revents != 0) {
             guard->is_orphaned = true;
             end_group(guard, GUARD_CANCELLED);
+        }
+        if (fds[2].revents != 0) {
+            broker_serve(&guard->broker, fds[2].revents);
         }
         read_signals(guard);
         reap_orphans(guard);
@@ -325,9 +332,12 @@ static void supervise(struct guard *guard)
     guard->signals = open_signals();
     guard->ended = GUARD_EXITED;
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + guard->timeout_ms;
-    guard->pid = guard->signals >= 0 ? fork() : -1;
+    int channel[2] = {-1, -1};
+    bool is_ready = guard->signals >= 0 && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0;
+    guard->pid = is_ready ? fork() : -1;
     if (guard->pid == 0) {
-        exec_program(guard);
+        (void)close(channel[0]);
+        exec_program(guard, channel[1]);
     }
     if (guard->pid < 0) {
         report(GUARD_NOT_STARTED, errno);
@@ -335,7 +345,10 @@ static void supervise(struct guard *guard)
     }
     (void)setpgid(guard->pid, guard->pid); /* fails after exec, but the child has set it then */
     (void)close_range(STDIN_FILENO, STDERR_FILENO, 0); /* only the child keeps these open */
+    (void)close(channel[1]);
+    broker_start(&guard->broker, channel[0], guard->pid);
     watch(guard);
+    broker_stop(&guard->broker);
     int status = reap(guard);
     while (guard->processes != NULL && kill_children(guard->processes)) {
         /* The guard inherits their children. */

@@ -19,6 +19,8 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "reconciler/provider/broker.h"
+#include "reconciler/provider/syscall_filter.h"
 
 /* The kernel's ABI, repeated here because the build host's headers may be older than the kernel. */
 enum {
@@ -82,6 +84,7 @@ static const struct {
 
 struct ruleset {
     int fd;                              /* -1 without Landlock */
+    int channel; /* to the broker */
     uint64_t handled;                    /* the rights that this kernel can restrict */
     char *hidden[2 * SANDBOX_RULES_MAX]; /* owned; canonical, except for the last component */
     size_t hidden_count;
@@ -110,7 +113,7 @@ int sandbox_abi(void)
 static int add_rule(const struct ruleset *set, const char *path, uint64_t rights,
                     struct tt_err *err)
 {
-    struct stat info;
+    struct stat info = {.st_mode = 0};
     int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) {
         return TT_OK;
@@ -122,7 +125,12 @@ static int add_rule(const struct ruleset *set, const char *path, uint64_t rights
                 ? TT_OK
                 : TT_FAIL_ERRNO(err, errno, "allow access to %s", path);
     (void)close(fd);
-    return r;
+    if (r != TT_OK || rights != ACCESS_WRITE || !(is_dir || S_ISREG(info.st_mode))) {
+        return r;
+    }
+    /* Other programs use the directory itself, such as /dev/shm. */
+    TT_AUTO_FREE char *writable = tt_xasprintf("%s%s", path, is_dir ? "/" : "");
+    return broker_send_writable(set->channel, writable, err);
 }
 
 /* Reports whether `path` is `hidden`, or a file whose name adds a suffix to it. Retired encryption
@@ -317,9 +325,14 @@ static int enforce(const struct ruleset *set, struct tt_err *err)
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || syscall(SYS_capset, &header, none) != 0) {
         return TT_FAIL_ERRNO(err, errno, "drop privileges");
     }
-    return syscall(SYS_landlock_restrict_self, set->fd, 0) == 0
-               ? TT_OK
-               : TT_FAIL_ERRNO(err, errno, "enforce the Landlock ruleset");
+    if (syscall(SYS_landlock_restrict_self, set->fd, 0) != 0) {
+        return TT_FAIL_ERRNO(err, errno, "enforce the Landlock ruleset");
+    }
+    int abi = sandbox_abi();
+    const struct syscall_filter_options options = {.restricts_signals = abi < ABI_SCOPES,
+                                                   .restricts_truncation = abi < ABI_TRUNCATE};
+    int r = syscall_filter_install(set->channel, options, err);
+    return set->is_best_effort ? TT_OK : r;
 }
 
 static int confine(struct ruleset *set, const char *dir, char *const *rules, size_t count,
@@ -334,12 +347,16 @@ static int confine(struct ruleset *set, const char *dir, char *const *rules, siz
         return r;
     }
     r = allow(set, dir, ACCESS_WRITE, err);
+    char real[PATH_MAX];
+    if (r == TT_OK && realpath(dir, real) != NULL) {
+        r = broker_send_writable(set->channel, real, err); /* including the directory itself */
+    }
     return r != TT_OK ? r : enforce(set, err);
 }
 
-int sandbox_enter(const char *dir, char *const *rules, size_t count, struct tt_err *err)
+int sandbox_enter(const char *dir, char *const *rules, size_t count, int channel, struct tt_err *err)
 {
-    struct ruleset set = {.fd = -1};
+    struct ruleset set = {.fd = -1, .channel = channel};
     if (count > SANDBOX_RULES_MAX) {
         return TT_FAIL(err, TT_EINVALID, "the sandbox has more than %d rules", SANDBOX_RULES_MAX);
     }

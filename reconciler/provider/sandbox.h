@@ -1,6 +1,7 @@
 /* Confines a provider executable and its descendants with Landlock (ADR 0323). The process can use
  * its working directory, read the system's libraries and public configuration, and access what its
- * rules add. It has no capabilities and cannot inspect or signal processes outside its sandbox.
+ * rules add. It has no capabilities and cannot inspect or signal processes outside its sandbox. A
+ * seccomp filter (syscall_filter.h) restricts the system calls that Landlock does not mediate.
  *
  * A rule is a letter of enum sandbox_rule followed by an absolute path. Rules reach the guard
  * (guard.h) as arguments.
@@ -44,8 +45,8 @@ int sandbox_abi(void);
 /* Confines the calling process irreversibly to `dir` (writable), the system's files and the `count`
  * rules. Returns TT_OK without confining it if a profile has "unconfined = true", or if Landlock is
  * unavailable and a rule is SANDBOX_BEST_EFFORT. Otherwise returns TT_EFORBIDDEN if Landlock is
- * unavailable. */
-int sandbox_enter(const char *dir, char *const *rules, size_t count,
+ * unavailable. `channel` leads to the parent's broker (broker.h). */
+int sandbox_enter(const char *dir, char *const *rules, size_t count, int channel,
                   struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -16,7 +16,7 @@ from cluster import (HANG_S, ROOT, Cluster, free_ports, landlock_abi, run_tests,
 API = "/apis/infra.tutti.dev/v1/namespaces/default"
 # Evaluates each setting as an expression, and fails with the names of those that succeed.
 PROBE = """#!/usr/bin/python3
-import glob, json, os, socket, sys, time
+import glob, json, os, resource, socket, sys, time
 settings = json.load(sys.stdin).get("settings", {})
 if not settings:
     sys.exit(print('{"address": "192.0.2.7"}'))
@@ -41,6 +41,9 @@ PLAYBOOK = """
 - hosts: all
   gather_facts: false
   tasks:
+  - copy: {content: a, dest: "{{ lookup('env', 'HOME') }}/a", mode: "0640"}
+    vars: {ansible_remote_tmp: "{{ lookup('env', 'HOME') }}"}
+    delegate_to: localhost
   - command: cat GRANTED KEY
     delegate_to: localhost
     register: result
@@ -125,17 +128,23 @@ class Confined(SandboxTest):
             "binary": f"os.listdir({self.cluster.build!r})", "capability": "os.chroot('.')",
             "fds": "any(os.path.exists(f'/proc/self/fd/{n}') for n in range(3, 64))",
         }  # fmt: skip
-        for abi, name, code in (
-            (3, "truncate", f"os.truncate({self.key!r}, {os.path.getsize(self.key)})"),
-            (6, "signal", f"os.kill({pid}, 0)"),
-            (9, "socket", f"socket.socket(socket.AF_UNIX).connect('{home}/socket')"),
-        ):
-            if landlock_abi() >= abi:
-                probes[name] = code
+        if landlock_abi() >= 9:
+            probes["socket"] = f"socket.socket(socket.AF_UNIX).connect('{home}/socket')"
         self.assertEqual(self.allowed("default", **probes), ["home", "users"])
+        changes = {
+            "truncate": f"os.truncate({self.key!r}, {os.path.getsize(self.key)})",
+            "signal": f"os.kill({pid}, 0)", "limit": f"resource.prlimit({pid}, 4, (0, 0))",
+            "priority": f"os.setpriority(os.PRIO_PROCESS, {sibling}, 19)",
+            "mode": f"os.chmod({self.key!r}, 0o600)", "times": f"os.utime({self.key!r})",
+            "directory": f"os.chmod({self.server.data_dir!r}, 0o700)",
+            "neighbor": f"os.chmod({home!r}, 0o700)", "own": "os.chmod('.', 0o700)",
+            "readable": "os.fchmod(os.open(sys.argv[0], os.O_RDONLY), 0o755)",
+        }  # fmt: skip
+        self.assertEqual(self.allowed("changes", **changes), ["own"])
 
         write_profile(f"{self.dir}/probe", "# Everything", "", "write = /")
         wide = {name: probes[name] for name in ("key", "data", "link", "root", "work", "sibling")}
+        wide.update({name: changes[name] for name in ("mode", "directory", "neighbor")})
         wide["other"] = read(f"{self.cluster.pki}/ca.crt")
         self.assertEqual(self.allowed("wide", **wide), ["other"])
 
