@@ -181,33 +181,38 @@ static bool is_writable(const struct broker *broker, const char *link)
         const char *root = broker->writable[i];
         size_t size = strlen(root);
         if (strncmp(path, root, size) == 0 &&
-            (root[size - 1] == '/' ? path[size] != '\0' : path[size] == '\0' || path[size] == '/')) {
+            (root[size - 1] == '/' ? path[size] != '\0'
+                                   : path[size] == '\0' || path[size] == '/')) {
             return true;
         }
     }
     return false;
 }
 
+/* Changes the owner as a process without capabilities could. Returns 0 or an error number. */
+static int change_owner(const char *link, uid_t user, gid_t group)
+{
+    struct stat info;
+    if (stat(link, &info) != 0 || (user != (uid_t)-1 && user != info.st_uid) ||
+        (group != (gid_t)-1 && group != info.st_gid && group != getegid() &&
+         group_member(group) == 0)) {
+        return EPERM;
+    }
+    return chown(link, user, group) == 0 ? 0 : errno;
+}
+
 /* Performs the operation on `link`. Returns 0 or an error number. */
 static int change(pid_t pid, enum operation operation, const __u64 *values, const char *link)
 {
     struct timespec times[2];
-    struct stat info;
     switch (operation) {
     case CHANGE_MODE:
         return chmod(link, (mode_t)values[0]) == 0 ? 0 : errno;
-    case CHANGE_OWNER: {
-        uid_t user = (uid_t)values[0];
-        gid_t group = (gid_t)values[1];
-        if (stat(link, &info) != 0 || (user != (uid_t)-1 && user != info.st_uid) ||
-            (group != (gid_t)-1 && group != info.st_gid && group != getegid() &&
-             group_member(group) == 0)) {
-            return EPERM;
-        }
-        return chown(link, user, group) == 0 ? 0 : errno;
-    }
+    case CHANGE_OWNER:
+        return change_owner(link, (uid_t)values[0], (gid_t)values[1]);
     case CHANGE_TIMES:
-        if (values[0] != 0 && read_proc(pid, "mem", values[0], times, sizeof times) != sizeof times) {
+        if (values[0] != 0 &&
+            read_proc(pid, "mem", values[0], times, sizeof times) != sizeof times) {
             return EFAULT;
         }
         return utimensat(AT_FDCWD, link, values[0] != 0 ? times : NULL, 0) == 0 ? 0 : errno;

@@ -5,7 +5,9 @@
  * The guard and its child share a channel, a SOCK_SEQPACKET socket pair. The child sends the
  * writable paths and then the filter's listener, before it executes the program.
  *
- * Thread: needs a single-threaded process. */
+ * Ownership: borrows all strings.
+ * Thread: needs a single-threaded process.
+ * Errors: a call that cannot be checked fails in the program. */
 #ifndef RECONCILER_PROVIDER_BROKER_H
 #define RECONCILER_PROVIDER_BROKER_H
 

@@ -50,7 +50,7 @@ struct guard {
     char **program;           /* argv, NULL-terminated */
     pid_t pid;                /* the child and its process group */
     int signals;              /* signalfd for SIGCHLD and SIGTERM */
-    struct broker broker; /* decides system calls for the sandbox */
+    struct broker broker;     /* decides system calls for the sandbox */
     uint64_t deadline_ms;     /* monotonic time of the next signal */
     enum guard_outcome ended; /* GUARD_EXITED unless the guard terminated it */
     bool is_orphaned;         /* the server has died */
@@ -246,7 +246,7 @@ static void watch(struct guard *guard)
     while (!has_exited(guard)) {
         struct pollfd fds[] = {{.fd = guard->signals, .events = POLLIN},
                                {.fd = guard->is_orphaned ? -1 : TT_GUARD_REPORT_FD},
-{.fd = guard->broker.fd, .events = POLLIN}};
+                               {.fd = guard->broker.fd, .events = POLLIN}};
         uint64_t now = tt_clock_ms(tt_clock_real());
         uint64_t due_ms = tt_u64_min(guard->deadline_ms, check_ms);
         if (now >= due_ms) {
@@ -333,7 +333,8 @@ static void supervise(struct guard *guard)
     guard->ended = GUARD_EXITED;
     guard->deadline_ms = tt_clock_ms(tt_clock_real()) + guard->timeout_ms;
     int channel[2] = {-1, -1};
-    bool is_ready = guard->signals >= 0 && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0;
+    bool is_ready =
+        guard->signals >= 0 && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) == 0;
     guard->pid = is_ready ? fork() : -1;
     if (guard->pid == 0) {
         (void)close(channel[0]);

@@ -84,7 +84,7 @@ static const struct {
 
 struct ruleset {
     int fd;                              /* -1 without Landlock */
-    int channel; /* to the broker */
+    int channel;                         /* to the broker */
     uint64_t handled;                    /* the rights that this kernel can restrict */
     char *hidden[2 * SANDBOX_RULES_MAX]; /* owned; canonical, except for the last component */
     size_t hidden_count;
@@ -354,7 +354,8 @@ static int confine(struct ruleset *set, const char *dir, char *const *rules, siz
     return r != TT_OK ? r : enforce(set, err);
 }
 
-int sandbox_enter(const char *dir, char *const *rules, size_t count, int channel, struct tt_err *err)
+int sandbox_enter(const char *dir, char *const *rules, size_t count, int channel,
+                  struct tt_err *err)
 {
     struct ruleset set = {.fd = -1, .channel = channel};
     if (count > SANDBOX_RULES_MAX) {

@@ -54,10 +54,22 @@ struct rule {
     uint32_t argument, mask, value; /* matches if (arguments[argument] & mask) == value */
     bool is_negated;
 };
-#define ALWAYS(call, action) {call, action, 0, 0, 0, false}
-#define IF_BITS(call, argument, mask, value, action) {call, action, argument, mask, value, false}
-#define IF_EQUAL(call, argument, value, action) {call, action, argument, UINT32_MAX, value, false}
-#define UNLESS(call, argument, value, action) {call, action, argument, UINT32_MAX, value, true}
+#define ALWAYS(call, action)                                                                       \
+    {                                                                                              \
+        call, action, 0, 0, 0, false                                                               \
+    }
+#define IF_BITS(call, argument, mask, value, action)                                               \
+    {                                                                                              \
+        call, action, argument, mask, value, false                                                 \
+    }
+#define IF_EQUAL(call, argument, value, action)                                                    \
+    {                                                                                              \
+        call, action, argument, UINT32_MAX, value, false                                           \
+    }
+#define UNLESS(call, argument, value, action)                                                      \
+    {                                                                                              \
+        call, action, argument, UINT32_MAX, value, true                                            \
+    }
 
 static const struct rule COMMON_RULES[] = {
     /* The process ID 0 is the caller. */

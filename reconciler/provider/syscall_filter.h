@@ -2,7 +2,9 @@
  * other processes or files of the same user (ADR 0893). The filter rejects some calls itself, and
  * passes the others to the broker (broker.h).
  *
- * Thread: needs a single-threaded process that has set no_new_privs. */
+ * Ownership: borrows the channel.
+ * Thread: needs a single-threaded process that has set no_new_privs.
+ * Errors: messages are written for the operator. */
 #ifndef RECONCILER_PROVIDER_SYSCALL_FILTER_H
 #define RECONCILER_PROVIDER_SYSCALL_FILTER_H
 

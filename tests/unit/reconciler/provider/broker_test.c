@@ -28,7 +28,7 @@
 #include "reconciler/provider/syscall_filter.h"
 
 /* The child reports a failure with its exit status. */
-#define EXPECT(condition) ((condition) ? (void)0 : _exit(__LINE__))
+#define EXPECT(condition)         ((condition) ? (void)0 : _exit(__LINE__))
 #define EXPECT_ERROR(call, error) EXPECT((call) < 0 && errno == (error))
 
 static void change_processes(void)
