@@ -44,7 +44,7 @@ struct tt_str tt_namespace_annotation(const struct tt_version *version, struct t
 {
     const struct tt_str prefix = TT_STR("o/core/namespaces//");
     char key[NAMESPACE_KEY_SIZE];
-    if (prefix.len + ns.len > sizeof key) {
+    if (ns.len == 0 || prefix.len + ns.len > sizeof key) {
         return TT_STR("");
     }
     memcpy(key, prefix.ptr, prefix.len);
