@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 
 enum { PROC_PATH_SIZE = 64, STAT_SIZE = 256, ANCESTORS_MAX = 256, NONE = -1 };
 
@@ -127,13 +128,26 @@ static const struct file_call {
 #endif
 };
 
+/* Returns the length of the prefix of `path` that stands for the caller's directory in /proc, or 0.
+ * The C library implements lchmod with such a path. */
+static size_t self_prefix_size(const char *path)
+{
+    static const char *const prefixes[] = {"/proc/self/", "/proc/thread-self/"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (tt_str_starts(tt_str_c(path), tt_str_c(prefixes[i]))) {
+            return strlen(prefixes[i]);
+        }
+    }
+    return tt_str_starts(tt_str_c(path), TT_STR("/dev/fd/")) ? strlen("/dev/") : 0;
+}
+
 /* Opens `path` with O_PATH as the process `pid` would. Returns a descriptor, or -errno. */
 static int open_as(pid_t pid, int dir_fd, const char *path, int flags)
 {
-    static const char SELF[] = "/proc/self/"; /* the C library implements lchmod with it */
     char base[PROC_PATH_SIZE] = "cwd";
-    if (strncmp(path, SELF, sizeof SELF - 1) == 0) {
-        path += sizeof SELF - 1;
+    size_t self_size = self_prefix_size(path);
+    if (self_size > 0) {
+        path += self_size;
         base[0] = '\0';
     } else if (path[0] != '/' && dir_fd != AT_FDCWD) {
         (void)snprintf(base, sizeof base, "fd/%d", dir_fd);

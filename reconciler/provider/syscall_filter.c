@@ -36,6 +36,7 @@ enum {
     NR_FILE_SETATTR = 469,
     X32_CALL_BIT = 0x40000000,
     IOPRIO_PROCESS = 1,
+    FCNTL_SET_DELEGATION = 1040,
     FLAG_WAIT_KILLABLE_RECV = 1 << 5,
 };
 
@@ -72,6 +73,13 @@ struct rule {
     }
 
 static const struct rule COMMON_RULES[] = {
+    /* Once the broker has stopped, a newer listener would decide the calls in its place. */
+    IF_BITS(SYS_seccomp, 1, SECCOMP_FILTER_FLAG_NEW_LISTENER, SECCOMP_FILTER_FLAG_NEW_LISTENER,
+            DENY),
+    /* A lease blocks the broker or the server when it opens or changes the file. */
+    IF_EQUAL(SYS_fcntl, 1, F_SETLEASE, DENY),
+    IF_EQUAL(SYS_fcntl, 1, FCNTL_SET_DELEGATION, DENY),
+
     /* The process ID 0 is the caller. */
     UNLESS(SYS_prlimit64, 0, 0, BROKER_OR_DENY),
     UNLESS(SYS_sched_setaffinity, 0, 0, BROKER_OR_DENY),

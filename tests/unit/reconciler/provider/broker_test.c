@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/seccomp.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -41,6 +42,9 @@ static void change_processes(void)
     EXPECT_ERROR(sched_setaffinity(parent, sizeof cpus, &cpus), EPERM);
     EXPECT_ERROR(setpriority(PRIO_PROCESS, (id_t)parent, getpriority(PRIO_PROCESS, 0)), EPERM);
     EXPECT_ERROR(syscall(SYS_ioprio_set, 1, parent, 0), EPERM);
+    EXPECT_ERROR(
+        syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, NULL),
+        EPERM);
     EXPECT(setrlimit(RLIMIT_CORE, &limit) == 0 && kill(getpid(), 0) == 0);
 }
 
@@ -71,6 +75,8 @@ static void change_files(void)
     EXPECT_ERROR(open("work.key", O_ACCMODE), EPERM);
     EXPECT_ERROR(setxattr("work.key", "user.a", "", 0, 0), EOPNOTSUPP);
     EXPECT_ERROR(fchown(own, getuid() + 1, getgid()), EPERM);
+    EXPECT_ERROR(fcntl(own, F_SETLEASE, F_WRLCK), EPERM);
+    EXPECT(dup2(own, 99) == 99 && chmod("/dev/fd/99", 0640) == 0);
     EXPECT(lchown("work/link", getuid(), getgid()) == 0);
     EXPECT(utimensat(AT_FDCWD, "work/link", times, AT_SYMLINK_NOFOLLOW) == 0);
     EXPECT(stat("work.key", &info) == 0 && info.st_mtime != 7);
