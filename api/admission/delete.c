@@ -140,7 +140,7 @@ int tt_admit_delete(struct tt_admission *admission, struct tt_object *object, ui
         r = check_protected(object, err);
     }
     if (r == TT_OK && !tt_object_is_deleting(object)) {
-        r = tt_admit_cascade(admission, object, resolved.propagation == TT_PROPAGATE_ORPHAN, err);
+        r = tt_admit_cascade(admission, object, options->propagation == TT_PROPAGATE_ORPHAN, err);
     }
     if (r == TT_OK) {
         r = admission_chain_delete(admission, object, &resolved, err);

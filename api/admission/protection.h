@@ -33,7 +33,7 @@ int tt_protection_check(struct tt_version *version, const struct tt_protection_t
 /* Checks a client's deletion of `object`. Returns TT_EFORBIDDEN if it would delete a protected
  * object or, for a Namespace, if the Stacks in it would delete objects elsewhere that
  * admission->subject, if any, may not delete. For a Stack, does not check the objects that it
- * manages; the Stack plugin does. `orphans` is true for the propagation policy Orphan. A Stack in a
+ * manages; the Stack plugin does. `orphans` is true if the request specifies Orphan. A Stack in a
  * namespace with tenants cannot protect an object from an administrator who contains the tenant. */
 int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *object, bool orphans,
                      struct tt_err *err) TT_MUST_USE;

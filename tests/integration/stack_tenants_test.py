@@ -423,6 +423,8 @@ class Containment(DeputyTest):
         inner = {"name": "inner", "protect": True, "object": stack("inner", config_map("free"))}
         self.call("POST", self.stacks, stack("web", access, inner), "ann")
         self.wait_reason(f"{self.stacks}/web", "Synced")
+        self.call("PATCH", f"{self.stacks}/inner", {"metadata": {"finalizers": [
+            *self.call("GET", f"{self.stacks}/inner")["metadata"]["finalizers"], "orphan"]}}, "ann")
         orphan = f"{self.stacks}/inner?propagationPolicy=Orphan"
         for path, user in ((f"{self.bindings}/access", "ann"), (orphan, "ann"),
                            (f"{self.stacks}/inner", "admin")):  # fmt: skip
