@@ -11,6 +11,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 
 from clocks_test import FAKETIME, clock
@@ -151,6 +152,9 @@ class Rollback(unittest.TestCase):
     def roll_back(self, count):
         cluster = self.cluster = self.enterContext(separate_files(Cluster(count)))
         self.abandoned = f"{cluster.dir}/pki2"
+        # tuttictl orders CAs by the start of their validity, which is in whole seconds.
+        created = int(os.stat(f"{cluster.pki}/ca.crt").st_mtime)
+        wait_for("the next second", lambda: time.time() >= created + 1.1)
         cluster.ctl("pki", "rotate-ca", "--dir", self.abandoned)
         self.cross = self.read_cross()
         cluster.ctl("pki", "rotate-ca", "--dir", cluster.pki, "--rollback", "--retire")
