@@ -107,7 +107,7 @@ static inline void include_stacks(struct tt_object *placement)
 static inline void set_unauthorized_author(struct tt_object *object)
 {
     assert_true(tt_json_set(object->doc, object->root, "status.author",
-                            TT_JSON_BUILD(object->doc, "{user: %}", TT_IN("nobody"))));
+                            TT_JSON_BUILD(object->doc, "{user: %}", TT_IN("unauthorized"))));
 }
 
 /* ---- mass changes ---- */
