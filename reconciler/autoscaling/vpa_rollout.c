@@ -102,8 +102,8 @@ void vpa_protect(struct vpa_pass *vpa)
         int64_t bumped = container->oom_memory * OOM_BUMP_PERCENT / 100;
         raise_floor(vpa, container, TT_MEMORY, (bumped + MEBIBYTE - 1) / MEBIBYTE * MEBIBYTE);
         if (bumped > 0 && tt_vpa_controls(container->policy, TT_MEMORY)) {
-            vpa_set_time(vpa,
-                         "status.floorsTime"); /* the kill must not count again after a resize */
+            /* The OOM kill must not count again after a resize. */
+            vpa_set_time(vpa, "status.floorsTime");
         }
     }
     if (vpa->regression != NULL) {

@@ -99,7 +99,7 @@ static bool is_same_resource(struct tt_str a, struct tt_str b)
 static enum write_class class_of_txn(const struct tt_version *version, const struct tt_txn *txn,
                                      bool is_client)
 {
-    /* With a used idempotency key, it is logged but not applied, so it can be repeated. */
+    /* A client can repeat a used idempotency key: the store logs, but skips, the transaction. */
     enum write_class highest = txn->request_id.len > 0 ? WRITE_PROGRESS : WRITE_FREE;
     for (size_t i = 0; i < txn->op_count && highest < WRITE_REPEATABLE; i++) {
         if (!is_client || is_same_resource(txn->ops[0].key, txn->ops[i].key)) {

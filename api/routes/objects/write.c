@@ -400,7 +400,7 @@ static int propose(struct api_request *rq, struct api_write *op, struct tt_versi
     }
     if (is_essential && (changes[0].kind == TT_OP_PUT || rq->http->request_key.len > 0) &&
         api_write_is_unmetered(rq, version, op->admission.arena)) {
-        /* If it does not fit, the write is only subject to the rate limit. */
+        /* Without room for this compare, the write proceeds under the rate limit. */
         TT_IGNORE(tt_admission_compare(&op->admission, TT_STR(TT_LOW_SPACE_EXEMPT_KEY), 0, NULL));
     }
     struct tt_txn txn = {
