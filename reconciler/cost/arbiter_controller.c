@@ -207,6 +207,44 @@ static bool has_terminating_pods(struct arbitration *rec)
     return true;
 }
 
+struct dependent_search {
+    struct tt_str owner_uid;
+    bool is_found;
+};
+
+/* Finds a pod that is not terminating, or a ReplicaSet that may have or create such a pod. */
+static int find_active(void *ctx, const struct tt_view *view, struct tt_err *err)
+{
+    struct dependent_search *search = ctx;
+    struct tt_str kind, name, uid;
+    (void)err; /* cannot fail */
+    search->is_found |=
+        !tt_view_is_deleting(view) && tt_view_controller(view, &kind, &name, &uid) &&
+        tt_str_eq(uid, search->owner_uid) &&
+        (tt_str_eq_c(view->ref.resource, "pods") || tt_view_i64(view, "spec.replicas", 1) > 0 ||
+         tt_view_i64(view, "status.replicas", 0) > 0 ||
+         tt_view_i64(view, "status.observedGeneration", 0) <
+             tt_view_i64(view, "metadata.generation", 0));
+    return TT_OK;
+}
+
+/* Reports whether a workload has pods that its status does not count yet. A controller counts a pod
+ * in the pass after the one that creates it, and a Deployment's status follows its ReplicaSets. */
+static bool has_active_dependents(struct arbitration *rec)
+{
+    bool is_deployment = strcmp(rec->kind->kind, "Deployment") == 0;
+    const struct tt_object_ref prefix = {tt_str_c(is_deployment ? "apps" : ""),
+                                         tt_str_c(is_deployment ? "replicasets" : "pods"),
+                                         rec->target.ref.ns, TT_STR("")};
+    struct dependent_search found = {.owner_uid = tt_view_uid(&rec->target)};
+    const struct tt_pass_search search = {&prefix, found.owner_uid, find_active, &found};
+    if (tt_pass_search(rec->pass, &search, NULL) == TT_OK && !found.is_found) {
+        return false;
+    }
+    tt_pass_requeue_after(rec->pass, PODS_POLL_MS);
+    return true;
+}
+
 static bool is_in_phase(const struct arbitration *rec, const char *phase)
 {
     return tt_str_eq_c(tt_view_str(&rec->target, "status.scaling.phase"), phase);
@@ -219,7 +257,8 @@ static bool has_stopped(struct arbitration *rec)
     size_t i, count;
     if (strcmp(rec->kind->group, "apps") == 0) {
         return tt_json_get_i64(status, "replicas", 0) == 0 &&
-               (is_in_phase(rec, TT_SCALING_STOPPED) || !has_terminating_pods(rec));
+               (is_in_phase(rec, TT_SCALING_STOPPED) ||
+                (!has_active_dependents(rec) && !has_terminating_pods(rec)));
     }
     if (strcmp(rec->kind->kind, "Server") == 0) {
         struct tt_str state = tt_json_get_str(status, "powerState");

@@ -1,4 +1,5 @@
-/* Tests that large objects cannot keep a Safety bound or a Budget from applying. */
+/* Tests that large objects cannot keep a Safety bound or a Budget from applying, and when a
+ * workload counts as stopped. */
 #include "model/cost/scaling.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/instances.h"
@@ -196,6 +197,102 @@ static void expired_bounds_are_deleted_after_the_arbitration(void **state)
     TT_AUTO(tt_pass) pass = world_pass_for(world, 0, key);
     assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, key, NULL), TT_EBUSY);
     assert_true(tt_pass_has_written(pass, TT_STR("o/apps/deployments/shop/web")));
+    world_free(world);
+}
+
+/* ---- the phase of a workload whose status is outdated ---- */
+
+#define POD_SPEC "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"none\"}]}"
+#define WORKLOAD_SPEC                                                                              \
+    "\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"b\"}},"                                      \
+    "\"template\":{\"metadata\":{\"labels\":{\"a\":\"b\"}}," POD_SPEC "}}"
+
+/* Returns a world with the workload "web" of `kind`, its dependent "web-0", and a stop. */
+static struct world *world_with_dependent(const char *kind, struct tt_object_ref ref)
+{
+    struct world *world = world_new();
+    struct tt_view view;
+    bool has_set = strcmp(kind, "Deployment") == 0;
+    world_add(world, tt_arbiter_controller_new());
+    world_create(world, "apps/v1", kind, "shop",
+                 "{\"metadata\":{\"name\":\"web\"}," WORKLOAD_SPEC "}");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    TT_AUTO_FREE char *dependent = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"web-0\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+        "\"kind\":\"%s\",\"name\":\"web\",\"uid\":\"%.*s\",\"controller\":true}]},%s}",
+        kind, TT_STR_ARG(tt_view_uid(&view)), has_set ? WORKLOAD_SPEC : POD_SPEC);
+    world_create(world, has_set ? "apps/v1" : "v1", has_set ? "ReplicaSet" : "Pod", "shop",
+                 dependent);
+    TT_AUTO_FREE char *bound =
+        tt_xasprintf("{\"metadata\":{\"name\":\"stop\"},\"spec\":{\"source\":\"Safety\",\"max\":0,"
+                     "\"targetRef\":{\"kind\":\"%s\",\"name\":\"web\"}}}",
+                     kind);
+    world_create(world, TT_COST_VERSION, "ScalingBound", "shop", bound);
+    return world;
+}
+
+static bool reaches_phase(struct world *world, struct tt_object_ref ref, const char *phase)
+{
+    struct tt_view view;
+    world->now_ms += WORLD_SOON_MS; /* the arbiter polls the dependents */
+    world_run(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    return tt_str_eq_c(tt_view_str(&view, "status.scaling.phase"), phase);
+}
+
+static void set_count(struct tt_object *object, const char *path, int64_t count)
+{
+    assert_true(tt_json_set(object->doc, object->root, path, yyjson_mut_int(object->doc, count)));
+}
+
+static void scale_to_zero(struct tt_object *set)
+{
+    set_count(set, "spec.replicas", 0);
+    set_count(set, "metadata.generation", 2);
+}
+
+static void report_one_pod(struct tt_object *set)
+{
+    set_count(set, "status.observedGeneration", 2);
+    set_count(set, "status.replicas", 1);
+}
+
+static void report_no_pods(struct tt_object *set)
+{
+    set_count(set, "status.replicas", 0);
+}
+
+static void report_first_generation(struct tt_object *set)
+{
+    set_count(set, "status.observedGeneration", 1);
+}
+
+static void deployment_is_stopping_until_its_sets_have_no_pods(void **state)
+{
+    void (*const steps[])(struct tt_object *) = {report_first_generation, scale_to_zero,
+                                                 report_one_pod};
+    const struct tt_object_ref set = world_ref("apps", "replicasets", "shop", "web-0");
+    struct world *world = world_with_dependent("Deployment", target());
+    (void)state;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        world_edit(world, set, steps[i]);
+        assert_true(reaches_phase(world, target(), TT_SCALING_STOPPING));
+    }
+    world_edit(world, set, report_no_pods);
+    assert_true(reaches_phase(world, target(), TT_SCALING_STOPPED));
+    world_free(world);
+}
+
+static void stateful_set_is_stopping_while_it_owns_a_pod(void **state)
+{
+    const struct tt_object_ref ref = world_ref("apps", "statefulsets", "shop", "web");
+    struct world *world = world_with_dependent("StatefulSet", ref);
+    (void)state;
+    assert_true(reaches_phase(world, ref, TT_SCALING_STOPPING));
+    world_delete(world, world_ref("", "pods", "shop", "web-0"));
+    assert_true(reaches_phase(world, ref, TT_SCALING_STOPPED));
     world_free(world);
 }
 
@@ -470,6 +567,8 @@ int main(void)
         cmocka_unit_test(forged_pool_does_not_hide_a_server_from_a_schedule),
         cmocka_unit_test(expired_bound_does_not_block_its_owner),
         cmocka_unit_test(expired_bounds_are_deleted_after_the_arbitration),
+        cmocka_unit_test(deployment_is_stopping_until_its_sets_have_no_pods),
+        cmocka_unit_test(stateful_set_is_stopping_while_it_owns_a_pod),
         cmocka_unit_test(stack_with_an_impossible_name_is_not_enqueued),
         cmocka_unit_test(large_resources_do_not_exhaust_the_pass_of_a_schedule),
         cmocka_unit_test(large_schedules_do_not_exhaust_the_pass_of_a_resource),
