@@ -139,16 +139,9 @@ static int begin(struct aws_pass *rec, enum tt_aws_step step, const struct tt_vi
 static bool has_function(const struct aws_pass *rec)
 {
     const struct function_task function = function_task_of(&rec->view);
-    const char *const names[] = {function.object, "default"};
-    for (size_t i = 0; function.name.len > 0 && i < 2; i++) {
-        const struct tt_object_ref ref = {TT_STR(WORKFLOW_GROUP), TT_STR("functions"),
-                                          rec->view.ref.ns, tt_str_c(names[i])};
-        struct tt_view found;
-        if (tt_pass_get(rec->pass, &ref, &found, NULL) != TT_OK || found.item != NULL) {
-            return true;
-        }
-    }
-    return false;
+    struct tt_view found;
+    return function_find_endpoint(rec->pass, rec->view.ref.ns, &function, &found, NULL) != TT_OK ||
+           found.item != NULL;
 }
 
 static int claim(struct aws_pass *rec, struct tt_err *err)

@@ -11,6 +11,7 @@
 
 #include "base/elide.h"
 #include "lib/json/build.h"
+#include "model/kinds/workflow/lookup.h"
 
 enum {
     URL_SIZE_MAX = 2048,
@@ -35,23 +36,45 @@ static void parse_name(struct function_task *ret, struct tt_str text)
     }
 }
 
-struct function_task function_task_of(const struct tt_view *task)
+struct function_task function_task_parse(struct tt_str resource, struct tt_str function_name)
 {
     struct function_task found = {.name = TT_STR("")};
-    struct tt_str resource = tt_view_str(task, "spec.resource");
     struct tt_str rest = tt_str_skip(resource, sizeof INVOKE - 1);
     if (tt_str_starts(resource, TT_STR(FUNCTION_ARN))) {
         parse_name(&found, resource);
     } else if (tt_str_starts(resource, TT_STR(INVOKE)) &&
                (rest.len == 0 || tt_str_eq_c(rest, CALLBACK))) {
-        parse_name(&found, tt_view_str(task, "spec.input.FunctionName"));
+        parse_name(&found, function_name);
         found.is_service = true;
         found.by_token = rest.len > 0;
-        if (found.qualifier.len == 0) {
-            found.qualifier = tt_view_str(task, "spec.input.Qualifier");
-        }
     }
     return found;
+}
+
+struct function_task function_task_of(const struct tt_view *task)
+{
+    struct function_task found = function_task_parse(tt_view_str(task, "spec.resource"),
+                                                     tt_view_str(task, "spec.input.FunctionName"));
+    if (found.is_service && found.qualifier.len == 0) {
+        found.qualifier = tt_view_str(task, "spec.input.Qualifier");
+    }
+    return found;
+}
+
+int function_find_endpoint(struct tt_pass *pass, struct tt_str ns,
+                           const struct function_task *function, struct tt_view *ret_endpoint,
+                           struct tt_err *err)
+{
+    const char *const names[] = {function->object, "default"};
+    int r = TT_OK;
+    ret_endpoint->item = NULL;
+    for (size_t i = 0; function->name.len > 0 && i < 2 && r == TT_OK && ret_endpoint->item == NULL;
+         i++) {
+        const struct tt_object_ref ref = {TT_STR(TT_WORKFLOW_GROUP), TT_STR("functions"), ns,
+                                          tt_str_c(names[i])};
+        r = tt_pass_get(pass, &ref, ret_endpoint, err);
+    }
+    return r;
 }
 
 /* ---- the request ---- */

@@ -20,6 +20,13 @@ struct function_task {
 /* Identifies the Lambda function that a Task invokes, from spec.resource or, for lambda:invoke,
  * from spec.input.FunctionName. The result's name is "" if it is not a valid function task. */
 struct function_task function_task_of(const struct tt_view *task);
+/* Identifies the function like function_task_of, for a Task that does not exist yet. */
+struct function_task function_task_parse(struct tt_str resource, struct tt_str function_name);
+/* Finds the Function object in `ns` that serves `function`, or else the one named "default".
+ * ret_endpoint->item is NULL if neither exists, or if it is not a function task. */
+int function_find_endpoint(struct tt_pass *pass, struct tt_str ns,
+                           const struct function_task *function, struct tt_view *ret_endpoint,
+                           struct tt_err *err) TT_MUST_USE;
 
 /* Builds the HTTP effector's input for invoking a Lambda function task. `endpoint` is the Function
  * object that serves it. Returns NULL if the arena is full. */

@@ -29,7 +29,6 @@ enum {
 #define FINALIZER WORKFLOW_GROUP "/request"
 #define CALL      "call"
 #define TOO_LARGE "States.DataLimitExceeded"
-#define ANY       "default" /* the fallback Function */
 
 struct http_controller {
     struct tt_controller base;  /* first member */
@@ -61,22 +60,6 @@ static uint32_t timeout_of(const struct http_pass *rec)
     deadline_ms += 1000;
     uint64_t left_ms = has_one && deadline_ms > now_ms ? deadline_ms - now_ms : most_ms;
     return (uint32_t)(left_ms < most_ms ? left_ms : most_ms);
-}
-
-/* Finds the task's Function, or the default one. ret->item is NULL if neither exists. */
-static int find_endpoint(const struct http_pass *rec, struct tt_view *ret, struct tt_err *err)
-{
-    const char *const names[] = {rec->function.object, ANY};
-    int r = TT_OK;
-    ret->item = NULL;
-    for (size_t i = 0; i < 2 && r == TT_OK && ret->item == NULL; i++) {
-        const struct tt_object_ref ref = {.group = TT_STR(WORKFLOW_GROUP),
-                                          .resource = TT_STR("functions"),
-                                          .ns = rec->view.ref.ns,
-                                          .name = tt_str_c(names[i])};
-        r = tt_pass_get(rec->pass, &ref, ret, err);
-    }
-    return r;
 }
 
 static yyjson_mut_val *fail(const struct http_pass *rec, const char *error, struct tt_str cause)
@@ -149,7 +132,7 @@ static int claim(struct http_pass *rec, struct tt_err *err)
         return problem != NULL ? reject(rec, "States.Runtime", tt_str_c(problem), err)
                                : begin(rec, yyjson_val_mut_copy(doc, input), TT_STR(""), err);
     }
-    int r = find_endpoint(rec, &endpoint, err);
+    int r = function_find_endpoint(rec->pass, rec->view.ref.ns, &rec->function, &endpoint, err);
     if (r != TT_OK || endpoint.item == NULL) {
         return r;
     }

@@ -5,11 +5,45 @@
  * that its object tasks would be denied. */
 #include "reconciler/engine/condition.h"
 #include "reconciler/workflow/aws_task.h"
+#include "reconciler/workflow/function.h"
 #include "reconciler/workflow/put_events.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
 enum { RESYNC_MS = 30000 }; /* notices a revoked certificate, which is not an object */
+
+static struct function_task function_of(yyjson_mut_val *task)
+{
+    return function_task_parse(tt_json_mut_get_str(task, "make.resource"),
+                               tt_json_mut_get_str(task, "make.input.FunctionName"));
+}
+
+/* Authorizes the use of the Secret of the Function that serves a task, if there is one. */
+static int authorize_function(const struct execution_step *step, yyjson_mut_val *task,
+                              struct tt_admission *admission, struct tt_err *err)
+{
+    const struct function_task function = function_of(task);
+    const struct tt_object_ref machines = {TT_STR(WORKFLOW_GROUP), TT_STR("statemachines"),
+                                           step->view.ref.ns, TT_STR("")};
+    struct tt_view endpoint;
+    /* An identity that may create workflows may invoke the namespace's Functions (ADR 0895). */
+    if (function.name.len == 0 || admission_allows_verb(admission, "create", &machines)) {
+        return TT_OK;
+    }
+    int r = function_find_endpoint(step->pass, machines.ns, &function, &endpoint, err);
+    if (r != TT_OK || endpoint.item == NULL) {
+        return r;
+    }
+    const struct tt_object_ref secret = {TT_STR(""), TT_STR("secrets"), machines.ns,
+                                         tt_view_str(&endpoint, "spec.secret")};
+    return secret.name.len == 0 || admission_allows_verb(admission, "get", &secret)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "calling the Function %.*s requires permission to get secrets \"%.*s\" "
+                         "in %.*s",
+                         TT_STR_ARG(endpoint.ref.name), TT_STR_ARG(secret.name),
+                         TT_STR_ARG(secret.ns));
+}
 
 static int authorize(const struct execution_step *step, yyjson_mut_val *task,
                      struct tt_admission *admission, struct tt_err *err)
@@ -34,7 +68,8 @@ static int authorize(const struct execution_step *step, yyjson_mut_val *task,
                              "its task requires permission to create executions in %.*s",
                              TT_STR_ARG(ref.ns));
     }
-    return tt_authorize_connection(admission, ref.ns, tt_json_mut_get(task, "make.input"), err);
+    int r = tt_authorize_connection(admission, ref.ns, tt_json_mut_get(task, "make.input"), err);
+    return r == TT_OK ? authorize_function(step, task, admission, err) : r;
 }
 
 /* The result of tt_pass_identity. */
@@ -71,7 +106,7 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
     *ret_deputy = NULL;
     if (!executor_is_builtin(task) && strcmp(executor_kind(task), "Execution") != 0 &&
         tt_json_mut_get(task, "make.input.Authentication") == NULL && !aws_is_task(task) &&
-        !put_events_is_task(task)) {
+        !put_events_is_task(task) && function_of(task).name.len == 0) {
         return true;
     }
     struct tt_identity identity;

@@ -110,6 +110,27 @@ class Deputies(DeputyTest):
         self.call("DELETE", f"/api/v1/namespaces/{self.ns}")  # must not wait for the account
         wait_for("the namespace is gone", lambda: not self.exists(f"/api/v1/namespaces/{self.ns}"))
 
+    def test_function_secret_needs_a_permission(self):
+        binding = self.grant("flows", rule(FLOW, "statemachines"))
+        forms = {"arn": ("arn:aws:lambda:us-east-1:111111111111:function:F", {}),
+                 "service": ("arn:aws:states:::lambda:invoke", {"FunctionName": "other"}),
+                 "short": ("arn:aws:lambda:f", {}),
+                 "open": ("arn:aws:states:::lambda:invoke", {"FunctionName": "open"})}  # fmt: skip
+        for name, form in forms.items():
+            self.call("POST", self.machines, machine(name, *form), "ann")
+        for name, secret in ("f", "key"), ("default", "key"), ("open", None):
+            spec = {"endpoint": "https://example.com", "secret": secret}
+            self.call("POST", self.path(FLOW, "functions"), named(name, spec=spec))
+        self.finish(self.start("before", "arn"))  # the call fails, because egress is not allowed
+        self.call("DELETE", binding)
+        self.finish(self.start("open", "open"))
+        paused = [self.start(name, name) for name in ("arn", "service", "short")]
+        for execution in paused:
+            self.assertIn('get secrets "key"', self.wait_reason(execution, "Paused"))
+        self.grant("key", rule("", "secrets", "get", resourceNames=["key"]))
+        for execution in paused:
+            self.finish(execution)
+
     def test_execution_pauses_and_resumes(self):
         self.grant("flows", rule(FLOW, "statemachines statemachineversions"))
         binding = self.grant("maps", rule("", "configmaps"))
