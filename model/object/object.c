@@ -497,6 +497,48 @@ static bool status_sets_annotations(const struct tt_kind *kind)
            !tt_str_ends(kind->group, TT_STR(".tutti.dev"));
 }
 
+/* Reports whether the prefix of an annotation's key is tutti.dev or one of its subdomains. */
+static bool is_reserved_annotation(yyjson_mut_val *key)
+{
+    struct tt_str name = tt_json_mut_str_of(key), prefix;
+    return tt_str_cut(&name, '/', &prefix) &&
+           (tt_str_eq_c(prefix, "tutti.dev") || tt_str_ends(prefix, TT_STR(".tutti.dev")));
+}
+
+static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_mut_val *from,
+                             bool is_reserved)
+{
+    yyjson_mut_val *key, *value;
+    size_t i, n;
+    bool ok = to != NULL;
+    yyjson_mut_obj_foreach(from, i, n, key, value)
+    {
+        ok = ok && (is_reserved_annotation(key) != is_reserved ||
+                    yyjson_mut_obj_add(to, tt_json_copy(doc, key), tt_json_copy(doc, value)));
+    }
+    return ok;
+}
+
+/* Sets the annotations of `root`, a copy of the stored object, to those of a status write. Keeps
+ * tutti's own, because only the admission of a regular update authorizes changes to them. */
+static bool take_annotations(yyjson_mut_doc *doc, yyjson_mut_val *root, yyjson_mut_val *requested)
+{
+    yyjson_mut_val *stored = tt_json_mut_get(root, "metadata.annotations");
+    if (tt_json_equal(stored, requested)) {
+        return true;
+    }
+    yyjson_mut_val *merged = yyjson_mut_obj(doc);
+    if (!copy_annotations(doc, merged, stored, true) ||
+        !copy_annotations(doc, merged, requested, false)) {
+        return false;
+    }
+    if (yyjson_mut_obj_size(merged) == 0) {
+        (void)tt_json_remove_path(root, "metadata.annotations"); /* may be absent */
+        return true;
+    }
+    return tt_json_set(doc, root, "metadata.annotations", merged);
+}
+
 /* Resets everything to the stored values except status and, where allowed, annotations. */
 static int update_status(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
@@ -504,8 +546,7 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
     yyjson_mut_val *annotations = yyjson_mut_obj_get(metadata_of(object), "annotations");
     yyjson_mut_val *root = tt_json_copy(object->doc, old->root);
     if (root == NULL || (annotations != NULL && status_sets_annotations(object->kind) &&
-                         !tt_json_put(object->doc, yyjson_mut_obj_get(root, "metadata"),
-                                      TT_STR("annotations"), annotations))) {
+                         !take_annotations(object->doc, root, annotations))) {
         return no_memory(err);
     }
     (void)tt_json_remove_path(root, "metadata.resourceVersion"); /* may be absent */

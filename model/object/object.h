@@ -97,8 +97,8 @@ enum tt_object_part {
 /* Prepares `object` to replace the stored `old`, of the same kind, by copying from old what clients
  * may not change: uid, creationTimestamp, the deletion time and grace period, generation and
  * managedFields. Removes resourceVersion without comparing it. TT_PART_MAIN keeps the old status if
- * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations from
- * `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers; TT_PART_RESIZE takes only the
+ * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations other than
+ * tutti's from `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers; TT_PART_RESIZE takes only the
  * containers' resources and resizePolicy (TT_EINVALID if their names differ). Applies defaults,
  * also to `old` if it has a Kubernetes type, and increments the generation (if the kind has one)
  * when anything outside metadata and status changed, except for the tags of a kind with has_tags.
