@@ -515,6 +515,41 @@ class Stacks(DeputyTest):
         self.forbidden("is being deleted", "PATCH", self.web,
                        {"spec": {"deletionPolicy": "Delete"}}, user="ann")  # fmt: skip
 
+    def test_status_write_keeps_protection(self):
+        service = {"apiVersion": "v1", "kind": "Service", "spec": {"ports": [{"port": 80}]}}
+        resource = {"name": "kept", "protect": True, "object": service}
+        self.call("POST", self.stacks, stack("web", resource))
+        self.wait_reason(self.web, "Synced")
+        path = f"/api/v1/namespaces/{self.ns}/services/kept"
+        before = self.call("GET", path)["metadata"]["annotations"]
+        patch = {"infra.tutti.dev/stack": None, "tutti.dev/authorized-addresses": "nodes:22",
+                 "not-tutti.dev/a": "b"}  # fmt: skip
+        after = self.call("PATCH", f"{path}/status", {"metadata": {"annotations": patch}})
+        self.assertEqual(after["metadata"]["annotations"], before | {"not-tutti.dev/a": "b"})
+        self.forbidden("protect", "DELETE", path)
+
+    def test_provisioner_keeps_protected_volume(self):
+        modes = {"accessModes": ["ReadWriteOnce"], "storageClassName": self.ns}
+        metadata = {"name": self.ns, "annotations": {"pv.kubernetes.io/provisioned-by": "a.io"}}
+        volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": {
+            **modes, "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": "Delete",
+            "csi": {"driver": "a.io", "volumeHandle": "v"}}}  # fmt: skip
+        resource = {"name": "kept", "protect": True, "object": volume}
+        self.call("POST", self.stacks, stack("web", resource))
+        claims = f"/api/v1/namespaces/{self.ns}/persistentvolumeclaims"
+        path = f"/api/v1/persistentvolumes/{self.ns}"
+        claim = named("c", spec={**modes, "resources": {"requests": {"storage": "1Gi"}}})
+        self.call("POST", claims, claim)
+        self.wait_reason(self.web, "Synced")
+        wait_for("the binding", lambda: self.status(path)["phase"] == "Bound")
+        self.call("DELETE", f"{claims}/c")
+        wait_for("the end of the binding", lambda: self.status(path)["phase"] != "Bound")
+        self.assertEqual(self.status(path)["phase"], "Pending")
+        self.call("DELETE", f"{self.web}?propagationPolicy=Orphan")
+        wait_for("the deletion of the Stack", lambda: not self.exists(self.web))
+        self.call("PATCH", path, {"metadata": {"labels": {"a": "b"}}})  # saves waiting for a poll
+        wait_for("the release", lambda: self.status(path)["phase"] == "Released")
+
     def test_suspended_stack_adds_protection(self):
         names = [f"m{i}" for i in range(300)]  # more than one pass can write
         self.create(*map(config_map, names))

@@ -3,6 +3,7 @@
 #include "reconciler/containers/storage/external.h"
 
 #include "reconciler/containers/pods.h"
+#include "reconciler/engine/deputy.h"
 
 #define PROVISIONER      "volume.kubernetes.io/storage-provisioner"
 #define BETA_PROVISIONER "volume.beta.kubernetes.io/storage-provisioner"
@@ -56,4 +57,21 @@ int external_request(struct tt_pass *pass, const struct tt_item *claim, const st
 bool external_owns(const struct tt_view *volume)
 {
     return annotation_of(volume, "pv.kubernetes.io/provisioned-by").len > 0;
+}
+
+bool external_is_protected(struct tt_pass *pass, const struct tt_item *volume)
+{
+    enum { RETRY_MS = 60000 }; /* notices the end of the protection */
+    struct tt_view view;
+    struct tt_err why;
+    tt_err_init(&why);
+    if (tt_pass_peek(pass, volume, &view, NULL) == TT_OK) {
+        if (tt_pass_check_protection(pass, &view, &why) == TT_OK) {
+            return false;
+        }
+        tt_pass_event(pass, &view, TT_EVENT_WARNING, "DeletionBlocked", "it is not released: %s",
+                      tt_err_cause(&why));
+    }
+    tt_pass_requeue_after(pass, RETRY_MS);
+    return true;
 }

@@ -21,5 +21,8 @@ int external_request(struct tt_pass *pass, const struct tt_item *claim, const st
 /* Reports whether the volume has the annotation pv.kubernetes.io/provisioned-by, which means that
  * an external provisioner created it and also deletes it. */
 bool external_owns(const struct tt_view *volume);
+/* Reports whether a Stack protects the volume, so that its provisioner must not delete it. If so,
+ * records an Event and requeues the pass. An unreadable volume counts as protected. */
+bool external_is_protected(struct tt_pass *pass, const struct tt_item *volume);
 
 #endif

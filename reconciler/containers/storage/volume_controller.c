@@ -634,13 +634,15 @@ static int find_writer(struct volume_pass *rec, const struct volume *volume, boo
 }
 
 /* Reports whether the deletion of a released volume's data waits for the end of the pause after a
- * restore. Nodes and external provisioners act on the phase Released, and nodes mount a Bound
- * volume by its claim's name, so such a volume is Pending. */
+ * restore, or of its protection. Nodes and external provisioners act on the phase Released, and
+ * nodes mount a Bound volume by its claim's name, so such a volume is Pending. */
 static bool is_deletion_paused(const struct volume_pass *rec, const struct volume *volume,
                                bool is_released)
 {
     return is_released && volume->deletes_data && (volume->is_provisioned || volume->is_external) &&
-           !volume->is_removed && tt_version_is_paused(rec->pass->version);
+           !volume->is_removed &&
+           (tt_version_is_paused(rec->pass->version) ||
+            (!volume->is_provisioned && external_is_protected(rec->pass, volume->item)));
 }
 
 static int reconcile_volume(struct volume_pass *rec, const struct volume *volume,
