@@ -33,6 +33,7 @@ enum {
     NR_FCHMODAT2 = 452,
     NR_SETXATTRAT = 463,
     NR_REMOVEXATTRAT = 466,
+    NR_OPEN_TREE_ATTR = 467,
     NR_FILE_SETATTR = 469,
     X32_CALL_BIT = 0x40000000,
     IOPRIO_PROCESS = 1,
@@ -79,6 +80,11 @@ static const struct rule COMMON_RULES[] = {
     /* A lease blocks the broker or the server when it opens or changes the file. */
     IF_EQUAL(SYS_fcntl, 1, F_SETLEASE, DENY),
     IF_EQUAL(SYS_fcntl, 1, FCNTL_SET_DELEGATION, DENY),
+    /* Landlock does not check detached mounts, which a user namespace allows. The broker would see
+     * a path relative to such a mount, and overlayfs writes to its layers when it is created. */
+    ALWAYS(SYS_open_tree, DENY),
+    ALWAYS(NR_OPEN_TREE_ATTR, DENY),
+    ALWAYS(SYS_fsopen, DENY),
 
     /* The process ID 0 is the caller. */
     UNLESS(SYS_prlimit64, 0, 0, BROKER_OR_DENY),

@@ -86,6 +86,16 @@ static void change_files(void)
     EXPECT(info.st_size == 3 && info.st_mtime == 7);
 }
 
+static void create_mounts(void)
+{
+    enum { NR_OPEN_TREE_ATTR = 467 };
+    /* Without a user namespace, the kernel itself denies fsopen to an unprivileged user. */
+    TT_IGNORE(unshare(CLONE_NEWUSER | CLONE_NEWNS) != 0);
+    EXPECT_ERROR(syscall(SYS_open_tree, AT_FDCWD, ".", 0), EPERM);
+    EXPECT_ERROR(syscall(NR_OPEN_TREE_ATTR, AT_FDCWD, ".", 0, NULL, 0), EPERM);
+    EXPECT_ERROR(syscall(SYS_fsopen, "overlay", 0), EPERM);
+}
+
 _Noreturn static void run_child(const char *dir, int channel, bool has_broker)
 {
     const struct syscall_filter_options options = {true, true};
@@ -101,6 +111,7 @@ _Noreturn static void run_child(const char *dir, int channel, bool has_broker)
     } else {
         EXPECT(chmod("work", 0700) == 0);
     }
+    create_mounts();
     _exit(0);
 }
 
