@@ -418,6 +418,8 @@ class FullDisk(FaultTest):
                 (f"{core}/configmaps", {"metadata": {"name": "m", **held,
                                                      "annotations": {"a": "x" * 250_000}}}),
                 (f"{core}/secrets", named("s")),
+                (f"{core}/secrets", named("keyed")),
+                (f"{core}/secrets", {"metadata": {"name": "held", "labels": {"a": "b"}, **held}}),
                 (f"{core}/secrets", {"metadata": {"name": "large", **held,
                                                   "annotations": {"a": "x" * 250_000}}}),
                 (leases, named("l")),
@@ -439,11 +441,20 @@ class FullDisk(FaultTest):
                 cluster.call("GET", path, codes=(404,))
 
             # The first request uses the key, so the others are logged but not applied.
-            large, key = f"{core}/secrets/large", {"Tutti-Request-Id": "a"}
-            with cluster.client(user="operator") as client:
+            operator = {"Impersonate-User": "operator"}
+            large, key = f"{core}/secrets/large", operator | {"Tutti-Request-Id": "a"}
+            with cluster.client() as client:
                 client.call("DELETE", f"{core}/secrets/s", None, key)
                 codes = {client.call("DELETE", large, None, key).code for _ in range(24)}
             self.assertIn(507, codes)
+            # As an administrator, the same user is exempt from its exhausted limit.
+            promoted = operator | {"Impersonate-Group": "tutti:admins"}
+            with cluster.client() as client:
+                for path, headers in (("/keyed", {"Tutti-Request-Id": "b"}),
+                                      ("?labelSelector=a%3Db", {})):  # fmt: skip
+                    response = client.call("DELETE", f"{core}/secrets{path}", None,
+                                           promoted | headers)  # fmt: skip
+                    self.assertEqual(response.code, 200, f"{path}: {response.text}")
             self.assertEqual(accepted("DELETE", large, user="admin", count=1), 1)
             self.assertEqual(accepted("PATCH", large, annotation(250_000), "admin", 24), 24)
 

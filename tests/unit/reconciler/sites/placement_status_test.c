@@ -186,6 +186,61 @@ static void dependency_of_a_paused_placement_blocks_later_ones(void **state)
     check(world, delivery("shop.configmaps.conf"), "spec.object.data.a", "\"1\"");
 }
 
+static void create_placement(struct world *world, const char *name, const char *app)
+{
+    TT_AUTO_FREE char *text =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"selector\":{\"matchLabels\":{"
+                     "\"app\":\"%s\"}},\"sites\":{\"matchLabels\":{\"kind\":\"shop\"}}}}",
+                     name, app);
+    world_create(world, SITES, "Placement", "shop", text);
+}
+
+/* Adds `sites` * `maps` bindings of a paused Placement, which therefore need no Deliveries. */
+static void add_bindings(struct world *world, int sites, int maps)
+{
+    for (int i = 0; i < sites; i++) {
+        TT_AUTO_FREE char *site =
+            tt_xasprintf("{\"metadata\":{\"name\":\"s%d\",\"labels\":{\"bulk\":\"\"}}}", i);
+        TT_AUTO_FREE char *ns = tt_xasprintf("{\"metadata\":{\"name\":\"site-s%d\"}}", i);
+        world_create(world, SITES, "Site", "", site);
+        world_create(world, "v1", "Namespace", "", ns);
+    }
+    for (int i = 0; i < maps; i++) {
+        TT_AUTO_FREE char *map = tt_xasprintf("{\"metadata\":{\"name\":\"m%d\"}}", i);
+        world_create(world, "v1", "ConfigMap", "shop", map);
+    }
+    world_create(world, SITES, "Placement", "shop",
+                 "{\"metadata\":{\"name\":\"bulk\"},\"spec\":{\"kinds\":[\"ConfigMap\"],"
+                 "\"selector\":{},\"sites\":{\"matchLabels\":{\"bulk\":\"\"}}}}");
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "bulk"),
+               set_unauthorized_author);
+}
+
+static void search_for_blocked_placements_is_limited(void **state)
+{
+    enum { SITE_COUNT = 50, MAP_COUNT = 300, PLACEMENT_COUNT = 300 };
+    struct world *world = *state;
+    pause_first_placement(world);
+    world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "a"), set_replicas);
+    create_placement(world, "z", "web");
+    settle(world);
+    assert_true(is_blocked_by_a(world, "z"));
+    add_bindings(world, SITE_COUNT, MAP_COUNT);
+    for (int i = 0; i < PLACEMENT_COUNT; i++) {
+        TT_AUTO_FREE char *name = tt_xasprintf("p%d", i);
+        create_placement(world, name, "none");
+    }
+    int r = TT_EBUSY;
+    for (int i = 0; r == TT_EBUSY && i < PLACEMENT_COUNT; i++) { /* faster than settle */
+        struct tt_pass *pass = world_pass(world);
+        r = tt_controller_reconcile(world->controllers[1], pass, TT_STR("shop/"), NULL);
+        world_commit(world, pass);
+    }
+    assert_int_equal(r, TT_OK);
+    assert_true(is_blocked_by_a(world, "all"));
+    assert_false(is_blocked_by_a(world, "z"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +249,7 @@ int main(void)
         TEST(unknown_site_name_is_reported),
         TEST(workload_of_a_paused_placement_blocks_later_ones),
         TEST(dependency_of_a_paused_placement_blocks_later_ones),
+        TEST(search_for_blocked_placements_is_limited),
         TEST(unreachable_sites_are_reported_when_placement_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
