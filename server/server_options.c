@@ -52,8 +52,8 @@ static void insert_provider_rows(struct server_options *o, struct tt_option tabl
          "Directory of provider executables that provision Servers; see "
          "docs/guides/infrastructure/servers.md (default: none)"},
         {"provider-sandbox", 0, TT_OPTION_STRING, &o->provider_sandbox, "MODE",
-         "If the kernel lacks Landlock, required refuses to run providers and best-effort runs "
-         "them with access to this server's keys (default: required)"},
+         "Without Landlock or seccomp notifications, required refuses to run providers and "
+         "best-effort runs them with access to this server's keys (default: required)"},
         {"provider-allow", 0, TT_OPTION_STRING, &o->install.allow, "SOURCES",
          "Comma-separated sources of Terraform providers that may be installed, such as "
          "hashicorp/* (default: only the contents of filesystem mirrors)"},

@@ -21,7 +21,7 @@ enum { TT_SANDBOX_HIDDEN_MAX = 10, SANDBOX_RULES_MAX = 18 };
 
 /* A server's settings for all sandboxes. */
 struct tt_sandbox {
-    bool is_best_effort; /* run providers unconfined if the kernel lacks Landlock */
+    bool is_best_effort; /* run providers even without Landlock or seccomp notifications */
     /* Keys and data, which stay inaccessible even if a rule covers a parent directory. That
      * includes the files PATH.*, such as retired keys. Entries may be NULL, not exist yet, or be
      * relative to the server's working directory. */
@@ -44,8 +44,8 @@ const char *sandbox_work_dir(void);
 int sandbox_abi(void);
 /* Confines the calling process irreversibly to `dir` (writable), the system's files and the `count`
  * rules. Returns TT_OK without confining it if a profile has "unconfined = true", or if Landlock is
- * unavailable and a rule is SANDBOX_BEST_EFFORT. Otherwise returns TT_EFORBIDDEN if Landlock is
- * unavailable. `channel` leads to the parent's broker (broker.h). */
+ * unavailable and a rule is SANDBOX_BEST_EFFORT. Without that rule, returns TT_EFORBIDDEN if
+ * Landlock or seccomp notifications are unavailable. `channel` leads to the broker (broker.h). */
 int sandbox_enter(const char *dir, char *const *rules, size_t count, int channel,
                   struct tt_err *err) TT_MUST_USE;
 

@@ -231,18 +231,27 @@ int syscall_filter_install(int channel, struct syscall_filter_options options, s
 {
     struct program program;
     struct sock_fprog filter = compile(&program, options, true);
-    int listener = broker_is_available(channel) ? install_with_listener(&filter) : -1;
+    bool is_inspectable = broker_is_available(channel);
+    int listener = is_inspectable ? install_with_listener(&filter) : -1;
     if (listener >= 0) {
         int r = broker_send_listener(channel, listener, err);
         (void)close(listener);
         return r;
     }
+    const char *cause = !is_inspectable  ? "Yama or /proc hides the provider's memory"
+                        : errno == EBUSY ? "a container manager already uses them"
+                                         : "the seccomp system call failed";
     filter = compile(&program, options, false);
-    return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0
-               ? TT_OK
-               : TT_FAIL_ERRNO(err, errno,
-                               "install the sandbox's seccomp filter (enable seccomp, or start the "
-                               "server with --provider-sandbox best-effort)");
+    if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0) {
+        return TT_FAIL_ERRNO(err, errno,
+                             "install the sandbox's seccomp filter (enable seccomp, or start the "
+                             "server with --provider-sandbox best-effort)");
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "seccomp notifications are unavailable on this server (%s); enable them, or "
+                   "start the server with --provider-sandbox best-effort to let providers change "
+                   "the modes of its files",
+                   cause);
 }
 #else
 int syscall_filter_install(int channel, struct syscall_filter_options options, struct tt_err *err)

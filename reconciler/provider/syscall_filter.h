@@ -18,8 +18,8 @@ struct syscall_filter_options {
 };
 
 /* Installs the filter irreversibly, and connects it to the broker at the other end of `channel`.
- * If the broker cannot work on this host, the filter allows signals and changes to file metadata.
- * Does nothing on architectures other than amd64 and arm64. */
+ * If the broker cannot work on this host, installs a filter that allows signals and changes to file
+ * metadata, and returns TT_EFORBIDDEN. Does nothing on architectures other than amd64 and arm64. */
 int syscall_filter_install(int channel, struct syscall_filter_options options,
                            struct tt_err *err) TT_MUST_USE;
 

@@ -50,16 +50,20 @@ PLAYBOOK = """
     failed_when: false
   - debug: {msg: "{{ result.stdout }} {{ result.stderr }}"}
 """
-# Executes its arguments under a seccomp filter that fails landlock_create_ruleset with ENOSYS.
-WITHOUT_LANDLOCK = """
+# Executes its arguments under a seccomp filter that fails the system call CALL with ENOSYS. The
+# filter has a listener, like that of a container manager.
+UNDER_FILTER = """
 import ctypes, os, struct, sys
-steps = [(0x20, 0, 0, 0), (0x15, 0, 1, 444), (6, 0, 0, 0x50026), (6, 0, 0, 0x7FFF0000)]
+steps = [(0x20, 0, 0, 0), (0x15, 0, 1, CALL), (6, 0, 0, 0x50026), (6, 0, 0, 0x7FFF0000)]
 code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
 libc, word = ctypes.CDLL(None), ctypes.c_ulong
 assert libc.prctl(38, word(1), word(0), word(0), word(0)) == 0
-assert libc.prctl(22, word(2), struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+seccomp = {"x86_64": 317, "aarch64": 277}[os.uname().machine]
+program = struct.pack("HP", len(steps), ctypes.addressof(code))
+os.set_inheritable(libc.syscall(word(seccomp), word(1), word(8), program), True)
 os.execvp(sys.argv[1], sys.argv[1:])
 """
+LANDLOCK_CREATE_RULESET, NO_CALL = 444, 9999
 
 
 def read(path):
@@ -204,17 +208,28 @@ echo "{\\"output\\": \\"$(ulimit -v) $(nice) $(cat /proc/self/oom_score_adj)\\"}
             self.cluster.call("GET", f"{API}/software/b")["status"]), HANG_S)  # fmt: skip
 
 
-class WithoutLandlock(SandboxTest):
-    def restart(self, mode):
+class UnsupportedHost(SandboxTest):
+    def restart(self, mode, missing_call):
         self.server.stop()
         self.server.options = ["--provider-sandbox", mode]
-        self.server.start([sys.executable, "-c", WITHOUT_LANDLOCK], wait=True)
+        wrapper = UNDER_FILTER.replace("CALL", str(missing_call))
+        self.server.start([sys.executable, "-c", wrapper], wait=True)
 
-    def test_providers_run_only_if_the_operator_opts_out(self):
-        self.restart("required")
-        self.assertIn("--provider-sandbox best-effort", self.message("refused", key="1"))
-        self.restart("best-effort")
+    def test_providers_run_without_landlock_only_if_the_operator_opts_out(self):
+        self.restart("required", LANDLOCK_CREATE_RULESET)
+        self.assertRegex(self.message("refused", key="1"), "Landlock.*-sandbox best-effort")
+        self.restart("best-effort", LANDLOCK_CREATE_RULESET)
         self.assertEqual(self.allowed("run", key=read(self.key)), ["key"])
+
+    @unittest.skipUnless(landlock_abi(), "the kernel lacks Landlock")
+    def test_providers_run_without_notifications_only_if_the_operator_opts_out(self):
+        probes = {"key": read(self.key), "mode": f"os.chmod({self.key!r}, 0o600)",
+                  "limit": "resource.prlimit(os.getppid(), 4)"}  # fmt: skip
+        self.restart("required", NO_CALL)
+        self.assertRegex(self.message("refused", **probes),
+                         "container manager.*-sandbox best-effort")  # fmt: skip
+        self.restart("best-effort", NO_CALL)
+        self.assertEqual(self.allowed("run", **probes), ["mode"])
 
 
 if __name__ == "__main__":

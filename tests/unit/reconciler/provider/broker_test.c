@@ -103,7 +103,7 @@ _Noreturn static void run_child(const char *dir, int channel, bool has_broker)
     EXPECT(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
     TT_AUTO_FREE char *writable = tt_xasprintf("%s/", realpath("work", NULL));
     EXPECT(!has_broker || broker_send_writable(channel, writable, NULL) == TT_OK);
-    EXPECT(syscall_filter_install(channel, options, NULL) == TT_OK);
+    EXPECT(syscall_filter_install(channel, options, NULL) == (has_broker ? TT_OK : TT_EFORBIDDEN));
     change_processes();
     if (has_broker) {
         send_signals();
