@@ -15,10 +15,10 @@
 
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
-/* Reports whether the Delivery has the binding's scope, with any entries for pruning after it. */
-static bool has_scope(const struct placement_binding *binding, yyjson_val *delivery)
+/* Reports whether the Delivery has the scope `own`, with any entries for pruning after it. */
+static bool has_scope(yyjson_val *delivery, struct tt_str own)
 {
-    struct tt_str stored = tt_delivery_scope(delivery), own = binding->scope;
+    struct tt_str stored = tt_delivery_scope(delivery);
     return tt_str_starts(stored, own) &&
            (stored.len == own.len || (own.len > 0 && stored.ptr[own.len] == ','));
 }
@@ -41,17 +41,22 @@ bool delivery_holds_predecessor(const struct placement_pass *run,
                                 const struct placement_binding *binding, yyjson_val *delivery)
 {
     struct tt_str stored = stored_stack_uid(delivery);
-    return binding->scope.len > 0 && !has_scope(binding, delivery) && stored.len > 0 &&
+    return binding->scope.len > 0 && !has_scope(delivery, binding->scope) && stored.len > 0 &&
            !tt_str_eq(stored, stack_uid(run, binding)) &&
            hold_reaches_outside(run->pass->kinds, run->ns, delivery);
 }
 
 bool delivery_is_annotated(const struct placement_pass *run,
-                           const struct placement_binding *binding, yyjson_val *delivery)
+                           const struct placement_binding *binding, const struct delivery *delivery)
 {
-    return indirect_has_origin(binding, delivery) && waves_has_variant(binding, delivery) &&
-           tt_delivery_has_tenants(delivery) == run->has_tenants && has_scope(binding, delivery) &&
-           tt_str_eq(stored_stack_uid(delivery), stack_uid(run, binding));
+    yyjson_val *stored = delivery->view.root;
+    TT_AUTO_BUF struct tt_buf scope;
+    tt_buf_init(&scope, TT_SCOPE_SIZE_MAX);
+    pause_write_own_scope(run, binding, delivery->object, &scope);
+    return indirect_has_origin(binding, stored) && waves_has_variant(binding, stored) &&
+           tt_delivery_has_tenants(stored) == run->has_tenants &&
+           has_scope(stored, tt_buf_view(&scope)) &&
+           tt_str_eq(stored_stack_uid(stored), stack_uid(run, binding));
 }
 
 static bool annotate(const struct placement_pass *run, const struct placement_binding *binding,
@@ -62,7 +67,8 @@ static bool annotate(const struct placement_pass *run, const struct placement_bi
     if (delivery->copied_scope.ptr != NULL) {
         tt_buf_str(&scope, delivery->copied_scope);
     } else {
-        pause_write_scope(run, binding, delivery->view.root, &scope);
+        pause_write_own_scope(run, binding, delivery->object, &scope);
+        pause_extend_scope(run, binding, delivery->view.root, &scope);
     }
     return tt_buf_ok(&scope) && indirect_set_origin(binding, doc, root) &&
            tt_hub_tenants_set(doc, root, run->has_tenants) &&

@@ -22,7 +22,8 @@ bool delivery_holds_predecessor(const struct placement_pass *run,
                                 const struct placement_binding *binding, yyjson_val *delivery);
 /* Reports whether the Delivery's annotations match the binding. */
 bool delivery_is_annotated(const struct placement_pass *run,
-                           const struct placement_binding *binding, yyjson_val *delivery);
+                           const struct placement_binding *binding,
+                           const struct delivery *delivery);
 /* Reports whether the Delivery's spec matches the binding. */
 bool delivery_is_current(const struct tt_view *view, const struct placement_binding *binding,
                          yyjson_mut_val *desired);

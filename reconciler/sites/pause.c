@@ -8,6 +8,7 @@
 #include "api/admission/delivered/pruning.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "model/kinds/network/service_address.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/selector.h"
 #include "reconciler/engine/deputy.h"
@@ -207,6 +208,29 @@ static void attach_scope(const struct authorizer *authorizer, struct placement_b
     }
 }
 
+static bool is_service(const struct placement_binding *binding)
+{
+    return strcmp(binding->resource, "services") == 0;
+}
+
+/* Records whether the current identity authorizes the privileged ports of a Service that comes from
+ * an expanded Stack or an override. A denial does not pause the Placement, because the site may
+ * serve the ports on an address of their own. */
+static void check_ports(const struct authorizer *authorizer, struct placement_binding *binding)
+{
+    bool is_overridden = binding->source != NULL && !authorizer->uses_own_identity;
+    if (!authorizer->has_tenants || !is_service(binding) ||
+        !(binding->stack != NULL || is_overridden) || binding->ports == PLACEMENT_PORTS_DENIED) {
+        return;
+    }
+    struct tt_admission admission = begin_check(authorizer);
+    admission.subject = authorizer->identity->is_restricted ? admission.subject : NULL;
+    binding->ports = tt_delivered_authorizes_ports(&admission, binding->object,
+                                                   binding->stack != NULL ? NULL : binding->source)
+                         ? PLACEMENT_PORTS_ALLOWED
+                         : PLACEMENT_PORTS_DENIED;
+}
+
 /* Authorizes an object of an expanded Stack, and the Stack as if it were applied on the hub. */
 static int authorize_expanded(struct authorizer *authorizer,
                               const struct placement_binding *binding, struct tt_err *err)
@@ -301,6 +325,9 @@ static int authorize_bindings(struct authorizer authorizer,
         if (binding->placement == at) {
             r = authorize_binding(&authorizer, binding, &cause);
             attach_scope(&authorizer, binding);
+            if (r == TT_OK) {
+                check_ports(&authorizer, binding);
+            }
         }
     }
     tt_map_free(authorizer.checked);
@@ -335,9 +362,9 @@ static int authorize_placement(struct placement_pass *run, struct authorizer aut
         if (r == TT_OK) {
             r = authorize_local_fields(run, at, err);
         }
-        if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
-            r = authorize_bindings(authorizer, &run->bindings, at, err);
-        }
+    }
+    if (r == TT_OK && yyjson_arr_size(tt_json_get(view->root, "spec.overrides")) > 0) {
+        r = authorize_bindings(authorizer, &run->bindings, at, err);
     }
     authorizer.uses_own_identity = true;
     return r == TT_OK ? authorize_bindings(authorizer, &run->bindings, at, err) : r;
@@ -359,8 +386,29 @@ void pause_evaluate(struct placement_pass *run)
     }
 }
 
-void pause_write_scope(const struct placement_pass *run, const struct placement_binding *binding,
-                       yyjson_val *delivery, struct tt_buf *scope)
+/* Reports whether the site may authorize the privileged ports of the Service `manifest`. A Service
+ * without any does not qualify, because the site can merge it with ports of an earlier version. */
+static bool may_use_ports(const struct placement_binding *binding, yyjson_mut_val *manifest)
+{
+    return binding->ports == PLACEMENT_PORTS_UNCHECKED
+               ? binding->stack == NULL && tt_service_has_authorized_ports(manifest)
+               : binding->ports == PLACEMENT_PORTS_ALLOWED;
+}
+
+void pause_write_own_scope(const struct placement_pass *run,
+                           const struct placement_binding *binding, yyjson_mut_val *manifest,
+                           struct tt_buf *scope)
+{
+    if (!is_service(binding)) {
+        tt_buf_str(scope, binding->scope);
+    } else if (run->has_tenants && !may_use_ports(binding, manifest)) {
+        /* The hub rejects an external IP that it does not authorize. */
+        tt_buf_printf(scope, "%.*s,use:network.tutti.dev/externalips", TT_STR_ARG(run->ns));
+    }
+}
+
+void pause_extend_scope(const struct placement_pass *run, const struct placement_binding *binding,
+                        yyjson_val *delivery, struct tt_buf *scope)
 {
     const struct tt_pruning pruning = {
         .version = run->pass->version,
@@ -368,11 +416,11 @@ void pause_write_scope(const struct placement_pass *run, const struct placement_
         .identities = binding->identities,
         .identity_count = sizeof binding->identities / sizeof binding->identities[0],
         .scope = tt_delivery_scope(delivery),
-        .is_unbounded = delivery != NULL && !has_account(binding->object) &&
+        .is_unbounded = delivery != NULL && strcmp(binding->resource, "stacks") == 0 &&
+                        !has_account(binding->object) &&
                         (tt_delivery_scope(delivery).len == 0 ||
                          tt_json_get_str(delivery, "spec.object.spec.serviceAccountName").len > 0)};
     if (binding->scope.len > 0) {
-        tt_buf_str(scope, binding->scope);
         tt_pruning_extend_scope(&pruning, scope);
     }
 }

@@ -13,13 +13,19 @@
  * tt_authorize_placement, may not get the objects that it delivers, or may not write a manifest in
  * run->bindings that its overrides have produced. Also pauses one that delivers an object whose own
  * identity lacks a permission for it. In a namespace with tenants, sets the scope and the
- * identities of each binding that is a Stack, unless only superusers have written it. */
+ * identities of each binding that is a Stack or a workflow, unless only superusers have written it,
+ * and `ports` of each Service that comes from an expanded Stack or a Placement with overrides. */
 void pause_evaluate(struct placement_pass *run);
-/* Writes the binding's scope, if it has one, to the empty buffer `scope`. Extends it so that the
- * site can prune the objects of the stored `delivery`, which may be NULL, as far as the binding's
- * identities may delete them. */
-void pause_write_scope(const struct placement_pass *run, const struct placement_binding *binding,
-                       yyjson_val *delivery, struct tt_buf *scope);
+/* Writes the scope that the binding's `manifest` needs, if any, to the empty buffer `scope`. In a
+ * namespace with tenants, a Service gets one that excludes privileged ports, unless it has such
+ * ports and the hub has authorized all of them (ADR 0897). */
+void pause_write_own_scope(const struct placement_pass *run,
+                           const struct placement_binding *binding, yyjson_mut_val *manifest,
+                           struct tt_buf *scope);
+/* Extends the result of pause_write_own_scope so that the site can prune the objects of the stored
+ * `delivery`, which may be NULL, as far as the binding's identities may delete them. */
+void pause_extend_scope(const struct placement_pass *run, const struct placement_binding *binding,
+                        yyjson_val *delivery, struct tt_buf *scope);
 /* Sets *ret_keeps if the obsolete `delivery` to `site` must not be withdrawn, because it may belong
  * to a paused Placement: one whose spec.siteNames allows the site, and that selects the object or
  * expands Stacks. Any object other than a built-in workload counts as selected. Once the calls of a

@@ -60,6 +60,8 @@ struct placement_need {
 };
 /* Flags for what a Secret is referenced as. */
 enum { PLACEMENT_SECRET_TLS = 1, PLACEMENT_SECRET_PULL = 2 };
+/* Whether the hub authorizes the privileged ports of a Service that it has not admitted. */
+enum placement_ports { PLACEMENT_PORTS_UNCHECKED, PLACEMENT_PORTS_ALLOWED, PLACEMENT_PORTS_DENIED };
 struct placement_binding {
     struct tt_str site;                 /* the target site */
     struct tt_str group, plural;        /* of the object */
@@ -84,10 +86,11 @@ struct placement_binding {
     /* Covers the Placement and the site selectors of the overrides of the workload. Sites
      * with the same variant can run each other's manifest. Empty without waves and spec.count. */
     struct tt_digest variant;
-    /* Set by pause_evaluate for a tenant's whole Stack: its scope, and the Placement's and its own
-     * identity, if the scope was authorized for them. Otherwise empty and NULL. */
+    /* Set by pause_evaluate for a tenant's whole Stack or workflow: its scope, and the Placement's
+     * and its own identity, if the scope was authorized for them. Otherwise empty and NULL. */
     struct tt_str scope;
     const struct tt_deputy *identities[2];
+    enum placement_ports ports; /* set by pause_evaluate */
     /* PLACEMENT_SECRET flags if only Ingresses and ServiceAccounts reference the Secret, else 0.
      * Their authors may be unable to read it, so it is delivered only if it serves that purpose. */
     unsigned secret_uses;

@@ -362,7 +362,7 @@ static int compare_delivery(struct placement_pass *run, size_t at, struct delive
     if (binding->primary != NULL) {
         return TT_OK;
     }
-    if (is_same && !delivery_is_annotated(run, binding, view->root)) {
+    if (is_same && !delivery_is_annotated(run, binding, delivery)) {
         run->results[at] = OUT_OF_DATE; /* only annotations, which start no rollout */
     } else if (state != SETTLED_NOT && binding->object == NULL) {
         settled_record(run->settled, run->locations[at].key, state, run->has_tenants,

@@ -21,6 +21,7 @@ VERSIONS = {
     "Stack": "infra.tutti.dev/v1", "Placement": "site.tutti.dev/v1", "Widget": "example.com/v1",
     "StateMachine": "workflow.tutti.dev/v1", "IdlePolicy": "cost.tutti.dev/v1",
     "StatefulSet": "apps/v1", "GitRepository": "delivery.tutti.dev/v1",
+    "Execution": "workflow.tutti.dev/v1",
 }  # fmt: skip
 PLURALS = {"Ingress": "ingresses", "NetworkPolicy": "networkpolicies",
            "IdlePolicy": "idlepolicies", "GitRepository": "gitrepositories"}  # fmt: skip

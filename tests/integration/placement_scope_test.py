@@ -3,10 +3,14 @@
 
 Usage: placement_scope_test.py [unittest arguments]
 """
+import json
+
 from cluster import run_tests, wait_for
 from placement_applications_test import (CRDS, MERGE, RBAC, WIDGETS, PlacementTest, deployment,
                                          manifest, placement, role_binding, stack)  # fmt: skip
 
+CLAIMS = "tutti.dev/authorized-addresses"
+OBJECT_TASK = "object:create"
 POLICY = "site.tutti.dev/deletion-policy"
 ROLLING_BACK = "infra.tutti.dev/rolling-back"
 ANTI_AFFINITY = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
@@ -15,6 +19,11 @@ ANTI_AFFINITY = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecu
 
 def service(**spec):
     return manifest("Service", "web", spec={"ports": [{"port": 80}], **spec})
+
+
+def balancer(name, *ports, **spec):
+    ports = [{"name": f"port-{port}", "port": port} for port in ports]
+    return manifest("Service", name, spec={"type": "LoadBalancer", "ports": ports, **spec})
 
 
 class Tenants(PlacementTest):
@@ -80,6 +89,87 @@ class Tenants(PlacementTest):
         self.create(placement("admin", overrides=overrides))
         wait_for("an administrator's override is delivered",
                  lambda: "'top'" in str(self.deliveries()))
+
+    def wait_claims(self, name, ports, *authorized):
+        """Waits until the site's Service has the ports, and checks which are authorized."""
+        def current():
+            found = self.placed("Service", name)
+            return found and {one["port"] for one in found["spec"]["ports"]} == ports and found
+
+        annotations = wait_for(f"{name} has {ports}", current)["metadata"].get("annotations", {})
+        self.assertEqual(set(annotations.get(CLAIMS, "").split(",")) - {""},
+                         {f"nodes:{port}" for port in authorized}, name)  # fmt: skip
+
+    def test_privileged_ports_of_a_dependency(self):
+        web = deployment("web")
+        selector = web["spec"]["selector"]["matchLabels"]
+        self.create_as_tenant(web, balancer("ssh", 22, selector=selector))
+        self.create(balancer("public", 80, 443, selector=selector))
+        self.wait_tenants()
+        self.create(placement())
+        self.wait_claims("ssh", {22})
+        self.wait_claims("public", {80, 443}, 80, 443)
+        self.patch_as_tenant("Service", "public", ports=balancer("", 23, 80, 443)["spec"]["ports"])
+        self.wait_claims("public", {23, 80, 443}, 80, 443)
+        self.patch("Service", "ssh", metadata={"annotations": {CLAIMS: "nodes:22"}})
+        wait_for("the administrator's authorization arrives",
+                 lambda: CLAIMS in self.placed("Service", "ssh")["metadata"]["annotations"])
+
+    def test_privileged_ports_in_expanded_stacks(self):
+        def containing(name, port):
+            one = balancer(name, port)
+            one["metadata"]["annotations"] = {CLAIMS: "nodes:22"}
+            return stack(name, {"name": "front", "object": one}, suspend=True)
+
+        self.create_as_tenant(containing("ssh", 22), containing("mail", 25))
+        self.grant("use", "network.tutti.dev", "hostports", "25")
+        self.wait_tenants()
+        self.create(containing("public", 80), placement(kinds=["Stack"], expandStacks=True))
+        self.wait_claims("ssh", {22})
+        self.wait_claims("mail", {25}, 25)
+        self.wait_claims("public", {80}, 80)
+
+    def test_privileged_ports_in_overrides(self):
+        def adding(port):
+            return [{"sites": {}, "spec": {"ports": [{"name": "added", "port": port}]}}]
+
+        self.place_as_tenant(kinds=["Service"], overrides=adding(23))
+        self.wait_tenants()
+        self.create(balancer("ssh", 8022), balancer("web", 8080))
+        self.patch_as_tenant("Service", "ssh", ports=[{"name": "ssh", "port": 22}])
+        self.wait_claims("web", {23, 8080})
+        token = "{uid}/{generation}".format(
+            **self.hub.call("GET", self.path("Placement", "all"))["metadata"])
+        self.patch("Placement", "all", spec={"overrides": adding(80)},
+                   metadata={"annotations": {"tutti.dev/reauthorize": token}})  # fmt: skip
+        self.wait_claims("web", {80, 8080}, 80)
+        self.wait_claims("ssh", {22, 80})
+
+    def test_privileged_port_with_a_site_owned_type(self):
+        self.create_as_tenant(balancer("web", 8080))
+        self.wait_tenants()
+        self.create(placement(kinds=["Service"], local=["spec.type"]))
+        self.wait_claims("web", {8080})
+        self.patch_as_tenant("Service", "web", type="ClusterIP", ports=[{"port": 22}])
+        self.wait_claims("web", {22})
+
+    def test_privileged_ports_in_a_workflow(self):
+        def machine(name, port):
+            task = {"Type": "Task", "Resource": OBJECT_TASK, "Parameters": balancer(name, port),
+                    "End": True}  # fmt: skip
+            definition = json.dumps({"StartAt": "Expose", "States": {"Expose": task}})
+            return manifest("StateMachine", name, spec={"definition": definition})
+
+        (response,) = self.create_as_tenant(machine("ssh", 22))
+        self.assertEqual(response.code, 201, response.text)
+        self.wait_tenants()
+        self.create(machine("public", 80), placement(kinds=["StateMachine"]))
+        self.wait_objects(2)
+        for name in "ssh", "public":
+            run = manifest("Execution", name, spec={"stateMachine": name})
+            self.site.call("POST", self.path("Execution"), run, codes=(201,))
+        self.wait_claims("ssh", {22})
+        self.wait_claims("public", {80}, 80)
 
     def test_tutti_site_needs_no_label_for_ingresses_and_load_balancers(self):
         route = manifest("Ingress", "web", spec={"rules": [{"host": "tenant.example.com"}]})

@@ -8,6 +8,7 @@
 #include "api/admission/delivered/actions.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/kinds/network/service_address.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
@@ -216,17 +217,28 @@ static int copy_object(const struct tt_admission *admission, const struct tt_kin
     return r;
 }
 
-/* Runs the plugin for an update of `stored`, or for a creation if that is NULL. */
+/* Runs the plugin on a copy of the manifest, for an update of `stored`, or for a creation if that
+ * is NULL. */
+static int admit_copy(struct tt_admission *admission, const struct tt_admission_plugin *plugin,
+                      const struct delivered *delivered, yyjson_val *stored,
+                      struct tt_object *ret_copy, struct tt_err *err)
+{
+    struct tt_object old;
+    int r = copy_object(admission, delivered->kind, delivered->manifest, ret_copy, err);
+    if (r != TT_OK || stored == NULL) {
+        return r == TT_OK ? plugin->on_create(admission, ret_copy, err) : r;
+    }
+    r = copy_object(admission, delivered->kind, stored, &old, err);
+    return r == TT_OK ? plugin->on_update(admission, ret_copy, &old, err) : r;
+}
+
+/* Runs admit_copy and discards the copy. What a plugin records or omits instead of failing is
+ * decided again at the site, for the site agent, so only a scope can restrict it (ADR 0897). */
 static int run_plugin(struct tt_admission *admission, const struct tt_admission_plugin *plugin,
                       const struct delivered *delivered, yyjson_val *stored, struct tt_err *err)
 {
-    struct tt_object object, old;
-    int r = copy_object(admission, delivered->kind, delivered->manifest, &object, err);
-    if (r != TT_OK || stored == NULL) {
-        return r == TT_OK ? plugin->on_create(admission, &object, err) : r;
-    }
-    r = copy_object(admission, delivered->kind, stored, &old, err);
-    return r == TT_OK ? plugin->on_update(admission, &object, &old, err) : r;
+    struct tt_object copy;
+    return admit_copy(admission, plugin, delivered, stored, &copy, err);
 }
 
 /* Authorizes the restricted fields of a Service, a Pod or a workload. Unlike a rule, this does not
@@ -383,14 +395,24 @@ static void collect_address_permissions(struct tt_admission *admission)
     }
 }
 
-/* Authorizes a Stack, and collects the permissions that this takes. */
-static int authorize_with_scope(struct tt_admission *admission, const struct delivered *stack,
+/* Reports whether the object writes other objects at the site, as the site agent. */
+static bool needs_scope(const struct delivered *object)
+{
+    bool is_workflow = tt_json_get_str(object->manifest, "spec.definition").len > 0 &&
+                       (admission_plugin_applies(&admission_state_machine_plugin, object->kind) ||
+                        admission_plugin_applies(&admission_execution_plugin, object->kind));
+    return (is_workflow || tt_kind_is_stack(object->kind)) &&
+           tt_json_get_str(object->manifest, ACCOUNT).len == 0;
+}
+
+/* Authorizes a Stack or a workflow, and collects the permissions that this takes. */
+static int authorize_with_scope(struct tt_admission *admission, const struct delivered *object,
                                 struct tt_buf *scope, struct tt_err *err)
 {
-    tt_buf_str(scope, tt_json_get_str(stack->manifest, "metadata.namespace"));
+    tt_buf_str(scope, tt_json_get_str(object->manifest, "metadata.namespace"));
     admission->used_scope = scope;
     collect_address_permissions(admission);
-    int r = authorize_object(admission, stack, err);
+    int r = authorize_object(admission, object, err);
     admission->used_scope = NULL;
     return r != TT_OK || !admission->exceeds_scope
                ? r
@@ -427,8 +449,22 @@ int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manif
             return r;
         }
     }
-    return scope != NULL && tt_kind_is_stack(object.kind) &&
-                   tt_json_get_str(object.manifest, ACCOUNT).len == 0
+    return scope != NULL && needs_scope(&object)
                ? authorize_with_scope(admission, &object, scope, err)
                : authorize_object(admission, &object, err);
+}
+
+bool tt_delivered_authorizes_ports(struct tt_admission *admission, yyjson_mut_val *service,
+                                   yyjson_val *stored)
+{
+    const struct tt_kind *kind = tt_kinds_kind(admission->kinds, TT_STR("v1"), TT_STR("Service"));
+    yyjson_mut_doc *doc = tt_json_new(admission->arena);
+    yyjson_mut_val *copy = doc != NULL ? tt_json_copy_values(doc, service) : NULL;
+    const struct delivered object = {.kind = kind,
+                                     .manifest = decode_manifest(admission, kind, doc, copy)};
+    struct tt_object admitted;
+    return object.manifest != NULL &&
+           admit_copy(admission, &admission_service_address_plugin, &object, stored, &admitted,
+                      NULL) == TT_OK &&
+           tt_service_has_authorized_ports(admitted.root);
 }

@@ -29,11 +29,16 @@ int tt_delivered_check_local(const struct tt_kind *kind, yyjson_val *local,
  * may be NULL; the manifest is rejected if its permissions depend on one of them. `stored` is the
  * admitted object from which the manifest was derived, or NULL; its restricted fields are accepted.
  *
- * If `manifest` is a Stack without a ServiceAccount and the subject is not a superuser, appends the
- * scope (api/auth/scope.h) within which the site must run it to `scope`, which is empty or NULL.
- * Rejects the Stack if that overflows. */
+ * If `manifest` is a Stack or a workflow without a ServiceAccount and the subject is not a
+ * superuser, appends the scope (api/auth/scope.h) within which the site must run it to `scope`,
+ * which is empty or NULL. Rejects the manifest if that overflows. */
 int tt_authorize_delivered(struct tt_admission *admission, yyjson_mut_val *manifest,
                            yyjson_val *stored, yyjson_val *local, struct tt_buf *scope,
                            struct tt_err *err) TT_MUST_USE;
+/* Reports whether tt_service_has_authorized_ports would hold if admission->subject wrote the
+ * manifest `service` on the hub, as an update of `stored` unless that is NULL. A NULL subject has
+ * all permissions. Returns false on any error. */
+bool tt_delivered_authorizes_ports(struct tt_admission *admission, yyjson_mut_val *service,
+                                   yyjson_val *stored);
 
 #endif

@@ -7,6 +7,9 @@
 #ifndef MODEL_KINDS_NETWORK_SERVICE_ADDRESS_H
 #define MODEL_KINDS_NETWORK_SERVICE_ADDRESS_H
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/cidr.h"
 #include "lib/json/json.h"
 
@@ -39,6 +42,27 @@ static inline bool tt_claims_have(struct tt_str claims, struct tt_str claim)
         }
     }
     return false;
+}
+
+/* Reports whether `service`, which need not be valid, has privileged ports, and its
+ * TT_CLAIMS_ANNOTATION lists all of them. */
+static inline bool tt_service_has_authorized_ports(yyjson_mut_val *service)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(service, "metadata.annotations"), *item;
+    struct tt_str claims =
+        tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_CLAIMS_ANNOTATION));
+    yyjson_mut_arr_iter ports = yyjson_mut_arr_iter_with(tt_json_mut_get(service, "spec.ports"));
+    bool has_one = false;
+    while ((item = yyjson_mut_arr_iter_next(&ports)) != NULL) {
+        int64_t port = tt_json_mut_get_i64(item, "port", 0);
+        char claim[32];
+        (void)snprintf(claim, sizeof claim, TT_NODE_CLAIM_PREFIX "%" PRId64, port); /* fits */
+        if (port <= TT_PRIVILEGED_PORT_LAST && !tt_claims_have(claims, tt_str_c(claim))) {
+            return false;
+        }
+        has_one |= port <= TT_PRIVILEGED_PORT_LAST;
+    }
+    return has_one;
 }
 
 /* Reports whether a Service with this spec can have node ports. */

@@ -11,8 +11,8 @@
 
 /* The hub sets it to "true" on a Delivery, and the site agent copies it to the placed object. */
 #define TT_HUB_TENANTS_ANNOTATION "site.tutti.dev/tenants"
-/* The hub sets it on the Delivery of a Stack, and the site agent writes the Stack within that scope
- * (api/auth/scope.h). */
+/* The hub sets it on the Delivery of a Stack, a workflow or a Service, and the site agent writes
+ * the object within that scope (api/auth/scope.h). */
 #define TT_DELIVERY_SCOPE_ANNOTATION "site.tutti.dev/scope"
 /* The site's endpoint that marks the namespace of an existing placed object (ADR 0762). */
 #define TT_HUB_TENANTS_PATH "/tutti/v1/hub-tenants"
