@@ -170,14 +170,20 @@ static yyjson_mut_val *build_author(const struct tt_admission *admission, yyjson
 int admission_record_author(struct tt_admission *admission, struct tt_object *object,
                             struct tt_err *err)
 {
+    return admission_record_writer(admission, object, "status.author", err);
+}
+
+int admission_record_writer(struct tt_admission *admission, struct tt_object *object,
+                            const char *path, struct tt_err *err)
+{
     if (admission->subject == NULL && admission->deputy == NULL) {
-        (void)tt_json_remove_path(object->root, "status.author"); /* may be absent */
+        (void)tt_json_remove_path(object->root, path); /* may be absent */
         return TT_OK;
     }
     yyjson_mut_val *author =
         build_author(admission, object->doc,
                      admission->subject != NULL ? admission->subject : &admission->deputy->subject);
-    return author != NULL && tt_json_set(object->doc, object->root, "status.author", author)
+    return author != NULL && tt_json_set(object->doc, object->root, path, author)
                ? TT_OK
                : TT_TOO_LARGE(err, "the request");
 }

@@ -52,6 +52,9 @@ bool admission_writer_may(struct tt_admission *admission, const char *verb,
  * field if both are NULL. */
 int admission_record_author(struct tt_admission *admission, struct tt_object *object,
                             struct tt_err *err) TT_MUST_USE;
+/* Acts like admission_record_author for the field `path` of an object that does not run as it. */
+int admission_record_writer(struct tt_admission *admission, struct tt_object *object,
+                            const char *path, struct tt_err *err) TT_MUST_USE;
 /* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
  * empty. */
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old);

@@ -312,8 +312,30 @@ static int handle_result(struct sync *sync, struct tt_err *err)
 
 /* ---- fetching ---- */
 
-static int read_credentials(const struct sync *sync, struct tt_git_credentials *ret,
-                            struct tt_err *err)
+static bool may_get(struct tt_identity *identity, const struct tt_object_ref *secret)
+{
+    return !identity->is_restricted || admission_allows_verb(&identity->admission, "get", secret);
+}
+
+/* Checks that the user who chose the URL, or else the ServiceAccount, may still read the Secret.
+ * Otherwise, the host of a revoked user would receive its rotated values (ADR 0895). */
+static int authorize_credentials(struct sync *sync, const struct tt_object_ref *secret,
+                                 struct tt_err *err)
+{
+    yyjson_val *author = tt_json_get(sync->view->root, "status.credentialsAuthor");
+    struct tt_identity identity;
+    if ((tt_pass_author(sync->pass, sync->rbac, author, &identity, NULL) == TT_OK &&
+         may_get(&identity, secret)) ||
+        (gitops_identity(sync, &identity, NULL) == TT_OK && may_get(&identity, secret))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "fetches are paused because neither the ServiceAccount nor the author may get "
+                   "secrets \"%.*s\"; grant that permission, or review and change the spec",
+                   TT_STR_ARG(secret->name));
+}
+
+static int read_credentials(struct sync *sync, struct tt_git_credentials *ret, struct tt_err *err)
 {
     const struct {
         const char *key;
@@ -326,6 +348,10 @@ static int read_credentials(const struct sync *sync, struct tt_git_credentials *
     struct tt_view secret;
     if (ref.name.len == 0) {
         return TT_OK;
+    }
+    int r = authorize_credentials(sync, &ref, err);
+    if (r != TT_OK) {
+        return r;
     }
     if (tt_pass_get(sync->pass, &ref, &secret, NULL) != TT_OK || secret.root == NULL) {
         return TT_FAIL(err, TT_ENOTFOUND, "the Secret %.*s does not exist or cannot be decrypted",

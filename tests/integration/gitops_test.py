@@ -397,6 +397,25 @@ class GitOpsTest(Base):
         self.sync()
         self.assertEqual(self.get(f"{self.stacks}/inner")["status"]["author"]["username"], author)
 
+    def test_a_revocation_stops_the_use_of_credentials(self):
+        bindings = f"{RBAC}/namespaces/{self.ns}/rolebindings"
+        self.post(f"{self.core}/secrets", "git", stringData={"password": "p"})
+        self.grant("ann", "edit")
+        self.start({"a.json": config("a")}, headers={"Impersonate-User": "ann"},
+                   secretRef={"name": "git"})  # fmt: skip
+        self.cluster.call("DELETE", f"{bindings}/ann")
+        self.push({"a.json": config("a", "2")})  # the ServiceAccount may get the Secret
+        self.cluster.call("DELETE", f"{bindings}/deployer")
+        self.assertIn('may get secrets "git"', self.sync("FetchFailed")["message"])
+        self.assertEqual(self.configs(), {"a": "2"})
+        rules = [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]
+        self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
+        self.grant("deployer", self.ns, kind="ServiceAccount", namespace=self.ns)
+        self.sync("FetchFailed")
+        self.commit = self.git.commit({"a.json": config("a", "3")})
+        self.patch(interval="12h")  # the administrator becomes the author
+        self.wait("Synced", self.commit)
+
     def test_the_writer_needs_the_service_account_and_the_secrets(self):
         self.grant("eve", "tutti:pipeline")  # may patch, and read Secrets, but not impersonate
         rules = [{"apiGroups": ["*"], "resources": ["gitrepositories", "serviceaccounts"],

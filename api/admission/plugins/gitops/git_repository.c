@@ -22,7 +22,12 @@ static int repository_create(struct tt_admission *admission, struct tt_object *o
                            TT_STR_ARG(ref.name), TT_STR_ARG(ref.ns));
         }
     }
-    return admission_run_as(admission, object, NULL, NULL, err);
+    int r = admission_run_as(admission, object, NULL, NULL, err);
+    if (r != TT_OK || tt_json_mut_get_str(object->root, fields[0]).len == 0) {
+        (void)tt_json_remove_path(object->root, "status.credentialsAuthor"); /* may be absent */
+        return r;
+    }
+    return admission_record_writer(admission, object, "status.credentialsAuthor", err);
 }
 
 /* Reports whether the write is that of a client, or of a controller on behalf of one. */
