@@ -13,6 +13,7 @@
 #include "base/intmath.h"
 #include "model/crd/conversion.h"
 #include "model/kinds/autoscaling/pod_size.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
 #include "model/object/storage_alias.h"
@@ -497,12 +498,14 @@ static bool status_sets_annotations(const struct tt_kind *kind)
            !tt_str_ends(kind->group, TT_STR(".tutti.dev"));
 }
 
-/* Reports whether the prefix of an annotation's key is tutti.dev or one of its subdomains. */
+/* Reports whether an annotation is a Namespace's node selector, or has the prefix tutti.dev or one
+ * of its subdomains. */
 static bool is_reserved_annotation(yyjson_mut_val *key)
 {
     struct tt_str name = tt_json_mut_str_of(key), prefix;
-    return tt_str_cut(&name, '/', &prefix) &&
-           (tt_str_eq_c(prefix, "tutti.dev") || tt_str_ends(prefix, TT_STR(".tutti.dev")));
+    return tt_str_eq_c(name, TT_NODE_SELECTOR_ANNOTATION) ||
+           (tt_str_cut(&name, '/', &prefix) &&
+            (tt_str_eq_c(prefix, "tutti.dev") || tt_str_ends(prefix, TT_STR(".tutti.dev"))));
 }
 
 static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *to, yyjson_mut_val *from,

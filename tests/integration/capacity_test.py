@@ -118,9 +118,10 @@ class Capacity(unittest.TestCase):
             self.create(f"{roles}/clusterrolebindings", "tenant",
                         roleRef={"kind": "ClusterRole", "name": "namespaces"},
                         subjects=[{"kind": "User", "name": "tenant"}])
-            for subresource in ("", "/status"):
-                response = self.annotate("shop", "1Gi", "tenant", subresource)
-                self.assertIn("resourcequotas in all namespaces", response.text)
+            response = self.annotate("shop", "1Gi", "tenant")
+            self.assertIn("resourcequotas in all namespaces", response.text)
+            response = self.annotate("shop", "1Gi", "tenant", "/status")
+            self.assertNotIn("1Gi", response.json["metadata"].get("annotations", {}).values())
             self.assertEqual(self.annotate("shop", "plenty").code, 422)
             self.assertEqual(self.annotate("shop", "5Mi").code, 200)
             self.fill("shop")

@@ -523,6 +523,7 @@ class Stacks(DeputyTest):
         path = f"/api/v1/namespaces/{self.ns}/services/kept"
         before = self.call("GET", path)["metadata"]["annotations"]
         patch = {"infra.tutti.dev/stack": None, "tutti.dev/authorized-addresses": "nodes:22",
+                 "scheduler.alpha.kubernetes.io/node-selector": "a=b",
                  "not-tutti.dev/a": "b"}  # fmt: skip
         after = self.call("PATCH", f"{path}/status", {"metadata": {"annotations": patch}})
         self.assertEqual(after["metadata"]["annotations"], before | {"not-tutti.dev/a": "b"})

@@ -212,6 +212,5 @@ const struct tt_admission_plugin admission_namespace_plugin = {
     .resources = {ADMISSION_RESOURCE("", "namespaces")},
     .on_create = namespace_create,
     .on_update = namespace_update,
-    .on_status_update = check_annotations, /* a status update can set annotations */
     .on_delete = namespace_delete,
 };
