@@ -66,6 +66,7 @@ class EffectiveValues(unittest.TestCase):
         def update(code, **spec):
             service = self.get(path)
             service["spec"].update(spec)
+            del service["metadata"]["resourceVersion"]  # a controller writes the status
             return self.cluster.call("PUT", path, service, codes=(code,))
 
         forbidden = "spec.ports[0].nodePort: Forbidden: may not be used when `type` is 'ClusterIP'"

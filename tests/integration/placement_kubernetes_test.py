@@ -35,6 +35,13 @@ class Kubernetes(applications.Applications):
         cls.addClassCleanup(agent.terminate)
         return site
 
+    def test_dependencies_follow_a_workload(self):
+        """Its RoleBinding gives the namespace a tenant, whose Ingress needs the site's consent."""
+        labels = {"site.tutti.dev/allow-ingresses": "true"}
+        self.site.call("POST", "/api/v1/namespaces",
+                       {"metadata": {"name": self.namespace, "labels": labels}}, codes=(201,))
+        super().test_dependencies_follow_a_workload()
+
     def database(self, is_healthy):
         """The old pod stays ready while the new one cannot pull its image."""
         return applications.deployment("db", 1, image="db:1" if is_healthy else "db:missing")

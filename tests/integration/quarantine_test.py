@@ -11,6 +11,7 @@ import os
 import signal
 import socket
 import tempfile
+import time
 import unittest
 
 from cluster import HANG_S, Cluster, Unknown, preload, run_tests, wait_for
@@ -278,6 +279,9 @@ class Quarantine(unittest.TestCase):
 
         cluster.arm("s")
         peer = deliver("owner")
+        # libcurl also reads when its 200 ms connection timer expires, which no request owns.
+        # The next delivery runs that timer.
+        time.sleep(0.2)
         deliver("unrelated")
         peer.sendall(b"HTTP/1.1 298 X\r\n\r\n")
         quarantine = self.check_effect_quarantined(cluster, "subscription")
