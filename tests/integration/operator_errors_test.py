@@ -245,7 +245,7 @@ class OperatorErrors(DeputyTest):
 
     def test_stack_deletes_its_pool_and_service(self):
         pool = resource("pool", "network.tutti.dev/v1", "AddressPool",
-                        spec={"addresses": ["192.0.2.20"]})
+                        spec={"addresses": ["192.0.2.20"], "namespaces": [self.ns]})
         service = resource("web", "v1", "Service", spec={
             "type": "LoadBalancer", "loadBalancerIP": "192.0.2.20", "ports": [{"port": 80}]})
         for resources in ((pool, service), (service, pool)):
