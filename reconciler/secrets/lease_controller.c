@@ -80,6 +80,13 @@ static struct tt_str previous_address(const struct lease_pass *rec)
     return is_valid && !tt_str_eq(address, current) ? address : TT_STR("");
 }
 
+/* Returns the encrypted password from the issue's result, or from the activation that failed. */
+static yyjson_val *sealed_password(const struct lease_pass *rec)
+{
+    return last_was(rec, ISSUE) ? yyjson_obj_get(rec->row.result, "sealedPassword")
+                                : tt_json_get(rec->row.request, "input.sealedPassword");
+}
+
 /* Begins `action`, or reports its last failure until the backoff has passed. */
 static int run(struct lease_pass *rec, const char *action, const char *failure, struct tt_err *err)
 {
@@ -108,13 +115,14 @@ static int run(struct lease_pass *rec, const char *action, const char *failure, 
             rec->object.doc,
             "{namespace: %, name: %, generation: %, username: %, ttlSeconds: %,"
             " maxExpireMs: %?, dnsNames: %?, previousAddress: %?, acceptedCa: %?,"
-            " namespaceUid: %?}",
+            " namespaceUid: %?, sealedPassword: %?}",
             TT_IN(rec->view.ref.ns), TT_IN(rec->view.ref.name),
             TT_IN(tt_view_i64(&rec->view, "metadata.generation", 0)), TT_IN(username_of(rec)),
             TT_IN(ttl_s < max_ttl_s(rec) ? ttl_s : max_ttl_s(rec)),
             TT_IN((int64_t)credential_time_ms(&rec->view, "status.maxExpireTime")),
             TT_IN(tt_json_get(rec->view.root, "spec.dnsNames")), TT_IN(previous_address(rec)),
-            TT_IN(ca), TT_IN(tt_view_str(&ns, "metadata.uid")))};
+            TT_IN(ca), TT_IN(tt_view_str(&ns, "metadata.uid")),
+            TT_IN(strcmp(action, ACTIVATE) == 0 ? sealed_password(rec) : NULL))};
     r = credential_begin(rec->pass, &call, err);
     if (r == TT_OK) {
         r = tt_pass_rely(rec->pass, &rec->source, err);

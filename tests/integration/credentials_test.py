@@ -5,6 +5,7 @@ There are no nodes: the test starts a pod by reading its Secret and reporting th
 """
 import base64
 import datetime
+import signal
 import socketserver
 import struct
 import subprocess
@@ -356,6 +357,7 @@ class Credentials(Base):
         finally:
             self.db.start()
         self.wait_reason("credentialclaims", "late", "Issued")
+        wait_for("the activation", lambda: self.db.accepts(self.secret("late")), step_s=0.2)
         wait_for("the renewal", lambda: self.db.accepts(secret), step_s=0.2)
         self.delete("credentialsources", self.ns)
         self.wait_revoked()
@@ -572,6 +574,30 @@ class Credentials(Base):
                 self.db.sql("ALTER DATABASE shop RESET ALL")
             self.wait_revoked()
             self.db.sql("ALTER DATABASE shop RESET ALL")
+
+    def test_tenant_cannot_choose_the_password(self):
+        self.database()
+        self.db.process.send_signal(signal.SIGSTOP)  # delays the activation
+        try:
+            self.request("credentialleases", "a")
+            generated = self.secret("a")
+            chosen = {**generated, "password": "0" * 48}
+            self.delete("secrets", "a")
+            self.create("secrets", "a", codes=(201,), stringData=chosen)
+        finally:
+            self.db.process.send_signal(signal.SIGCONT)
+        self.wait_reason("credentialleases", "a", "Issued")
+        self.assertFalse(self.db.accepts(chosen))
+        self.assertTrue(self.db.accepts(generated))
+
+    def test_database_owner_cannot_choose_the_scram_iterations(self):
+        if not self.db.sql("SELECT 1 FROM pg_settings WHERE name = 'scram_iterations'"):
+            self.skipTest("requires PostgreSQL 16")
+        self.db.sql("SET ROLE shop; ALTER DATABASE shop SET scram_iterations = 5000")
+        self.addCleanup(self.db.sql, "ALTER DATABASE shop RESET scram_iterations")
+        self.database()
+        query = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{self.claim()['username']}'"
+        self.assertEqual(self.db.sql(query)[0].split(":")[0], "SCRAM-SHA-256$4096")
 
     def test_source_requires_permission_to_read_its_secret(self):
         rbac = "/apis/rbac.authorization.k8s.io/v1"

@@ -16,7 +16,7 @@ struct issuer {
 void issuer_job_init(struct issuer_job *job, struct tt_effect_call *call)
 {
     job->call = call;
-    job->ca = TT_STR("");
+    job->ca = job->sealed_password = TT_STR("");
     job->action = tt_json_get_str(call->request, "do");
     job->source = yyjson_obj_get(call->request, "source");
     job->input = yyjson_obj_get(call->request, "input");
@@ -67,9 +67,10 @@ int issuer_set_result(struct issuer_job *job, const struct issuer_entry *entries
         return r;
     }
     job->result = tt_str_c(tt_arena_printf(
-        arena, "{\"startMs\":%llu,\"expireMs\":%llu,\"data\":\"%.*s\"%s%.*s}",
+        arena,
+        "{\"startMs\":%llu,\"expireMs\":%llu,\"data\":\"%.*s\",\"sealedPassword\":\"%.*s\"%s%.*s}",
         (unsigned long long)job->start_ms, (unsigned long long)job->expire_ms, TT_STR_ARG(sealed),
-        job->ca.len > 0 ? ",\"ca\":" : "", TT_STR_ARG(job->ca)));
+        TT_STR_ARG(job->sealed_password), job->ca.len > 0 ? ",\"ca\":" : "", TT_STR_ARG(job->ca)));
     return job->result.len > 0 ? TT_OK : TT_TOO_LARGE(err, "the credential");
 }
 

@@ -17,8 +17,9 @@ struct issuer_job {
     atomic_bool is_cancelled; /* set by the dispatcher's loop */
     struct tt_str action;     /* the request's `do` */
     yyjson_val *source, *input;
-    uint64_t start_ms, expire_ms; /* the credential's lifetime in Unix time; whole seconds */
-    struct tt_str ca;             /* the result's `ca` as JSON; empty: none */
+    uint64_t start_ms, expire_ms;  /* the credential's lifetime in Unix time; whole seconds */
+    struct tt_str ca;              /* the result's `ca` as JSON; empty: none */
+    struct tt_str sealed_password; /* the result's `sealedPassword`; empty: none */
     struct tt_str result;
     int code;
 };

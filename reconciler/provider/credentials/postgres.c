@@ -88,7 +88,10 @@ static int generate(struct issuer_job *job, struct tt_err *err)
                                          TT_STR_ARG(tt_str_c(port)),
                                          TT_STR_ARG(tt_buf_view(&database)), pq_ssl_mode(job)))},
         {"ca.crt", tt_str_c(ca)}};
-    int r = issuer_set_result(job, entries, sizeof entries / sizeof entries[0], err);
+    int r = tt_effect_seal(job->call, tt_str_c(password), &job->sealed_password, err);
+    if (r == TT_OK) {
+        r = issuer_set_result(job, entries, sizeof entries / sizeof entries[0], err);
+    }
     explicit_bzero(bytes, sizeof bytes);
     explicit_bzero(password, sizeof password);
     return r;
@@ -102,14 +105,16 @@ static void check(struct pq *pq)
            (unsigned)tt_random_u64(), owner_id);
 }
 
-static void create(struct pq *pq, const struct user *user, const char *until)
+/* Creates the user with the password in the request, because a tenant can replace the lease's
+ * Secret (ADR 0898). Returns false if the request is from an earlier version and has none. */
+static bool create(struct pq *pq, const struct user *user, const char *until)
 {
-    struct issuer_job *job = pq->job;
-    struct tt_str password;
+    struct tt_str password, sealed = tt_json_get_str(pq->job->input, "sealedPassword");
+    if (sealed.len == 0) {
+        return false;
+    }
     if (pq->code == TT_OK) {
-        pq->code = tt_effect_secret(job->call, tt_json_get_str(job->input, "namespace"),
-                                    tt_json_get_str(job->input, "name"), TT_STR("password"),
-                                    &password, pq->err);
+        pq->code = tt_effect_unseal(pq->job->call, sealed, &password, pq->err);
     }
     if (pq->code == TT_OK) {
         pq_run(
@@ -120,6 +125,7 @@ static void create(struct pq *pq, const struct user *user, const char *until)
             user->id, user->active_literal);
         pq_run(pq, "COMMIT");
     }
+    return true;
 }
 
 /* Records the user's state in its comment, unless that is locked. */
@@ -450,12 +456,9 @@ static bool act(struct pq *pq, const struct user *user)
         /* Earlier versions created users without a comment. */
         try_comment(pq, user, user->active_literal);
         pq_run(pq, "ALTER ROLE %s VALID UNTIL '%s'", user->id, until);
-    } else if (tt_str_eq_c(job->action, "activate credential")) {
-        create(pq, user, until);
-    } else {
-        return false;
+        return true;
     }
-    return true;
+    return tt_str_eq_c(job->action, "activate credential") && create(pq, user, until);
 }
 
 int issuer_run_postgres(struct issuer_job *job, struct tt_err *err)

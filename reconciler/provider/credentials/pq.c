@@ -27,6 +27,7 @@
     "-c idle_in_transaction_session_timeout=0"
 enum { POLL_MS = 100, ADDRESSES_MAX = 3, PATH_SIZE = 64, CONNECT_TIMEOUT_MS = 5000 };
 enum { RECEIVED_SIZE_MAX = 1 << 20, RECEIVE_BUFFER_SIZE = 32 << 10 };
+enum { NON_ASCII_PASSWORD_SIZE_MAX = 1024 };
 
 static const char timed_out[] = "the connection timed out";
 
@@ -202,6 +203,20 @@ static bool should_try_next(const struct pq *pq, const char *failure)
     return pq->received_size == 0 || failure == timed_out || strstr(failure, " 57P03: ") != NULL;
 }
 
+/* Limits the input of libpq's SASLprep, which takes quadratic time and cannot be cancelled. It
+ * skips ASCII passwords, so long access tokens are accepted. */
+static int check_password(struct tt_str password, struct tt_err *err)
+{
+    for (size_t i = 0; password.len > NON_ASCII_PASSWORD_SIZE_MAX && i < password.len; i++) {
+        if ((unsigned char)password.ptr[i] > 0x7f) {
+            return TT_FAIL(err, TT_EINVALID,
+                           "the password in the source's Secret must be ASCII or at most %d bytes",
+                           NON_ASCII_PASSWORD_SIZE_MAX);
+        }
+    }
+    return TT_OK;
+}
+
 void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct tt_err *err)
 {
     const char *password;
@@ -210,6 +225,7 @@ void pq_open(struct pq *pq, struct issuer_job *job, const char *database, struct
     *pq = (struct pq){.job = job, .err = err};
     if ((pq->code = issuer_secret(job, "username", &pq->user, err)) != TT_OK ||
         (pq->code = issuer_secret(job, "password", &password, err)) != TT_OK ||
+        (pq->code = check_password(tt_str_c(password), err)) != TT_OK ||
         (pq->code = load(pq, err)) != TT_OK) {
         return;
     }
@@ -361,6 +377,10 @@ const char *pq_verifier(struct pq *pq, struct tt_str password)
     if (text == NULL) {
         fail(pq, TT_ETOOLARGE, "the password is too large");
     }
+    /* Since PostgreSQL 16, libpq uses the session's iteration count, which the database's owner can
+     * set. OPTIONS cannot override it, because earlier versions reject the parameter. */
+    pq_run(pq, "SELECT set_config(name, boot_val, false) FROM pg_settings WHERE name = "
+               "'scram_iterations' AND source = 'database'");
     return pq->code == TT_OK
                ? pq_literal(pq, tt_str_c(take(pq, pq->encryptPasswordConn(pq->conn, text, "",
                                                                           "scram-sha-256"))))

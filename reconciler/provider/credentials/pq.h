@@ -49,7 +49,7 @@ bool pq_recover(struct pq *pq);
 const char *pq_identifier(struct pq *pq, struct tt_str text);
 const char *pq_literal(struct pq *pq, struct tt_str text);
 /* Returns the SCRAM verifier of a password as a literal, so that the server never sees or logs the
- * password. */
+ * password. `password` must be generated: its cost is not limited. May run a statement. */
 const char *pq_verifier(struct pq *pq, struct tt_str password);
 /* Returns libpq's name for the source's sslMode. */
 const char *pq_ssl_mode(const struct issuer_job *job);

@@ -30,12 +30,14 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
     return r != 0 ? r : real("127.0.0.2", service, req, &(*pai)->ai_next);
 }
 
+static const char *password = "password";
+
 /* Replaces the source's Secret. */
 int issuer_secret(const struct issuer_job *job, const char *key, const char **ret_value,
                   struct tt_err *err)
 {
     (void)err;
-    *ret_value = key; /* as ca.crt, this is not a certificate */
+    *ret_value = strcmp(key, "password") == 0 ? password : key; /* ca.crt is not a certificate */
     return strcmp(key, "ca.crt") == 0 && strcmp(pq_ssl_mode(job), "require") == 0 ? TT_ENOTFOUND
                                                                                   : TT_OK;
 }
@@ -151,6 +153,19 @@ static void a_wrong_password_is_final(void **state)
     assert_int_equal(connect_after(TT_STR(FATAL("28P01"))), TT_EUNAVAILABLE);
 }
 
+static void a_long_password_must_be_ascii(void **state)
+{
+    static char text[1026];
+    const struct tt_str ready = TT_STR(AUTHENTICATED READY);
+    (void)state;
+    password = memset(text, 'a', sizeof text - 1);
+    assert_int_equal(connect_after(ready), TT_OK);
+    memcpy(text + 1, "\314\201", 2); /* a combining mark */
+    assert_int_equal(connect_after(ready), TT_EINVALID);
+    text[1024] = '\0';
+    assert_int_equal(connect_after(ready), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +174,7 @@ int main(void)
         cmocka_unit_test(a_starting_server_is_skipped),
         cmocka_unit_test(an_incomplete_handshake_is_skipped),
         cmocka_unit_test(a_wrong_password_is_final),
+        cmocka_unit_test(a_long_password_must_be_ascii),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
