@@ -98,12 +98,12 @@ enum tt_object_part {
  * may not change: uid, creationTimestamp, the deletion time and grace period, generation and
  * managedFields. Removes resourceVersion without comparing it. TT_PART_MAIN keeps the old status if
  * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations other than
- * tutti's from `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers; TT_PART_RESIZE takes only the
- * containers' resources and resizePolicy (TT_EINVALID if their names differ). Applies defaults,
- * also to `old` if it has a Kubernetes type, and increments the generation (if the kind has one)
- * when anything outside metadata and status changed, except for the tags of a kind with has_tags.
- * Returns TT_EBADREQUEST if the name or namespace is set and differs, and TT_ECONFLICT if the uid
- * is set and differs. */
+ * tutti's from `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers; TT_PART_RESIZE
+ * takes only the containers' resources and resizePolicy (TT_EINVALID if their names differ).
+ * Applies defaults, also to `old` if it has a Kubernetes type, and increments the generation (if
+ * the kind has one) when anything outside metadata and status changed, except for the tags of a
+ * kind with has_tags. Returns TT_EBADREQUEST if the name or namespace is set and differs, and
+ * TT_ECONFLICT if the uid is set and differs. */
 int tt_object_prepare_update(struct tt_object *object, const struct tt_object *old,
                              enum tt_object_part part, struct tt_err *err) TT_MUST_USE;
 /* Fills in the default values of the object's unset fields. The prepare functions already do this.
