@@ -331,7 +331,7 @@ static int authorize_credentials(struct sync *sync, const struct tt_object_ref *
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
                    "fetches are paused because neither the ServiceAccount nor the author may get "
-                   "secrets \"%.*s\"; grant that permission, or review and change the spec",
+                   "secrets \"%.*s\"; grant that permission, or take the GitRepository over",
                    TT_STR_ARG(secret->name));
 }
 

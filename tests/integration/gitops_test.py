@@ -411,10 +411,12 @@ class GitOpsTest(Base):
         rules = [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]
         self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
         self.grant("deployer", self.ns, kind="ServiceAccount", namespace=self.ns)
+        stored = self.patch(interval="12h")["metadata"]  # does not change the author
         self.sync("FetchFailed")
-        self.commit = self.git.commit({"a.json": config("a", "3")})
-        self.patch(interval="12h")  # the administrator becomes the author
-        self.wait("Synced", self.commit)
+        takeover = {"tutti.dev/reauthorize": "{uid}/{generation}".format(**stored)}
+        self.cluster.call("PATCH", f"{self.base}/app", {"metadata": {"annotations": takeover}},
+                          MERGE)  # fmt: skip
+        self.push({"a.json": config("a", "3")})
 
     def test_the_writer_needs_the_service_account_and_the_secrets(self):
         self.grant("eve", "tutti:pipeline")  # may patch, and read Secrets, but not impersonate

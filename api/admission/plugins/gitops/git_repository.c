@@ -8,6 +8,8 @@
 #include "model/kinds/gitops/repository.h"
 #include "model/patch/three_way.h"
 
+#define CREDENTIALS_AUTHOR "status.credentialsAuthor"
+
 static int repository_create(struct tt_admission *admission, struct tt_object *object,
                              struct tt_err *err)
 {
@@ -24,10 +26,10 @@ static int repository_create(struct tt_admission *admission, struct tt_object *o
     }
     int r = admission_run_as(admission, object, NULL, NULL, err);
     if (r != TT_OK || tt_json_mut_get_str(object->root, fields[0]).len == 0) {
-        (void)tt_json_remove_path(object->root, "status.credentialsAuthor"); /* may be absent */
+        (void)tt_json_remove_path(object->root, CREDENTIALS_AUTHOR); /* may be absent */
         return r;
     }
-    return admission_record_writer(admission, object, "status.credentialsAuthor", err);
+    return admission_record_writer(admission, object, CREDENTIALS_AUTHOR, err);
 }
 
 /* Reports whether the write is that of a client, or of a controller on behalf of one. */
@@ -87,6 +89,26 @@ static int authorize_placed_update(struct tt_admission *admission, const struct 
                : TT_WRAP(err, r, "this request affects the gitrepository's objects at its sites");
 }
 
+static bool is_unchanged(const struct tt_object *object, const struct tt_object *old,
+                         const char *path)
+{
+    return tt_json_equal(tt_json_mut_get(object->root, path), tt_json_mut_get(old->root, path));
+}
+
+/* Authorizes a new spec or a takeover. An edit such as a suspension keeps the author of the
+ * credentials, because the editor need not have reviewed where they are sent. */
+static int reauthorize(struct tt_admission *admission, struct tt_object *object,
+                       const struct tt_object *old, struct tt_err *err)
+{
+    bool keeps_author = tt_json_mut_get(old->root, CREDENTIALS_AUTHOR) != NULL &&
+                        !admission_requests_takeover(object, old) &&
+                        is_unchanged(object, old, "spec.url") &&
+                        is_unchanged(object, old, "spec.secretRef");
+    int r = repository_create(admission, object, err);
+    return r == TT_OK && keeps_author ? admission_keep_field(object, old, CREDENTIALS_AUTHOR, err)
+                                      : r;
+}
+
 static int repository_update(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err)
 {
@@ -94,9 +116,8 @@ static int repository_update(struct tt_admission *admission, struct tt_object *o
     if (r != TT_OK) {
         return r;
     }
-    if (!tt_json_equal(yyjson_mut_obj_get(object->root, "spec"),
-                       yyjson_mut_obj_get(old->root, "spec"))) {
-        return repository_create(admission, object, err);
+    if (!is_unchanged(object, old, "spec") || admission_requests_takeover(object, old)) {
+        return reauthorize(admission, object, old, err);
     }
     /* A Stack deletes its objects without this plugin, whatever the deletion policy is by then. */
     struct tt_str stack = managing_stack(object);
