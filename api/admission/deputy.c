@@ -206,6 +206,38 @@ bool admission_requests_takeover(const struct tt_object *object, const struct tt
     return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION);
 }
 
+bool admission_has_takeover_token(const struct tt_admission *admission,
+                                  const struct tt_object *object, const struct tt_object *old)
+{
+    const char *token = admission_requests_takeover(object, old)
+                            ? tt_takeover_token(admission->arena, old->root)
+                            : NULL;
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    return token != NULL &&
+           yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, TT_REAUTHORIZE_ANNOTATION), token);
+}
+
+int admission_advise_takeover(struct tt_arena *arena, const struct tt_object *old,
+                              bool removes_account, int code, const char *why, struct tt_err *err)
+{
+    const struct tt_object_ref ref = admission_ref(old);
+    const char *token = tt_takeover_token(arena, old->root);
+    if (token == NULL) {
+        return TT_TOO_LARGE(err, "the request");
+    }
+    TT_AUTO_FREE char *options =
+        removes_account ? tt_xasprintf("--type merge -p '{\"spec\":{\"serviceAccountName\":null},"
+                                       "\"metadata\":{\"annotations\":{\"%s\":\"%s\"}}}'",
+                                       TT_REAUTHORIZE_ANNOTATION, token)
+                        : tt_xasprintf("--overwrite %s=%s", TT_REAUTHORIZE_ANNOTATION, token);
+    return TT_FAIL(err, code,
+                   "%s; to take the object over, review its whole spec, then run: "
+                   "kubectl %s %.*s.%.*s %.*s%s%.*s %s",
+                   why, removes_account ? "patch" : "annotate", TT_STR_ARG(ref.resource),
+                   TT_STR_ARG(ref.group), TT_STR_ARG(ref.name), ref.ns.len > 0 ? " -n " : "",
+                   TT_STR_ARG(ref.ns), options);
+}
+
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,
                                const struct tt_object *old)
 {

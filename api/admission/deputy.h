@@ -58,6 +58,15 @@ int admission_record_writer(struct tt_admission *admission, struct tt_object *ob
 /* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
  * empty. */
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old);
+/* Reports whether an update sets TT_REAUTHORIZE_ANNOTATION to the tt_takeover_token of `old`. The
+ * result is false after admission_check_takeover, which replaces the token. */
+bool admission_has_takeover_token(const struct tt_admission *admission,
+                                  const struct tt_object *object, const struct tt_object *old);
+/* Fails with `code` and `why`, followed by the command that takes over `old`. That command removes
+ * the ServiceAccount if `removes_account` is true. */
+int admission_advise_takeover(struct tt_arena *arena, const struct tt_object *old,
+                              bool removes_account, int code, const char *why,
+                              struct tt_err *err) TT_MUST_USE;
 /* Reports whether an update requests a takeover, or a client changes TT_STACK_ANNOTATION; it could
  * otherwise attach an object that a Stack has released to that Stack's later identity. */
 bool admission_is_reauthorized(const struct tt_admission *admission, const struct tt_object *object,

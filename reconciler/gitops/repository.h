@@ -67,8 +67,8 @@ struct repository {
     size_t stack_count;
     struct gitops_rollout *rollout; /* NULL unless owner.fetch has manifests */
     /* When to fetch. */
-    uint64_t due_ms;        /* monotonic */
-    uint64_t inputs;        /* hash of the Stacks and the Approval at the last verdict */
+    uint64_t due_ms; /* monotonic */
+    uint64_t inputs; /* hash of the Stacks, the Approval and the authors at the last verdict */
     char *started_request;  /* the annotation when the last fetch started; NULL: none has */
     unsigned failure_count; /* consecutive */
     /* The results. */

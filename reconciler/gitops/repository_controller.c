@@ -103,7 +103,9 @@ static uint64_t duration_ms(const struct tt_view *view, const char *path)
 /* Returns a hash of the stored objects on which a verdict depends. */
 static uint64_t hash_inputs(const struct sync *sync)
 {
-    uint64_t hash = gitops_approval_revision(sync);
+    const int64_t authors[] = {tt_view_i64(sync->view, TT_GITOPS_URL_AUTHOR ".revision", 0),
+                               tt_view_i64(sync->view, TT_GITOPS_SECRET_AUTHOR ".revision", 0)};
+    uint64_t hash = tt_fnv1a(gitops_approval_revision(sync), authors, sizeof authors);
     for (size_t i = 0; i < sync->repository->stack_count; i++) {
         const struct gitops_stack *stack = &sync->repository->stacks[i];
         const uint64_t values[] = {stack->create_revision, (uint64_t)stack->generation,
@@ -317,22 +319,31 @@ static bool may_get(struct tt_identity *identity, const struct tt_object_ref *se
     return !identity->is_restricted || admission_allows_verb(&identity->admission, "get", secret);
 }
 
-/* Checks that the user who chose the URL, or else the ServiceAccount, may still read the Secret.
- * Otherwise, the host of a revoked user would receive its rotated values (ADR 0895). */
+static bool author_may_get(struct sync *sync, const char *path, const struct tt_object_ref *secret)
+{
+    yyjson_val *author = tt_json_get(sync->view->root, path);
+    struct tt_identity identity;
+    return tt_pass_author(sync->pass, sync->rbac, author, &identity, NULL) == TT_OK &&
+           may_get(&identity, secret);
+}
+
+/* Checks that the users who chose the URL and the Secret, or else the ServiceAccount, may still
+ * read the Secret. Otherwise, a revoked user's host would receive its rotated values (ADR 0895). */
 static int authorize_credentials(struct sync *sync, const struct tt_object_ref *secret,
                                  struct tt_err *err)
 {
-    yyjson_val *author = tt_json_get(sync->view->root, "status.credentialsAuthor");
+    const char *denied = !author_may_get(sync, TT_GITOPS_URL_AUTHOR, secret)      ? "spec.url"
+                         : !author_may_get(sync, TT_GITOPS_SECRET_AUTHOR, secret) ? "spec.secretRef"
+                                                                                  : NULL;
     struct tt_identity identity;
-    if ((tt_pass_author(sync->pass, sync->rbac, author, &identity, NULL) == TT_OK &&
-         may_get(&identity, secret)) ||
+    if (denied == NULL ||
         (gitops_identity(sync, &identity, NULL) == TT_OK && may_get(&identity, secret))) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
-                   "fetches are paused because neither the ServiceAccount nor the author may get "
-                   "secrets \"%.*s\"; grant that permission, or take the GitRepository over",
-                   TT_STR_ARG(secret->name));
+                   "fetches are paused because neither the ServiceAccount nor the author of %s may "
+                   "get secrets \"%.*s\"; grant that permission, or take the GitRepository over",
+                   denied, TT_STR_ARG(secret->name));
 }
 
 static int read_credentials(struct sync *sync, struct tt_git_credentials *ret, struct tt_err *err)

@@ -91,6 +91,16 @@ class Base(unittest.TestCase):
         headers = {**MERGE, **(headers or {})}
         return self.cluster.call("PATCH", f"{self.base}/app", {"spec": spec}, headers, codes)
 
+    def take_over(self, value, code=200):
+        body = {"metadata": {"annotations": {"tutti.dev/reauthorize": value}}}
+        return self.cluster.call("PATCH", f"{self.base}/app", body, MERGE, (code,))
+
+    def wait_spec(self, fields):
+        def reached():
+            return fields.items() <= self.get(f"{self.base}/app")["spec"].items()
+
+        wait_for(f"the spec {fields}", reached, HANG_S, 0.05)
+
     def wait(self, reason, commit=None, request=None):
         """Waits for the Ready condition's reason, and returns the status with its message."""
         seen = {}
@@ -406,17 +416,48 @@ class GitOpsTest(Base):
         self.cluster.call("DELETE", f"{bindings}/ann")
         self.push({"a.json": config("a", "2")})  # the ServiceAccount may get the Secret
         self.cluster.call("DELETE", f"{bindings}/deployer")
-        self.assertIn('may get secrets "git"', self.sync("FetchFailed")["message"])
+        self.assertIn('spec.url may get secrets "git"', self.sync("FetchFailed")["message"])
         self.assertEqual(self.configs(), {"a": "2"})
         rules = [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]
         self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
         self.grant("deployer", self.ns, kind="ServiceAccount", namespace=self.ns)
         stored = self.patch(interval="12h")["metadata"]  # does not change the author
-        self.sync("FetchFailed")
-        takeover = {"tutti.dev/reauthorize": "{uid}/{generation}".format(**stored)}
-        self.cluster.call("PATCH", f"{self.base}/app", {"metadata": {"annotations": takeover}},
-                          MERGE)  # fmt: skip
-        self.push({"a.json": config("a", "3")})
+        token = "{uid}/{generation}".format(**stored)
+        for value in ("{uid}/1".format(**stored), "any"):
+            self.assertIn(f"reauthorize={token}", self.take_over(value, 403)["message"])
+        commit = self.git.commit({"a.json": config("a", "3")})
+        for _ in range(12):  # makes the back-off longer than the wait below
+            self.sync("FetchFailed")
+        self.take_over(token)
+        self.wait("Synced", commit)
+
+    def test_restoring_one_field_does_not_approve_the_other(self):
+        rules = [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}]
+        self.post(f"{RBAC}/clusterroles", self.ns, rules=rules)
+        self.post(f"{self.core}/serviceaccounts", "limited")
+        self.grant("limited", self.ns, kind="ServiceAccount", namespace=self.ns)
+        for name in ("git", "other"):
+            self.post(f"{self.core}/secrets", name, stringData={"password": "p"})
+        self.git.commit({"a.json": config("a")})
+        foreign = self.slow.create(self.ns)
+        foreign.commit({"a.json": config("a")})
+        spec = {"url": self.git.url, "serviceAccountName": "limited", "interval": "24h",
+                "secretRef": {"name": "git"}}  # fmt: skip
+        managed = manifest("GitRepository", "app", "delivery.tutti.dev/v1", spec=spec)
+        for ignored, secret in (("url", None), ("secretRef", {"name": "other"})):
+            with self.subTest(ignored=ignored):
+                body = stack("outer", managed, resource={"ignoreChanges": [f"spec.{ignored}"]})
+                self.post(self.stacks, "outer", spec=json.loads(body)["spec"])
+                wait_for("the GitRepository", lambda: self.get(f"{self.base}/app"), HANG_S, 0.05)
+                self.wait("Synced")
+                self.grant("ann", "edit")
+                edit = {"url": foreign.url, "secretRef": secret}
+                self.patch(headers={"Impersonate-User": "ann"}, **edit)
+                self.wait_spec({**spec, ignored: edit[ignored]})
+                self.cluster.call("DELETE", f"{RBAC}/namespaces/{self.ns}/rolebindings/ann")
+                self.assertIn(f"the author of spec.{ignored} ", self.sync("FetchFailed")["message"])
+                self.cluster.call("DELETE", f"{self.stacks}/outer", codes=(200, 202))
+                wait_for("the deletion", lambda: not self.get(f"{self.stacks}/outer"), HANG_S, 0.05)
 
     def test_the_writer_needs_the_service_account_and_the_secrets(self):
         self.grant("eve", "tutti:pipeline")  # may patch, and read Secrets, but not impersonate

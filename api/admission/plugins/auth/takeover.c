@@ -248,29 +248,6 @@ static bool only_takes_over(const struct tt_object *object, const struct tt_obje
                          yyjson_mut_obj_get(old->root, "spec"));
 }
 
-/* Fails with `code` and `why`, followed by the command that takes over the stored object. */
-static int advise(struct tt_arena *arena, const struct tt_object *old, int code,
-                  const struct tt_err *why, struct tt_err *err)
-{
-    const struct tt_object_ref ref = admission_ref(old);
-    const char *token = tt_takeover_token(arena, old->root);
-    if (token == NULL) {
-        return TT_TOO_LARGE(err, "the request");
-    }
-    bool has_account = account_of(old).len > 0;
-    TT_AUTO_FREE char *options =
-        has_account ? tt_xasprintf("--type merge -p '{\"spec\":{\"serviceAccountName\":null},"
-                                   "\"metadata\":{\"annotations\":{\"%s\":\"%s\"}}}'",
-                                   TT_REAUTHORIZE_ANNOTATION, token)
-                    : tt_xasprintf("--overwrite %s=%s", TT_REAUTHORIZE_ANNOTATION, token);
-    return TT_FAIL(err, code,
-                   "%s; to take the object over, review its whole spec, then run: "
-                   "kubectl %s %.*s.%.*s %.*s%s%.*s %s",
-                   tt_err_cause(why), has_account ? "patch" : "annotate", TT_STR_ARG(ref.resource),
-                   TT_STR_ARG(ref.group), TT_STR_ARG(ref.name), ref.ns.len > 0 ? " -n " : "",
-                   TT_STR_ARG(ref.ns), options);
-}
-
 /* Returns an admission for `subject` whose conditions and writes are discarded. */
 static struct tt_admission probe_as(const struct tt_admission *admission,
                                     const struct tt_subject *subject, const struct tt_rbac *rbac)
@@ -347,7 +324,9 @@ static int check_unreviewed(struct tt_admission *admission, struct tt_object *ob
     if (r == TT_OK) {
         r = keep_scope(subject, identity, object, old, &why);
     }
-    return r == TT_OK ? r : advise(admission->arena, old, r, &why, err);
+    return r == TT_OK ? r
+                      : admission_advise_takeover(admission->arena, old, account_of(old).len > 0, r,
+                                                  tt_err_cause(&why), err);
 }
 
 int admission_check_takeover(struct tt_admission *admission, struct tt_object *object,
@@ -359,8 +338,7 @@ int admission_check_takeover(struct tt_admission *admission, struct tt_object *o
     yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
     struct tt_str value =
         tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_REAUTHORIZE_ANNOTATION));
-    const char *token = tt_takeover_token(admission->arena, old->root);
-    int r = token != NULL && tt_str_eq_c(value, token)
+    int r = admission_has_takeover_token(admission, object, old)
                 ? TT_OK
                 : check_unreviewed(admission, object, old, err);
     if (r != TT_OK || !tt_str_starts(value, tt_json_mut_get_text(old->root, "metadata.uid"))) {

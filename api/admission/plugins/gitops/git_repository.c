@@ -8,10 +8,8 @@
 #include "model/kinds/gitops/repository.h"
 #include "model/patch/three_way.h"
 
-#define CREDENTIALS_AUTHOR "status.credentialsAuthor"
-
-static int repository_create(struct tt_admission *admission, struct tt_object *object,
-                             struct tt_err *err)
+static int authorize_spec(struct tt_admission *admission, const struct tt_object *object,
+                          struct tt_err *err)
 {
     static const char *const fields[] = {"spec.secretRef.name", "spec.webhook.secretRef.name"};
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
@@ -24,12 +22,39 @@ static int repository_create(struct tt_admission *admission, struct tt_object *o
                            TT_STR_ARG(ref.name), TT_STR_ARG(ref.ns));
         }
     }
-    int r = admission_run_as(admission, object, NULL, NULL, err);
-    if (r != TT_OK || tt_json_mut_get_str(object->root, fields[0]).len == 0) {
-        (void)tt_json_remove_path(object->root, CREDENTIALS_AUTHOR); /* may be absent */
-        return r;
+    return admission_run_as(admission, object, NULL, NULL, err);
+}
+
+static bool is_unchanged(const struct tt_object *object, const struct tt_object *old,
+                         const char *path)
+{
+    return tt_json_equal(tt_json_mut_get(object->root, path), tt_json_mut_get(old->root, path));
+}
+
+/* Records the writer as the author of each field that differs from `old`, or of both if that is
+ * NULL. A writer who changes one field need not have reviewed the other (ADR 0895). */
+static int record_authors(struct tt_admission *admission, struct tt_object *object,
+                          const struct tt_object *old, struct tt_err *err)
+{
+    static const struct {
+        const char *field, *author;
+    } paths[] = {{"spec.url", TT_GITOPS_URL_AUTHOR}, {"spec.secretRef", TT_GITOPS_SECRET_AUTHOR}};
+    int r = TT_OK;
+    for (size_t i = 0; r == TT_OK && i < sizeof paths / sizeof paths[0]; i++) {
+        if (tt_json_mut_get(object->root, paths[i].field) == NULL) {
+            (void)tt_json_remove_path(object->root, paths[i].author); /* may be absent */
+        } else if (old == NULL || !is_unchanged(object, old, paths[i].field)) {
+            r = admission_record_writer(admission, object, paths[i].author, err);
+        }
     }
-    return admission_record_writer(admission, object, CREDENTIALS_AUTHOR, err);
+    return r;
+}
+
+static int repository_create(struct tt_admission *admission, struct tt_object *object,
+                             struct tt_err *err)
+{
+    int r = authorize_spec(admission, object, err);
+    return r == TT_OK ? record_authors(admission, object, NULL, err) : r;
 }
 
 /* Reports whether the write is that of a client, or of a controller on behalf of one. */
@@ -89,26 +114,6 @@ static int authorize_placed_update(struct tt_admission *admission, const struct 
                : TT_WRAP(err, r, "this request affects the gitrepository's objects at its sites");
 }
 
-static bool is_unchanged(const struct tt_object *object, const struct tt_object *old,
-                         const char *path)
-{
-    return tt_json_equal(tt_json_mut_get(object->root, path), tt_json_mut_get(old->root, path));
-}
-
-/* Authorizes a new spec or a takeover. An edit such as a suspension keeps the author of the
- * credentials, because the editor need not have reviewed where they are sent. */
-static int reauthorize(struct tt_admission *admission, struct tt_object *object,
-                       const struct tt_object *old, struct tt_err *err)
-{
-    bool keeps_author = tt_json_mut_get(old->root, CREDENTIALS_AUTHOR) != NULL &&
-                        !admission_requests_takeover(object, old) &&
-                        is_unchanged(object, old, "spec.url") &&
-                        is_unchanged(object, old, "spec.secretRef");
-    int r = repository_create(admission, object, err);
-    return r == TT_OK && keeps_author ? admission_keep_field(object, old, CREDENTIALS_AUTHOR, err)
-                                      : r;
-}
-
 static int repository_update(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err)
 {
@@ -116,8 +121,18 @@ static int repository_update(struct tt_admission *admission, struct tt_object *o
     if (r != TT_OK) {
         return r;
     }
-    if (!is_unchanged(object, old, "spec") || admission_requests_takeover(object, old)) {
-        return reauthorize(admission, object, old, err);
+    if (admission_has_takeover_token(admission, object, old)) {
+        return repository_create(admission, object, err);
+    }
+    if (!is_unchanged(object, old, "spec")) {
+        r = authorize_spec(admission, object, err);
+        return r == TT_OK ? record_authors(admission, object, old, err) : r;
+    }
+    /* A Stack repairs the annotations of its manifest, and cannot take an object over. */
+    if (admission->subject != NULL && admission_requests_takeover(object, old)) {
+        return admission_advise_takeover(
+            admission->arena, old, false, TT_EFORBIDDEN,
+            "the annotation " TT_REAUTHORIZE_ANNOTATION " does not identify the current spec", err);
     }
     /* A Stack deletes its objects without this plugin, whatever the deletion policy is by then. */
     struct tt_str stack = managing_stack(object);
