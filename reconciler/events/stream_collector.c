@@ -2,6 +2,8 @@
  * data without an owner instead of using finalizers, so a deletion never waits for it. */
 #include "reconciler/events/events.h"
 
+#include <stdio.h>
+
 #include "model/events/subscription.h"
 #include "reconciler/engine/controller.h"
 #include "reconciler/engine/streams/publish.h"
@@ -10,9 +12,17 @@ enum { DELAY_MS = 200, TRIMS_MAX = 4 /* in one transaction, which must be applie
 #define KEY        "collect"
 #define ROW_PREFIX "t/" TT_PROGRESS_TABLE "/"
 
-static int collect_streams(struct tt_pass *pass, struct tt_err *err)
+struct collector {
+    struct tt_controller controller;
+    /* The stream after which the scan resumes, or "". If each pass started at the first stream, the
+     * work would be quadratic, and one namespace could starve those that sort after it. */
+    char cursor[TT_STREAM_NAME_SIZE_MAX + 1];
+};
+
+/* Trims the streams after the cursor and advances it. Clears it after the last stream. */
+static int collect_streams(struct collector *collector, struct tt_pass *pass, struct tt_err *err)
 {
-    struct tt_str stream = TT_STR("");
+    struct tt_str stream = tt_str_c(collector->cursor);
     while (pass->write_count < TRIMS_MAX && (stream = tt_stream_after(pass->version, stream)).len) {
         int r = tt_topic_stream_has_owner(pass->version, stream)
                     ? TT_OK
@@ -21,6 +31,7 @@ static int collect_streams(struct tt_pass *pass, struct tt_err *err)
             return r;
         }
     }
+    (void)snprintf(collector->cursor, sizeof collector->cursor, "%.*s", TT_STR_ARG(stream));
     return TT_OK;
 }
 
@@ -46,16 +57,19 @@ static int collect_rows(struct tt_pass *pass, struct tt_err *err)
 static int collect(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                    struct tt_err *err)
 {
-    (void)self, (void)key;
+    (void)key;
+    struct collector *collector = TT_CONTAINER_OF(self, struct collector, controller);
+    bool is_resumed = collector->cursor[0] != '\0';
     pass->is_essential = true;
-    int r = collect_streams(pass, err);
+    int r = collect_streams(collector, pass, err);
     if (r != TT_OK) {
         return r;
     }
-    if (pass->write_count > 0) {
-        tt_pass_requeue_after(pass, 1); /* a trim is limited, and its commit enqueues nothing */
+    /* Continue until a whole scan finds nothing: a trim is limited, and its commit enqueues no key. */
+    if (pass->write_count > 0 || is_resumed) {
+        tt_pass_requeue_after(pass, 1);
     }
-    return collect_rows(pass, err);
+    return collector->cursor[0] == '\0' ? collect_rows(pass, err) : TT_OK;
 }
 
 static bool is_deleted(const struct tt_change *change, const struct tt_object_ref *ref,
@@ -77,5 +91,7 @@ static const struct tt_controller declaration = {
 
 struct tt_controller *tt_stream_collector_new(void)
 {
-    return tt_controller_new(&declaration);
+    struct collector *collector = TT_NEW(struct collector);
+    tt_controller_init(&collector->controller, &declaration);
+    return &collector->controller;
 }
