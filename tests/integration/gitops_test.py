@@ -425,6 +425,7 @@ class GitOpsTest(Base):
         token = "{uid}/{generation}".format(**stored)
         for value in ("{uid}/1".format(**stored), "any"):
             self.assertIn(f"reauthorize={token}", self.take_over(value, 403)["message"])
+        self.take_over("7")  # an exported manifest's counter changes no author
         commit = self.git.commit({"a.json": config("a", "3")})
         for _ in range(12):  # makes the back-off longer than the wait below
             self.sync("FetchFailed")

@@ -114,6 +114,16 @@ static int authorize_placed_update(struct tt_admission *admission, const struct 
                : TT_WRAP(err, r, "this request affects the gitrepository's objects at its sites");
 }
 
+/* Reports whether the annotation has the counter that a takeover stores, as in an exported
+ * manifest. */
+static bool has_takeover_counter(const struct tt_object *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    uint64_t count;
+    return tt_str_to_u64(
+        tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_REAUTHORIZE_ANNOTATION)), &count);
+}
+
 static int repository_update(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err)
 {
@@ -129,7 +139,8 @@ static int repository_update(struct tt_admission *admission, struct tt_object *o
         return r == TT_OK ? record_authors(admission, object, old, err) : r;
     }
     /* A Stack repairs the annotations of its manifest, and cannot take an object over. */
-    if (admission->subject != NULL && admission_requests_takeover(object, old)) {
+    if (admission->subject != NULL && admission_requests_takeover(object, old) &&
+        !has_takeover_counter(object)) {
         return admission_advise_takeover(
             admission->arena, old, false, TT_EFORBIDDEN,
             "the annotation " TT_REAUTHORIZE_ANNOTATION " does not identify the current spec", err);
