@@ -202,7 +202,7 @@ int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_
         return no_memory(err);
     }
     bool may_be_converted = kind->schema != NULL || kind->alias != NULL;
-    if (kind->alias != NULL &&
+    if (kind->alias != NULL && !tt_str_eq(tt_json_get_str(root, "apiVersion"), kind->api_version) &&
         !tt_storage_alias_from_stored(kind->alias, object.doc, object.root)) {
         return no_memory(err);
     }
@@ -314,6 +314,22 @@ int tt_object_default(struct tt_object *object, struct tt_err *err)
                : no_memory(err);
 }
 
+/* Resets the annotations that hold the status of a storage alias. `old` is NULL on create. */
+static bool reset_status_annotations(struct tt_object *object, const struct tt_object *old)
+{
+    const struct tt_storage_alias *alias = object->kind->alias;
+    const char *const *name = alias != NULL ? alias->status_annotations : NULL;
+    for (; name != NULL && *name != NULL; name++) {
+        yyjson_mut_val *stored =
+            old != NULL ? tt_json_mut_get(old->root, "metadata.annotations") : NULL;
+        struct tt_str value = tt_json_mut_str_of(yyjson_mut_obj_get(stored, *name));
+        if (tt_object_annotate(object, tt_str_c(*name), value, NULL) != TT_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int tt_object_prepare_create(struct tt_object *object, const struct tt_object_create *params,
                              struct tt_err *err)
 {
@@ -337,7 +353,7 @@ int tt_object_prepare_create(struct tt_object *object, const struct tt_object_cr
     char now[TT_TIME_TEXT_SIZE];
     size_t len = tt_time_format(params->now_ms, now);
     bool ok =
-        add_generated_name(object, params->name_suffix) &&
+        add_generated_name(object, params->name_suffix) && reset_status_annotations(object, NULL) &&
         tt_json_put_str(object->doc, metadata, TT_STR("uid"), tt_str_c(params->uid)) &&
         tt_json_put_str(object->doc, metadata, TT_STR("creationTimestamp"), tt_str(now, len)) &&
         (!object->kind->has_generation ||
@@ -415,8 +431,27 @@ static bool spec_changed(yyjson_mut_val *a, yyjson_mut_val *b)
     return differ(a, b, kinds_is_spec);
 }
 
+/* Returns a copy of an object of a storage alias in its stored form, or NULL if that fails. */
+static yyjson_mut_val *stored_form(const struct tt_object *object)
+{
+    struct tt_object copy = {.kind = object->kind->stored,
+                             .arena = object->arena,
+                             .doc = object->doc,
+                             .root = tt_json_copy(object->doc, object->root)};
+    struct tt_issues ignored;
+    tt_issues_init(&ignored, object->arena);
+    bool ok = copy.root != NULL &&
+              tt_storage_alias_to_stored(object->kind->alias, copy.doc, copy.root) &&
+              tt_object_adopt(&copy, TT_FIELDS_IGNORE, &ignored, NULL) == TT_OK;
+    return ok ? copy.root : NULL;
+}
+
 static bool is_next_generation(const struct tt_object *object, const struct tt_object *old)
 {
+    if (object->kind->alias != NULL) { /* its annotations may hold parts of the spec */
+        yyjson_mut_val *a = stored_form(object), *b = stored_form(old);
+        return a == NULL || b == NULL || spec_changed(a, b);
+    }
     return spec_changed(object->root, old->root) &&
            (!tt_kind_strategy(object->kind)->has_tags ||
             differ(tt_json_mut_get(object->root, "spec"), tt_json_mut_get(old->root, "spec"),
@@ -439,7 +474,7 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
 {
     tt_renames_convert_as(object->kind, object->root); /* a controller's edit is not decoded */
     bool ok =
-        copy_server_fields(object, old) &&
+        copy_server_fields(object, old) && reset_status_annotations(object, old) &&
         tt_json_put_str(object->doc, metadata_of(object), TT_STR("name"), tt_object_name(old));
     if (ok && object->kind->has_status) {
         yyjson_mut_val *status = yyjson_mut_obj_get(old->root, "status");

@@ -59,7 +59,8 @@ int tt_object_stored(const struct tt_kind *kind, struct tt_arena *arena, struct 
                      struct tt_err *err) TT_MUST_USE;
 /* Creates a mutable object of `kind` from the already parsed stored JSON `root`, with the same
  * conversions as tt_object_stored. The object borrows strings from `root`, which must outlive it.
- * If revision > 0, sets metadata.resourceVersion. */
+ * `root` may already be in the version of a storage alias. If revision > 0, sets
+ * metadata.resourceVersion. */
 int tt_object_parsed(const struct tt_kind *kind, struct tt_arena *arena, yyjson_val *root,
                      uint64_t revision, struct tt_object *ret_object,
                      struct tt_err *err) TT_MUST_USE;

@@ -18,6 +18,8 @@ struct tt_storage_alias {
     struct tt_str version;               /* of the alias; kind and plural are the same */
     struct tt_str stored_version;        /* apiVersion of the stored kind */
     const struct tt_field_alias *fields; /* top-level fields; ends with {NULL, NULL} */
+    /* The annotations that hold parts of the status. Ends with NULL; may be NULL. */
+    const char *const *status_annotations;
     /* Further conversion; may be NULL. */
     bool (*to_stored)(yyjson_mut_doc *doc, yyjson_mut_val *root);
     /* Further conversion; may be NULL. */

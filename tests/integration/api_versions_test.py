@@ -140,6 +140,22 @@ class ApiVersions(unittest.TestCase):
         behavior = json.dumps({"scaleUp": {"selectPolicy": "Min"}})
         obj["metadata"]["annotations"] = {"autoscaling.alpha.kubernetes.io/behavior": behavior}
         self.apply("annotated", obj)
+        obj["metadata"]["annotations"]["autoscaling.alpha.kubernetes.io/conditions"] = "[{}]"
+        self.apply("annotated", obj)  # exported manifests have this annotation
+
+    def test_annotations_follow_the_rules_of_spec_and_status(self):
+        prefix = "autoscaling.alpha.kubernetes.io/"
+        forged = {prefix + "conditions": json.dumps([{"type": "Forged", "status": "True"}])}
+        obj = cpu_autoscaler("rules", 50)
+        obj["metadata"]["annotations"] = forged
+        self.assertNotIn("Forged", json.dumps(self.create(obj)["metadata"].get("annotations")))
+        steps = ("Min", None, 2), ("Min", 1, 2), ("Max", None, 3)
+        for policy, indent, generation in steps:
+            behavior = json.dumps({"scaleUp": {"selectPolicy": policy}}, indent=indent)
+            patch = {"metadata": {"annotations": {prefix + "behavior": behavior, **forged}}}
+            metadata = self.call("PATCH", path(obj), patch, MERGE)["metadata"]
+            self.assertEqual(metadata["generation"], generation)
+            self.assertNotIn("Forged", json.dumps(metadata["annotations"]))
 
     def test_the_storage_version_changes(self):
         steps = ("v1", None, "v1"), ("v2", None, "v1"), ("v1", "v1", "v2"), ("v1", None, "v2")

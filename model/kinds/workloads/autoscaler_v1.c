@@ -43,6 +43,8 @@ static bool to_annotation(yyjson_mut_doc *doc, yyjson_mut_val *root, size_t inde
     yyjson_mut_val *annotations = tt_json_mut_get(root, "metadata.annotations");
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    /* A write through v1 would turn a stored annotation into a field, unseen by admission. */
+    (void)tt_json_remove(annotations, tt_str_c(annotated[index].annotation));
     if (value == NULL) {
         return true;
     }
@@ -137,11 +139,14 @@ static bool convert_to_v2(yyjson_mut_doc *doc, yyjson_mut_val *root)
 }
 
 static const struct tt_field_alias no_field_aliases[] = {{NULL, NULL}};
+static const char *const status_annotations[] = {ANNOTATION "current-metrics",
+                                                 ANNOTATION "conditions", NULL};
 
 const struct tt_storage_alias kinds_autoscaler_v1 = {
     .version = {"v1", 2},
     .stored_version = {"autoscaling/v2", 14},
     .fields = no_field_aliases,
+    .status_annotations = status_annotations,
     .to_stored = convert_to_v2,
     .from_stored = convert_to_v1,
 };

@@ -107,6 +107,28 @@ static void fields_missing_from_v1_round_trip(void **state)
     assert_null(strstr(again.ptr, "autoscaling.alpha.kubernetes.io"));
 }
 
+static void stored_annotations_do_not_become_fields(void **state)
+{
+    struct fixture *f = *state;
+    const struct tt_kind *v1 =
+        tt_kinds_kind(f->kinds, TT_STR("autoscaling/v1"), TT_STR("HorizontalPodAutoscaler"));
+    static const char planted[] =
+        "{\"kind\":\"HorizontalPodAutoscaler\",\"apiVersion\":\"autoscaling/v2\",\"metadata\":{"
+        "\"name\":\"a\",\"namespace\":\"d\",\"annotations\":{"
+        "\"autoscaling.alpha.kubernetes.io/behavior\":\"{\\\"scaleUp\\\":{}}\","
+        "\"autoscaling.alpha.kubernetes.io/metrics\":\"[{\\\"type\\\":\\\"Pods\\\"}]\"}},"
+        "\"spec\":{\"scaleTargetRef\":{\"kind\":\"Deployment\",\"name\":\"w\"},\"maxReplicas\":5,"
+        "\"metrics\":[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{"
+        "\"averageUtilization\":70,\"type\":\"Utilization\"}}}]}}";
+    uint32_t splice = (uint32_t)(strstr(planted, "\"name\":\"a\"") - planted);
+    struct tt_str read = tt_object_text(v1, f->arena, TT_STR(planted), 0, &splice);
+    assert_null(strstr(read.ptr, "autoscaling.alpha.kubernetes.io"));
+    struct tt_str again = store(f, v1, read.ptr, &splice);
+    assert_non_null(strstr(again.ptr, "\"averageUtilization\":70"));
+    assert_null(strstr(again.ptr, "scaleUp"));
+    assert_null(strstr(again.ptr, "Pods"));
+}
+
 /* The annotation escapes each backslash and quote again. */
 static void largest_object_can_be_read_through_alias(void **state)
 {
@@ -221,6 +243,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(events_convert_between_api_groups, setup, teardown),
         cmocka_unit_test_setup_teardown(fields_missing_from_v1_round_trip, setup, teardown),
+        cmocka_unit_test_setup_teardown(stored_annotations_do_not_become_fields, setup, teardown),
         cmocka_unit_test_setup_teardown(largest_object_can_be_read_through_alias, setup, teardown),
         cmocka_unit_test_setup_teardown(annotation_with_duplicate_keys_is_not_converted, setup,
                                         teardown),
