@@ -24,6 +24,7 @@
 #include "server/cost_metrics.h"
 #include "server/event_metrics.h"
 #include "server/reconcilers.h"
+#include "store/stream.h"
 
 enum { KINDS_MAX = 64, PAUSE_MS_MIN = 2000, PAUSE_FACTOR = 100, NICE = 19, ARENA_MAX = 64 << 20 };
 enum { FAILING_SOURCES_MAX = 10000 };
@@ -96,6 +97,7 @@ struct server_state_metrics {
     /* The pool's thread owns the rest while is_counting is set. */
     struct tt_work work;
     uint64_t term, revision, kinds_generation; /* of the last count */
+    uint64_t stream_size, appended_count;      /* of the last count */
     uint64_t next_ms;                          /* monotonic; earliest start of the next count */
     struct object_states known;                /* as of `revision` */
 };
@@ -421,6 +423,8 @@ static void count_all(struct server_state_metrics *collector, struct tt_version 
     tt_free(collector->known.items);
     collector->known = count.found;
     collector->revision = tt_version_revision(version);
+    collector->stream_size = count.counts.events.size;
+    collector->appended_count = count.counts.events.appended;
     uint64_t pause_ms = (tt_clock_thread_ns() - began_ns) * PAUSE_FACTOR / 1000000;
     collector->next_ms = tt_clock_ms(collector->config.clock) + tt_u64_max(pause_ms, PAUSE_MS_MIN);
 }
@@ -469,6 +473,15 @@ static uint64_t leading_term(const struct server_state_metrics *collector)
     return status.state == TT_STATE_LEADER ? status.term : 0;
 }
 
+/* Reports whether the store differs from the last count. Streams change without a new revision. */
+static bool has_changed(const struct server_state_metrics *collector,
+                        const struct tt_version *version)
+{
+    return tt_version_revision(version) != collector->revision ||
+           tt_stream_group_size(version, TT_STR("")) != collector->stream_size ||
+           tt_stream_appended_count(version) != collector->appended_count;
+}
+
 void server_state_metrics_tick(struct server_state_metrics *collector)
 {
     uint64_t term = leading_term(collector);
@@ -477,7 +490,7 @@ void server_state_metrics_tick(struct server_state_metrics *collector)
         return;
     }
     TT_AUTO(tt_version) version = tt_store_version(collector->config.store);
-    if (term == collector->term && (tt_version_revision(version) == collector->revision ||
+    if (term == collector->term && (!has_changed(collector, version) ||
                                     tt_clock_ms(collector->config.clock) < collector->next_ms)) {
         return;
     }

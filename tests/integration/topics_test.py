@@ -454,6 +454,17 @@ class ShareTest(Base):
         self.assertIsNone(self.fill(1))
 
 
+class MetricsTest(Base):
+    OPTIONS = ("--controllers", "state-metrics")  # other controllers would create revisions
+
+    def test_metrics_follow_streams_without_a_new_revision(self):
+        with self.cluster.client() as client:
+            for count in (1, 2, 3):
+                self.publish(event(count))
+                line = f"\ntutti_topic_events_total {count}\n"
+                wait_for(line, lambda: line in client.call("GET", "/metrics").text)
+
+
 class FailoverTest(Base):
     SERVERS = 3
 
