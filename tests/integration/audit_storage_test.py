@@ -47,11 +47,6 @@ def created(server, resource="configmaps"):
     return collections.Counter(one["object"]["name"] for one in found if one["code"] < 400)
 
 
-def wait_enabled(cluster):
-    wait_for("the feature level is raised",
-             lambda: all(s.status().get("featureLevel", 0) >= 3 for s in cluster.running()))
-
-
 def create(cluster, *names):
     for name in names:
         cluster.call("POST", PATH, configmap(name, "x"), codes=(201, 409))
@@ -65,7 +60,6 @@ def segments(server):
 class Faults(MembershipTest):
     def test_no_record_is_lost_or_repeated_when_leaders_are_killed(self):
         with Cluster() as cluster:
-            wait_enabled(cluster)
             load = self.load(cluster)
             load.start()
             names = []
@@ -91,7 +85,6 @@ class Faults(MembershipTest):
 
     def test_tampering_is_detected_across_restarts(self):
         with Cluster(count=1) as cluster:
-            wait_enabled(cluster)
             server = cluster.servers["s1"]
             for i in range(3):  # each run writes one segment
                 create(cluster, f"c{i}")
@@ -126,7 +119,6 @@ class Faults(MembershipTest):
 
     def test_a_restore_continues_the_chains(self):
         with Cluster(count=1) as cluster:
-            wait_enabled(cluster)
             server, copy = cluster.servers["s1"], f"{cluster.dir}/audit"
             create(cluster, "before")
             cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")

@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 from audit_storage_test import (FILL_LOG, SNAPSHOT_ALL, create, created, get, problems, records,
-                                segments, wait_enabled)
+                                segments)
 from cluster import HANG_S, Cluster, run_tests, wait_for
 from membership_test import TRAILING, MembershipTest
 from workload import PATH
@@ -23,7 +23,6 @@ def random_keys():
 class Volume(MembershipTest):
     def test_a_member_that_joins_through_a_snapshot_fetches_the_records(self):
         with Cluster(count=1, options=("--audit-max-size", "2Mi")) as cluster:
-            wait_enabled(cluster)
             FILL_LOG(self, cluster, TRAILING + 100)
             SNAPSHOT_ALL(self, cluster)
             first, joined = cluster.servers["s1"], self.join(cluster, "s2")
@@ -45,7 +44,6 @@ class Volume(MembershipTest):
 
     def test_a_flood_evicts_only_its_own_records(self):
         with Cluster(count=1, options=("--audit-max-size", "1Mi")) as cluster:
-            wait_enabled(cluster)
             server = cluster.servers["s1"]
             cluster.issue("user", "noisy", "--groups", "tutti:admins")
             create(cluster, "quiet-1", "noise")
@@ -69,7 +67,6 @@ class Volume(MembershipTest):
 class Retries(unittest.TestCase):
     def test_a_retry_that_returns_a_newer_secret_is_recorded(self):
         with Cluster(count=1) as cluster:
-            wait_enabled(cluster)
             core = "/api/v1/namespaces/default"
             secret, merge = f"{core}/secrets/db", {"Content-Type": "application/merge-patch+json"}
             keyed = {**merge, "Tutti-Request-Id": "0123456789abcdef"}
@@ -97,7 +94,6 @@ class Retries(unittest.TestCase):
         # The second retry is rejected by admission, and then finds its key with a probe.
         requests = {shared + "one": {"generateName": "keyed-"}, shared + "two": {"name": "keyed"}}
         with Cluster(count=1) as cluster, tempfile.TemporaryDirectory() as directory:
-            wait_enabled(cluster)
             for account, metadata in requests.items():
                 first = write(account, metadata)
                 self.assertEqual(write(account, metadata), first)

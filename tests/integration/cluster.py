@@ -500,6 +500,9 @@ class Cluster:
             server.start()
         for server in self.first:
             server.wait_ready()
+        if self.build == programs():  # an earlier release may have a lower level
+            wait_for("the feature level that enables events and the audit log",
+                     lambda: all(s.status().get("featureLevel", 0) >= 3 for s in self.first))
         # With a kubeconfig, new certificates record when they were issued, so they are valid even
         # after an earlier revocation.
         pair = ("--cert", f"{self.pki}/admin.crt", "--key", f"{self.pki}/admin.key")

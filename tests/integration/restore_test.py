@@ -83,7 +83,6 @@ class Restore(unittest.TestCase):
     def test_data_directory(self):
         cluster = self.enterContext(Cluster(count=1))
         server = cluster.servers["s1"]
-        wait_for("writes are audited", lambda: server.status().get("featureLevel", 0) >= 3)
         create(cluster, f"{FLOW}/statemachines", "kept", {"definition": json.dumps(
             {"StartAt": "a", "States": {"a": {"Type": "Succeed"}}})})  # fmt: skip
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
@@ -185,7 +184,6 @@ class Restore(unittest.TestCase):
     def test_executions_that_controllers_start_keep_their_keys(self):
         service, url, cluster = self.start_with_service()
         server = cluster.servers["s1"]
-        wait_for("streams are enabled", lambda: server.status().get("featureLevel", 0) >= 3)
 
         def machine(name, *tasks):
             states = {str(i): {"Type": "Task", "Resource": resource, "Parameters": parameters,
@@ -404,8 +402,6 @@ class Restore(unittest.TestCase):
 
     def test_audit_export_continues_after_a_restore(self):
         cluster = self.enterContext(Cluster(count=1))
-        wait_for("writes are audited",
-                 lambda: cluster.servers["s1"].status().get("featureLevel", 0) >= 3)  # fmt: skip
 
         def write(prefix):
             names = [f"{prefix}{i}" for i in range(10)]
@@ -440,7 +436,6 @@ class Restore(unittest.TestCase):
     def test_cursors_continue_after_a_restore_and_a_recovery(self):
         cluster = self.enterContext(Cluster(count=1))
         server, lagging = cluster.servers["s1"], f"{cluster.dir}/lagging"
-        wait_for("streams are enabled", lambda: server.status().get("featureLevel", 0) >= 3)
         create(cluster, f"{EVENTS}/topics", "t", {})
         create(cluster, f"{EVENTS}/subscriptions", "s", {"topic": "t", "target": {"pull": True}})
 
