@@ -189,6 +189,9 @@ int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
  * Server, if that still matches a template, and to its Software, unless the member is outdated.
  * After POOL_LEAVING in enum pool_step, only calls pool_sync_power. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
+/* Records an Event for a write that admission has rejected, unless `why` is NULL, and requeues the
+ * pool to retry the write. */
+void pool_report_rejection(const struct pool *pool, const struct tt_err *why);
 /* Publishes the IPv4 addresses of the pool's Serving and Failing members in its DNSRecordSet,
  * except that of the member at index `excluded` (POOL_NO_MEMBER excludes none). Keeps the old
  * addresses if none would remain. Deletes the DNSRecordSet if pool_needs_records is false or its

@@ -20,7 +20,7 @@
 #include "reconciler/infrastructure/infrastructure.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-enum { REJECTED_RETRY_MS = 5000, CHECKPOINT_MS = 60000 };
+enum { CHECKPOINT_MS = 60000 };
 #define DRAIN_BLOCKED "PodEvictionFailure"
 #define FINALIZER     "infra.tutti.dev/serverpool"
 
@@ -330,10 +330,8 @@ static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
     if (r != TT_EINVALID && r != TT_EFORBIDDEN) {
         return r;
     }
-    pool_requeue(pool, REJECTED_RETRY_MS);
+    pool_report_rejection(pool, err);
     if (err != NULL) {
-        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Refused", "%s",
-                      tt_err_cause(err));
         tt_err_init(err);
     }
     return TT_OK;

@@ -4,6 +4,8 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
+enum { REJECTED_RETRY_MS = 5000 };
+
 /* Builds an object's metadata. If `name` is empty, the name is generated from the pool's. */
 static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc, struct tt_str name,
                                    const struct tt_view *owner, const char *owner_kind)
@@ -69,25 +71,72 @@ static int create_backend(struct pool *pool, const struct member *member, struct
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-/* Updates the backend, because a recreated machine may have a new address and the pool a new port.
- * An outdated member keeps its port: the new one applies to its replacement. */
-static int update_backend(struct pool *pool, const struct member *member, struct tt_err *err)
+void pool_report_rejection(const struct pool *pool, const struct tt_err *why)
 {
+    pool_requeue(pool, REJECTED_RETRY_MS);
+    if (why != NULL) {
+        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Refused", "%s",
+                      tt_err_cause(why));
+    }
+}
+
+/* Updates fields that the pool's user has chosen, subject to admission. A rejection is only
+ * reported, so that the object still follows its member's address. */
+static int update_admitted(struct pool *pool, const struct tt_view *view, struct tt_object *object,
+                           struct tt_err *err)
+{
+    struct tt_err why;
+    tt_err_init(&why);
+    int r = tt_pass_update_admitted(pool->pass, view, object, &why);
+    if (r == TT_EBUSY) {
+        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    }
+    if (r != TT_OK) {
+        pool_report_rejection(pool, &why);
+    }
+    return TT_OK;
+}
+
+/* Copies the pool's settings to the backend. An outdated member keeps its port: the new one applies
+ * to its replacement. */
+static int sync_backend_settings(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    int64_t old_port = tt_view_i64(&member->backend, "spec.port", 0);
+    int64_t port =
+        member->state.is_outdated ? old_port : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
+    if (port == old_port && drain_s == tt_view_i64(&member->backend, "spec.drainSeconds", 0)) {
+        return TT_OK;
+    }
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
-    if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
+    if (r != TT_OK) {
         return r;
     }
-    int64_t port = member->state.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
-                                             : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
-    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
-    if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
-        !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
-        !tt_json_set(object.doc, object.root, "spec.drainSeconds",
-                     yyjson_mut_sint(object.doc, drain_s))) {
-        return TT_TOO_LARGE(err, "an object of the pool");
+    return tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) &&
+                   tt_json_set(object.doc, object.root, "spec.drainSeconds",
+                               yyjson_mut_sint(object.doc, drain_s))
+               ? update_admitted(pool, &member->backend, &object, err)
+               : TT_TOO_LARGE(err, "an object of the pool");
+}
+
+/* Updates the backend's address, which a recreated machine changes, or else its settings. */
+static int update_backend(struct pool *pool, const struct member *member, struct tt_err *err)
+{
+    if (tt_view_is_deleting(&member->backend)) {
+        return TT_OK;
     }
-    return tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err);
+    if (tt_str_eq(tt_view_str(&member->backend, "spec.address"), member->address)) {
+        return sync_backend_settings(pool, member, err);
+    }
+    struct tt_object object;
+    int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    return tt_json_set_str(object.doc, object.root, "spec.address", member->address)
+               ? tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err)
+               : TT_TOO_LARGE(err, "an object of the pool");
 }
 
 /* Reports whether both values are absent or equal. */
@@ -153,7 +202,7 @@ static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yy
         ok = copy_field(&object, changed, pool_mutable_fields[i],
                         yyjson_obj_get(template, pool_mutable_fields[i]));
     }
-    return ok ? tt_pass_update(pool->pass, view, &object, TT_PART_MAIN, err)
+    return ok ? update_admitted(pool, view, &object, err)
               : TT_TOO_LARGE(err, "an object of the pool");
 }
 
@@ -228,36 +277,44 @@ static int create_records(struct pool *pool, int64_t excluded, struct tt_err *er
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
 
-/* Updates the records, but never removes the last address: a server that may recover is better than
- * none. */
-static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
+/* Copies the pool's mutable settings to the records. */
+static int sync_record_settings(struct pool *pool, struct tt_err *err)
 {
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
     if (r != TT_OK) {
         return r;
     }
+    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
+    yyjson_mut_val *spec = yyjson_mut_obj_get(object.root, "spec");
+    static const char *const fields[] = {"ttl", "tsigSecretRef", "aws" /* has the same zone */};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        if (!copy_field(&object, spec, fields[i], yyjson_obj_get(desired, fields[i]))) {
+            return TT_TOO_LARGE(err, "an object of the pool");
+        }
+    }
+    return update_admitted(pool, &pool->records, &object, err);
+}
+
+/* Updates the addresses of the records, or else their settings. Never removes the last address: a
+ * server that may recover is better than none. */
+static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
+{
+    struct tt_object object;
+    size_t write_count = pool->pass->write_count;
+    int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
+    if (r != TT_OK) {
+        return r;
+    }
     yyjson_mut_val *values = addresses(pool, excluded, object.doc);
-    yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
-    yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
-    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* same zone */
-    if (aws != NULL &&
-        !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
-        return TT_TOO_LARGE(err, "an object of the pool");
-    }
-    if (key == NULL) {
-        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* may be absent */
-    } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
-                            yyjson_val_mut_copy(object.doc, key))) {
-        return TT_TOO_LARGE(err, "an object of the pool");
-    }
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK;
     }
-    return tt_json_set(object.doc, object.root, "spec.values", values) &&
-                   tt_json_set(object.doc, object.root, "spec.ttl", ttl)
-               ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
-               : TT_TOO_LARGE(err, "an object of the pool");
+    r = tt_json_set(object.doc, object.root, "spec.values", values)
+            ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
+            : TT_TOO_LARGE(err, "an object of the pool");
+    return r != TT_OK || pool->pass->write_count > write_count ? r
+                                                               : sync_record_settings(pool, err);
 }
 
 /* Reports whether an immutable field differs. The DNSRecordSet is then deleted, and a later pass

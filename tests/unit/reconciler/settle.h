@@ -10,6 +10,8 @@
 #include "reconciler/engine/effects/effect.h"
 #include "tests/unit/reconciler/world.h"
 
+#include "api/admission/review.h"
+
 static inline void world_show_row(struct world *world, struct tt_str key)
 {
     struct tt_str uid;
@@ -104,6 +106,22 @@ static inline bool world_step(struct world *world, size_t i)
     tt_key_queue_done(world->queues[i], key, TT_KEY_DONE, world->now_ms);
     assert_true(++world->passes < WORLD_PASSES_MAX); /* controllers must converge */
     return true;
+}
+
+/* Runs one pass of controller `i` with admission policies, which world_step does not load. */
+static inline void world_reconcile_with_policies(struct world *world, size_t i, const char *key)
+{
+    struct tt_webhooks webhooks = {0};
+    struct tt_reviews reviews = {0};
+    struct tt_pass *pass = world_pass_for(world, i, tt_str_c(key));
+    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
+    tt_reviews_begin(&reviews, &webhooks);
+    pass->reviews = &reviews;
+    int r = tt_controller_reconcile(world->controllers[i], pass, pass->key, NULL);
+    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0)); /* the engine continues */
+    world_commit(world, pass);
+    tt_reviews_fini(&reviews);
+    tt_webhooks_fini(&webhooks);
 }
 
 static inline void world_run(struct world *world)

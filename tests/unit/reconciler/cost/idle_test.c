@@ -1,5 +1,4 @@
 /* Tests the IdlePolicy controller on objects, with stored usage summaries and a virtual clock. */
-#include "api/admission/review.h"
 #include "lib/json/build.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/idle_decide.h"
@@ -190,22 +189,6 @@ static void an_idle_workload_is_reported_stopped_and_deleted_only_if_approved(vo
     assert_step(world, "", 0, 0);
 }
 
-/* Runs one pass of the IdlePolicy with admission policies, which world_settle does not load. */
-static void reconcile_with_policies(struct world *world)
-{
-    struct tt_webhooks webhooks = {0};
-    struct tt_reviews reviews = {0};
-    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("dev/p"));
-    assert_int_equal(tt_webhooks_refresh(&webhooks, pass->version, NULL), 0);
-    tt_reviews_begin(&reviews, &webhooks);
-    pass->reviews = &reviews;
-    int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
-    assert_true(r == TT_OK || (r == TT_EBUSY && pass->write_count > 0)); /* the engine continues */
-    world_commit(world, pass);
-    tt_reviews_fini(&reviews);
-    tt_webhooks_fini(&webhooks);
-}
-
 static void restrict_deletions(struct world *world, const char *expression)
 {
     TT_AUTO_FREE char *policy =
@@ -229,8 +212,8 @@ static void an_admission_policy_prevents_an_approved_deletion(void **state)
     world_edit(world,
                world_ref("workflow.tutti.dev", "approvals", "dev", finding(world, "approval")),
                set_approved);
-    reconcile_with_policies(world);
-    reconcile_with_policies(world);
+    world_reconcile_with_policies(world, 0, "dev/p");
+    world_reconcile_with_policies(world, 0, "dev/p");
     assert_true(exists(world, web()));
     assert_string_equal(finding(world, "step"), "Deleting");
 }
@@ -482,7 +465,7 @@ static void costly_denials_do_not_block_later_findings(void **state)
     assert_int_equal(tt_pass_each(pass, &approvals, approve_one, world, NULL), 0);
     world->now_ms += 7 * (uint64_t)TT_USAGE_HOUR_MS;
     for (int i = 0; i < DENIED_COUNT; i++) {
-        reconcile_with_policies(world);
+        world_reconcile_with_policies(world, 0, "dev/p");
     }
     assert_false(exists(world, world_ref("", "persistentvolumeclaims", "dev", "permitted")));
     assert_step(world, "Deleting", 0, DENIED_COUNT + 1); /* "recent" has its Approval */

@@ -379,6 +379,60 @@ static void set_server_timeout(struct tt_object *pool)
     set_number(pool, "spec.server.timeoutSeconds", 7);
 }
 
+static void change_all_settings(struct tt_object *pool)
+{
+    set_server_timeout(pool);
+    set_software_timeout(pool);
+    move_port(pool);
+    set_number(pool, "spec.records.ttl", 7);
+}
+
+static void move_address(struct tt_object *server)
+{
+    assert_true(tt_json_set_str(server->doc, server->root, "status.address", TT_STR("10.9.9.9")));
+}
+
+static bool contains(struct world *world, struct tt_object_ref ref, const char *text)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), 0);
+    return tt_str_find_str(view.item->value.bytes, tt_str_c(text)) >= 0;
+}
+
+static void policies_block_settings_but_not_addresses(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref records =
+        world_ref("dns.tutti.dev", "dnsrecordsets", "default", "web");
+    bring_up(world);
+    const struct found servers = find(world, INFRA, "servers");
+    world_create(
+        world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
+        "\"apiGroups\":[\"*\"],\"apiVersions\":[\"*\"],\"resources\":[\"*\"],"
+        "\"operations\":[\"UPDATE\"]}]},\"validations\":[{\"expression\":\"false\"}]}}");
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\","
+                 "\"validationActions\":[\"Deny\"]}}");
+    world_edit(world, WEB, change_all_settings);
+    world_edit(world, world_ref(INFRA, "servers", "default", servers.names[0]), move_address);
+    for (int i = 0; i < 3; i++) {
+        world_reconcile_with_policies(world, 0, "default/web");
+    }
+    assert_true(world_has_event(world, "Refused"));
+    assert_true(contains(world, records, "10.9.9.9"));
+    assert_true(contains(
+        world, world_ref(INFRA, "loadbalancerbackends", "default", servers.names[0]), "10.9.9.9"));
+    for (size_t applied = 0; applied <= 2; applied += 2) {
+        assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), applied);
+        assert_int_equal(count_with(world, "software", "spec.timeoutSeconds", 7), applied);
+        assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), applied);
+        assert_int_equal(contains(world, records, "\"ttl\":7"), applied > 0);
+        world_settle(world); /* without the policy */
+    }
+}
+
 static void server_changed_in_place_keeps_serving(void **state)
 {
     struct world *world = *state;
@@ -467,6 +521,7 @@ int main(void)
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
         TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
+        TEST(policies_block_settings_but_not_addresses),
         TEST(server_changed_in_place_keeps_serving),
         TEST(machine_can_fail_during_a_software_check),
         TEST(name_too_long_for_a_label_is_rejected),
