@@ -25,6 +25,7 @@
 #include "reconciler/containers/storage/external.h"
 #include "reconciler/containers/storage/storage.h"
 #include "reconciler/containers/storage/work_rate.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "store/pause.h"
 
@@ -85,8 +86,9 @@ struct volume_pass {
     struct tt_map *usage;           /* owned; namespace to struct usage */
     struct usage overflow;          /* of the namespaces that do not fit in `usage` */
     struct tt_map *rates;           /* borrowed */
-    uint64_t work; /* in this turn, apart from pods and the arena; see work_rate.h */
-    bool is_full;  /* `lists` is full, so the lists are incomplete */
+    uint64_t work;     /* in this turn, apart from pods and the arena; see work_rate.h */
+    bool is_turn_over; /* rejected volumes have depleted the budget for admission */
+    bool is_full;      /* `lists` is full, so the lists are incomplete */
 };
 
 /* ---- reading ---- */
@@ -520,15 +522,12 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     int r = reconcile_claim(rec, claim, &cause);
     bool is_claim_error =
         r == TT_EBADREQUEST || r == TT_EINVALID || r == TT_EFORBIDDEN || r == TT_ETOOLARGE;
-    if (r != TT_OK && !is_claim_error) {
-        *err = cause;
-        return r;
-    }
-    if (r == TT_OK) {
-        return TT_OK;
+    if (!is_claim_error) {
+        return r == TT_OK ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
     tt_pass_truncate(rec->pass, writes);
     rec->work += claim->item->value.bytes.len;
+    rec->is_turn_over = tt_pass_is_depleted(rec->pass); /* the rest is for other namespaces */
     r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
         tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
@@ -546,13 +545,14 @@ static int reconcile_claims(struct volume_pass *rec, const struct claim *first, 
         return TT_OK;
     }
     rec->work = 0;
+    rec->is_turn_over = false;
     size_t start = tt_arena_used(rec->pass->arena);
     int r = TT_OK;
     for (const struct claim *claim = first;
          r == TT_OK && claim != NULL && tt_str_eq(claim->ns, first->ns); claim = claim->next) {
         size_t used = tt_arena_used(rec->pass->arena);
         if (used - start >= NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2 ||
-            rec->work > TURN_WORK_MAX) {
+            rec->work > TURN_WORK_MAX || rec->is_turn_over) {
             tt_pass_requeue_after(rec->pass, RETRY_MS);
             break;
         }

@@ -108,6 +108,25 @@ static inline bool world_step(struct world *world, size_t i)
     return true;
 }
 
+/* Creates a policy that denies `operation` unless the CEL `condition` is true. A few denials spend
+ * the budget of a pass. */
+static inline void world_add_costly_policy(struct world *world, const char *operation,
+                                           const char *condition)
+{
+#define WORLD_EIGHT "[1,2,3,4,5,6,7,8]"
+    TT_AUTO_FREE char *policy = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
+        "\"apiGroups\":[\"*\"],\"apiVersions\":[\"*\"],\"resources\":[\"*\"],"
+        "\"operations\":[\"%s\"]}]},\"validations\":[{\"expression\":\"%s || " WORLD_EIGHT
+        ".exists(a, " WORLD_EIGHT ".exists(b, " WORLD_EIGHT ".exists(c, " WORLD_EIGHT
+        ".exists(d, " WORLD_EIGHT ".exists(e, e == 0)))))\"}]}}",
+        operation, condition);
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "", policy);
+    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\","
+                 "\"validationActions\":[\"Deny\"]}}");
+}
+
 /* Runs one pass of controller `i` with admission policies, which world_step does not load. */
 static inline void world_reconcile_with_policies(struct world *world, size_t i, const char *key)
 {

@@ -96,11 +96,45 @@ static void pods_are_charged_to_their_tenant(void **state)
     assert_true(is_bound(world, "a", "c")); /* the pod still holds it */
 }
 
+static void add_local_claim(struct world *world, const char *ns, int number)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"c%d\",\"annotations\":{\"volume.kubernetes.io/selected-node\":"
+        "\"n\"}},\"spec\":{" MODES ",\"storageClassName\":\"local\",\"resources\":{\"requests\":{"
+        "\"storage\":\"1\"}}}}",
+        number);
+    world_create(world, "v1", "PersistentVolumeClaim", ns, json);
+}
+
+static void denied_volumes_end_only_their_namespaces_turn(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
+    world_create(world, "storage.k8s.io/v1", "StorageClass", "",
+                 "{\"metadata\":{\"name\":\"local\"},\"provisioner\":\"tutti.dev/local\"}");
+    world_add_costly_policy(world, "CREATE", "object.spec.claimRef.namespace == 'b'");
+    for (int i = 0; i < 10; i++) {
+        add_local_claim(world, "a", i);
+    }
+    add_local_claim(world, "b", 0);
+    for (int i = 0; i < 8; i++) { /* the order of the turns is random */
+        world_reconcile_with_policies(world, 0, "*/all");
+    }
+    const struct tt_object_ref ref = world_ref("", "persistentvolumeclaims", "b", "c0");
+    struct tt_view view;
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_true(tt_str_eq_c(tt_view_str(&view, "status.phase"), "Bound"));
+    assert_true(world_has_event(world, "ProvisioningFailed"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(selectors_are_charged_to_their_tenant, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_are_charged_to_their_tenant, setup, teardown),
+        cmocka_unit_test_setup_teardown(denied_volumes_end_only_their_namespaces_turn, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
