@@ -63,8 +63,10 @@ struct pool {
     yyjson_val *spec;               /* borrowed from view */
     struct tt_view records;         /* the DNSRecordSet; item is NULL if there is none */
     bool are_records_stale;         /* this pass changed them, or failed to */
-    yyjson_val *checked;            /* new health check results, or NULL */
-    size_t replicas;                /* members that should serve: spec.replicas within its bounds */
+    size_t rejection_count;         /* updates of settings that admission rejected in this pass */
+    const char *rejection;  /* the cause of the first one, in the pass's arena; may be NULL */
+    yyjson_val *checked;    /* new health check results, or NULL */
+    size_t replicas;        /* members that should serve: spec.replicas within its bounds */
     size_t size;            /* members to keep, including stopped ones; at least `replicas` */
     struct member *members; /* sorted by name */
     size_t count;
@@ -185,10 +187,14 @@ int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Adds the writes that a member needs in its current step to the pass. Creates its Software in
  * POOL_INSTALLING. From POOL_JOINING to POOL_FAILED, creates or updates its LoadBalancerBackend if
- * the pool has a load balancer and the member an IP address. Also copies pool_mutable_fields to its
- * Server, if that still matches a template, and to its Software, unless the member is outdated.
- * After POOL_LEAVING in enum pool_step, only calls pool_sync_power. */
+ * the pool has a load balancer and the member an IP address. After POOL_LEAVING in enum pool_step,
+ * only calls pool_sync_power. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
+/* Copies the settings that apply in place to the pool's objects, subject to admission, unless the
+ * pass has other work. These are pool_mutable_fields and the tags of each Server that still matches
+ * a template and of its Software, and the settings of the backends and records. Counts rejected
+ * updates in pool->rejection_count. */
+int pool_sync_settings(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Records an Event for a write that admission has rejected, unless `why` is NULL, and requeues the
  * pool to retry the write. */
 void pool_report_rejection(const struct pool *pool, const struct tt_err *why);

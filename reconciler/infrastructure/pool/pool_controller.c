@@ -217,6 +217,18 @@ static const char *with_count(const struct pool *pool, const char *text, int64_t
                : text;
 }
 
+/* Returns the Ready condition of a pool with a rejected update. Keeps the message for the whole
+ * generation, because a cause that differs in each response would cause endless status writes. */
+static struct tt_condition refused_condition(const struct pool *pool)
+{
+    yyjson_val *old = tt_view_condition(&pool->view, "Ready");
+    bool is_known =
+        tt_str_eq_c(tt_json_get_str(old, "reason"), "Refused") && !pool_is_stale(&pool->view);
+    const char *cause = pool->rejection != NULL ? pool->rejection : "an update was rejected";
+    return (struct tt_condition){"Ready", "False", "Refused",
+                                 is_known ? tt_json_get_str(old, "message") : tt_str_c(cause)};
+}
+
 /* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
  * are ready. */
 static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
@@ -243,6 +255,8 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
                outdated > 0) {
         ready.status = "False";
         ready.reason = "Updating";
+    } else if (pool->rejection_count > 0) {
+        ready = refused_condition(pool);
     } else if (pool_needs_records(pool)) {
         check_records(pool, &ready);
     }
@@ -324,10 +338,12 @@ static int add_member(struct pool *pool, struct tt_err *err)
     return r;
 }
 
-/* Turns a rejection by a quota or by validation into an Event, so that the pass continues. */
+/* Turns a rejection by admission into an Event, so that the pass continues. Rejections can spend
+ * the pass's budget for admission without a write, so that no retry would get further. */
 static int handle_rejection(struct pool *pool, int r, struct tt_err *err)
 {
-    if (r != TT_EINVALID && r != TT_EFORBIDDEN) {
+    bool is_stuck = r == TT_EBUSY && pool->pass->write_count == 0;
+    if (r != TT_EINVALID && r != TT_EFORBIDDEN && !is_stuck) {
         return r;
     }
     pool_report_rejection(pool, err);
@@ -358,6 +374,7 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
     if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL) {
         r = handle_rejection(pool, add_member(pool, err), err);
     }
+    r = r == TT_OK ? pool_sync_settings(pool, err) : r;
     if (r == TT_OK) {
         r = pool_sync_checks(pool, err);
     }

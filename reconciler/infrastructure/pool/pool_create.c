@@ -1,10 +1,9 @@
 /* Creates and updates a pool's objects. The pool owns each Server, and the Server owns its Software
  * and LoadBalancerBackend, so the garbage collector deletes them with the Server. */
+#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
-
-enum { REJECTED_RETRY_MS = 5000 };
 
 /* Builds an object's metadata. If `name` is empty, the name is generated from the pool's. */
 static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc, struct tt_str name,
@@ -71,63 +70,12 @@ static int create_backend(struct pool *pool, const struct member *member, struct
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-void pool_report_rejection(const struct pool *pool, const struct tt_err *why)
-{
-    pool_requeue(pool, REJECTED_RETRY_MS);
-    if (why != NULL) {
-        tt_pass_event(pool->pass, &pool->view, TT_EVENT_WARNING, "Refused", "%s",
-                      tt_err_cause(why));
-    }
-}
-
-/* Updates fields that the pool's user has chosen, subject to admission. A rejection is only
- * reported, so that the object still follows its member's address. */
-static int update_admitted(struct pool *pool, const struct tt_view *view, struct tt_object *object,
-                           struct tt_err *err)
-{
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = tt_pass_update_admitted(pool->pass, view, object, &why);
-    if (r == TT_EBUSY) {
-        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
-    }
-    if (r != TT_OK) {
-        pool_report_rejection(pool, &why);
-    }
-    return TT_OK;
-}
-
-/* Copies the pool's settings to the backend. An outdated member keeps its port: the new one applies
- * to its replacement. */
-static int sync_backend_settings(struct pool *pool, const struct member *member, struct tt_err *err)
-{
-    int64_t old_port = tt_view_i64(&member->backend, "spec.port", 0);
-    int64_t port =
-        member->state.is_outdated ? old_port : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
-    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
-    if (port == old_port && drain_s == tt_view_i64(&member->backend, "spec.drainSeconds", 0)) {
-        return TT_OK;
-    }
-    struct tt_object object;
-    int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    return tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) &&
-                   tt_json_set(object.doc, object.root, "spec.drainSeconds",
-                               yyjson_mut_sint(object.doc, drain_s))
-               ? update_admitted(pool, &member->backend, &object, err)
-               : TT_TOO_LARGE(err, "an object of the pool");
-}
-
-/* Updates the backend's address, which a recreated machine changes, or else its settings. */
+/* Updates the backend's address, because a recreated machine may have a new one. */
 static int update_backend(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    if (tt_view_is_deleting(&member->backend)) {
+    if (tt_view_is_deleting(&member->backend) ||
+        tt_str_eq(tt_view_str(&member->backend, "spec.address"), member->address)) {
         return TT_OK;
-    }
-    if (tt_str_eq(tt_view_str(&member->backend, "spec.address"), member->address)) {
-        return sync_backend_settings(pool, member, err);
     }
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
@@ -139,89 +87,10 @@ static int update_backend(struct pool *pool, const struct member *member, struct
                : TT_TOO_LARGE(err, "an object of the pool");
 }
 
-/* Reports whether both values are absent or equal. */
-static bool is_same(yyjson_val *a, yyjson_val *b)
-{
-    return a == b || tt_json_iequal(a, b);
-}
-
-/* Copies a field from the template, or removes it so that the default applies. */
-static bool copy_field(struct tt_object *object, yyjson_mut_val *spec, const char *name,
-                       yyjson_val *desired)
-{
-    if (desired == NULL) {
-        (void)tt_json_remove(spec, tt_str_c(name)); /* may be absent */
-        return true;
-    }
-    return tt_json_put(object->doc, spec, tt_str_c(name),
-                       yyjson_val_mut_copy(object->doc, desired));
-}
-
-/* Sets the template's tags that `spec` lacks in `object`. Returns false if that fails, as it
- * does if a tag is missing and `object` is NULL. Other tags are kept, because an admission
- * policy may have added them. */
-static bool sync_tags(yyjson_val *template, yyjson_val *spec, struct tt_object *object)
-{
-    yyjson_val *key, *value;
-    size_t i, count;
-    bool ok = true;
-    yyjson_obj_foreach(yyjson_obj_get(template, "tags"), i, count, key, value)
-    {
-        struct tt_str name = tt_json_str_of(key);
-        if (tt_json_iequal(value,
-                           yyjson_obj_getn(yyjson_obj_get(spec, "tags"), name.ptr, name.len))) {
-            continue;
-        }
-        ok = ok && object != NULL &&
-             (tt_json_mut_get(object->root, "spec.tags") != NULL ||
-              tt_json_set(object->doc, object->root, "spec.tags", yyjson_mut_obj(object->doc))) &&
-             tt_json_put_str(object->doc, tt_json_mut_get(object->root, "spec.tags"), name,
-                             tt_json_str_of(value));
-    }
-    return ok;
-}
-
-/* Copies the template's mutable fields to a Server or Software. */
-static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yyjson_val *template,
-                               struct tt_err *err)
-{
-    yyjson_val *spec = yyjson_obj_get(view->root, "spec");
-    struct tt_object object;
-    bool is_changed = !sync_tags(template, spec, NULL);
-    for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
-        is_changed |= !is_same(yyjson_obj_get(template, pool_mutable_fields[i]),
-                               yyjson_obj_get(spec, pool_mutable_fields[i]));
-    }
-    int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
-    if (r != TT_OK || !is_changed) {
-        return r;
-    }
-    yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
-    bool ok = sync_tags(template, spec, &object);
-    for (size_t i = 0; ok && i < POOL_MUTABLE_FIELDS; i++) {
-        ok = copy_field(&object, changed, pool_mutable_fields[i],
-                        yyjson_obj_get(template, pool_mutable_fields[i]));
-    }
-    return ok ? update_admitted(pool, view, &object, err)
-              : TT_TOO_LARGE(err, "an object of the pool");
-}
-
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    int r = TT_OK;
     if (member->state.step > POOL_LEAVING) {
         return pool_sync_power(pool, member, err);
-    }
-    if (member->location != POOL_NO_LOCATION) {
-        r = sync_mutable_fields(pool, &member->server,
-                                pool_location(pool, (size_t)member->location), err);
-    }
-    if (r == TT_OK && member->software.item != NULL && !member->state.is_outdated) {
-        r = sync_mutable_fields(pool, &member->software, yyjson_obj_get(pool->spec, "software"),
-                                err);
-    }
-    if (r != TT_OK) {
-        return r;
     }
     bool may_join = member->state.step >= POOL_JOINING && member->state.step < POOL_LEAVING;
     /* Never install on a member that has served: that would change all members simultaneously. */
@@ -277,31 +146,11 @@ static int create_records(struct pool *pool, int64_t excluded, struct tt_err *er
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
 
-/* Copies the pool's mutable settings to the records. */
-static int sync_record_settings(struct pool *pool, struct tt_err *err)
-{
-    struct tt_object object;
-    int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object.root, "spec");
-    static const char *const fields[] = {"ttl", "tsigSecretRef", "aws" /* has the same zone */};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        if (!copy_field(&object, spec, fields[i], yyjson_obj_get(desired, fields[i]))) {
-            return TT_TOO_LARGE(err, "an object of the pool");
-        }
-    }
-    return update_admitted(pool, &pool->records, &object, err);
-}
-
-/* Updates the addresses of the records, or else their settings. Never removes the last address: a
- * server that may recover is better than none. */
+/* Updates the records, but never removes the last address: a server that may recover is better than
+ * none. */
 static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
     struct tt_object object;
-    size_t write_count = pool->pass->write_count;
     int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
     if (r != TT_OK) {
         return r;
@@ -310,11 +159,9 @@ static int update_records(struct pool *pool, int64_t excluded, struct tt_err *er
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK;
     }
-    r = tt_json_set(object.doc, object.root, "spec.values", values)
-            ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
-            : TT_TOO_LARGE(err, "an object of the pool");
-    return r != TT_OK || pool->pass->write_count > write_count ? r
-                                                               : sync_record_settings(pool, err);
+    return tt_json_set(object.doc, object.root, "spec.values", values)
+               ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
+               : TT_TOO_LARGE(err, "an object of the pool");
 }
 
 /* Reports whether an immutable field differs. The DNSRecordSet is then deleted, and a later pass
@@ -392,7 +239,10 @@ bool pool_is_unpublished(const struct pool *pool, int64_t leaving)
 bool pool_may_be_cached(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;
-    uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
+    /* The records may not have the pool's TTL yet. */
+    uint64_t ttl_ms =
+        1000 * tt_u64_max((uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0),
+                          (uint64_t)tt_json_get_i64(pool->records.root, "spec.ttl", 0));
     if (!pool_needs_records(pool) || !has_v4(member) || !member->state.has_served ||
         member->state.step == POOL_FAILED) {
         return false;

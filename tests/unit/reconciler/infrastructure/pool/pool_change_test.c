@@ -407,20 +407,15 @@ static void policies_block_settings_but_not_addresses(void **state)
         world_ref("dns.tutti.dev", "dnsrecordsets", "default", "web");
     bring_up(world);
     const struct found servers = find(world, INFRA, "servers");
-    world_create(
-        world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "",
-        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
-        "\"apiGroups\":[\"*\"],\"apiVersions\":[\"*\"],\"resources\":[\"*\"],"
-        "\"operations\":[\"UPDATE\"]}]},\"validations\":[{\"expression\":\"false\"}]}}");
-    world_create(world, "admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicyBinding", "",
-                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\","
-                 "\"validationActions\":[\"Deny\"]}}");
+    world_add_costly_policy(world, "UPDATE", "false");
     world_edit(world, WEB, change_all_settings);
+    world_reconcile_with_policies(world, 0, "default/web");
+    assert_true(world_has_event(world, "denied request"));
+    assert_true(contains(world, WEB, "\"Refused\"") && contains(world, WEB, "denied request"));
     world_edit(world, world_ref(INFRA, "servers", "default", servers.names[0]), move_address);
     for (int i = 0; i < 3; i++) {
         world_reconcile_with_policies(world, 0, "default/web");
     }
-    assert_true(world_has_event(world, "Refused"));
     assert_true(contains(world, records, "10.9.9.9"));
     assert_true(contains(
         world, world_ref(INFRA, "loadbalancerbackends", "default", servers.names[0]), "10.9.9.9"));
@@ -431,6 +426,50 @@ static void policies_block_settings_but_not_addresses(void **state)
         assert_int_equal(contains(world, records, "\"ttl\":7"), applied > 0);
         world_settle(world); /* without the policy */
     }
+}
+
+static void reverted_settings_are_not_written(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    const struct found servers = find(world, INFRA, "servers");
+    world_create(
+        world, "admissionregistration.k8s.io/v1", "MutatingAdmissionPolicy", "",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
+        "\"apiGroups\":[\"*\"],\"apiVersions\":[\"*\"],\"resources\":[\"servers\"],"
+        "\"operations\":[\"UPDATE\"]}]},\"reinvocationPolicy\":\"Never\",\"mutations\":[{"
+        "\"patchType\":\"JSONPatch\",\"jsonPatch\":{\"expression\":"
+        "\"[JSONPatch{op: 'remove', path: '/spec/timeoutSeconds'}, "
+        "JSONPatch{op: 'add', path: '/spec/tags', value: {'stamp': 'now'}}]\"}}]}}");
+    world_create(world, "admissionregistration.k8s.io/v1", "MutatingAdmissionPolicyBinding", "",
+                 "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\"}}");
+    world_edit(world, WEB, set_server_timeout);
+    world_reconcile_with_policies(world, 0, "default/web");
+    assert_false(world_has_event(world, "Refused"));
+    assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 0);
+    assert_false(
+        contains(world, world_ref(INFRA, "servers", "default", servers.names[0]), "\"stamp\""));
+}
+
+static void add_replicas(struct tt_object *pool)
+{
+    set_number(pool, "spec.replicas", 6);
+}
+
+static void denied_software_does_not_freeze_the_pool(void **state)
+{
+    struct world *world = *state;
+    update(world, add_replicas);
+    world_add_costly_policy(world, "CREATE", "false");
+    const struct found servers = find(world, INFRA, "servers");
+    ready_status = "True";
+    for (size_t i = 0; i < servers.count; i++) {
+        world_edit(world, world_ref(INFRA, "servers", "default", servers.names[i]), set_status);
+    }
+    world_reconcile_with_policies(world, 0, "default/web");
+    assert_int_equal(count(world, "software"), 0);
+    assert_string_equal(steps(world),
+                        "Installing Installing Installing Installing Installing Installing");
 }
 
 static void server_changed_in_place_keeps_serving(void **state)
@@ -522,6 +561,8 @@ int main(void)
         TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
         TEST(policies_block_settings_but_not_addresses),
+        TEST(reverted_settings_are_not_written),
+        TEST(denied_software_does_not_freeze_the_pool),
         TEST(server_changed_in_place_keeps_serving),
         TEST(machine_can_fail_during_a_software_check),
         TEST(name_too_long_for_a_label_is_rejected),
