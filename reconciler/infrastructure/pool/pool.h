@@ -63,10 +63,10 @@ struct pool {
     yyjson_val *spec;               /* borrowed from view */
     struct tt_view records;         /* the DNSRecordSet; item is NULL if there is none */
     bool are_records_stale;         /* this pass changed them, or failed to */
-    size_t rejection_count;         /* updates of settings that admission rejected in this pass */
-    const char *rejection;  /* the cause of the first one, in the pass's arena; may be NULL */
-    yyjson_val *checked;    /* new health check results, or NULL */
-    size_t replicas;        /* members that should serve: spec.replicas within its bounds */
+    bool has_deferred_update;       /* the next pass updates a Server */
+    const char *rejection;          /* why this pass could not update a Server, or NULL */
+    yyjson_val *checked;            /* new health check results, or NULL */
+    size_t replicas;                /* members that should serve: spec.replicas within its bounds */
     size_t size;            /* members to keep, including stopped ones; at least `replicas` */
     struct member *members; /* sorted by name */
     size_t count;
@@ -187,14 +187,15 @@ int pool_sync_checks(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 int pool_create_server(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Adds the writes that a member needs in its current step to the pass. Creates its Software in
  * POOL_INSTALLING. From POOL_JOINING to POOL_FAILED, creates or updates its LoadBalancerBackend if
- * the pool has a load balancer and the member an IP address. After POOL_LEAVING in enum pool_step,
- * only calls pool_sync_power. */
+ * the pool has a load balancer and the member an IP address. Also calls pool_sync_software.
+ * After POOL_LEAVING in enum pool_step, only calls pool_sync_power. */
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err) TT_MUST_USE;
-/* Copies the settings that apply in place to the pool's objects, subject to admission, unless the
- * pass has other work. These are pool_mutable_fields and the tags of each Server that still matches
- * a template and of its Software, and the settings of the backends and records. Counts rejected
- * updates in pool->rejection_count. */
-int pool_sync_settings(struct pool *pool, struct tt_err *err) TT_MUST_USE;
+/* Copies pool_mutable_fields to the member's Software, unless the member is outdated. */
+int pool_sync_software(struct pool *pool, const struct member *member,
+                       struct tt_err *err) TT_MUST_USE;
+/* Copies pool_mutable_fields and the tags to each Server that still matches a template, subject to
+ * admission. Call it after the other steps. Sets pool->rejection and pool->has_deferred_update. */
+int pool_sync_servers(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Records an Event for a write that admission has rejected, unless `why` is NULL, and requeues the
  * pool to retry the write. */
 void pool_report_rejection(const struct pool *pool, const struct tt_err *why);

@@ -224,9 +224,9 @@ static struct tt_condition refused_condition(const struct pool *pool)
     yyjson_val *old = tt_view_condition(&pool->view, "Ready");
     bool is_known =
         tt_str_eq_c(tt_json_get_str(old, "reason"), "Refused") && !pool_is_stale(&pool->view);
-    const char *cause = pool->rejection != NULL ? pool->rejection : "an update was rejected";
     return (struct tt_condition){"Ready", "False", "Refused",
-                                 is_known ? tt_json_get_str(old, "message") : tt_str_c(cause)};
+                                 is_known ? tt_json_get_str(old, "message")
+                                          : tt_str_c(pool->rejection)};
 }
 
 /* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
@@ -252,10 +252,10 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
             "Ready", "False", "NameConflict",
             TT_STR("a DNSRecordSet with the pool's name exists and is not owned by the pool")};
     } else if (serving < replicas || (int64_t)pool->count - stopped - retained != replicas ||
-               outdated > 0) {
+               outdated > 0 || pool->has_deferred_update) {
         ready.status = "False";
         ready.reason = "Updating";
-    } else if (pool->rejection_count > 0) {
+    } else if (pool->rejection != NULL) {
         ready = refused_condition(pool);
     } else if (pool_needs_records(pool)) {
         check_records(pool, &ready);
@@ -374,7 +374,7 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
     if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL) {
         r = handle_rejection(pool, add_member(pool, err), err);
     }
-    r = r == TT_OK ? pool_sync_settings(pool, err) : r;
+    r = r == TT_OK ? pool_sync_servers(pool, err) : r;
     if (r == TT_OK) {
         r = pool_sync_checks(pool, err);
     }

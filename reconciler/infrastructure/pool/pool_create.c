@@ -1,6 +1,5 @@
 /* Creates and updates a pool's objects. The pool owns each Server, and the Server owns its Software
  * and LoadBalancerBackend, so the garbage collector deletes them with the Server. */
-#include "base/intmath.h"
 #include "lib/json/build.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -70,27 +69,35 @@ static int create_backend(struct pool *pool, const struct member *member, struct
     return create(pool, POOL_GROUP, "loadbalancerbackends", doc, root, err);
 }
 
-/* Updates the backend's address, because a recreated machine may have a new one. */
+/* Updates the backend, because a recreated machine may have a new address and the pool a new port.
+ * An outdated member keeps its port: the new one applies to its replacement. */
 static int update_backend(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    if (tt_view_is_deleting(&member->backend) ||
-        tt_str_eq(tt_view_str(&member->backend, "spec.address"), member->address)) {
-        return TT_OK;
-    }
     struct tt_object object;
     int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
-    if (r != TT_OK) {
+    if (r != TT_OK || tt_view_is_deleting(&member->backend)) {
         return r;
     }
-    return tt_json_set_str(object.doc, object.root, "spec.address", member->address)
-               ? tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err)
-               : TT_TOO_LARGE(err, "an object of the pool");
+    int64_t port = member->state.is_outdated ? tt_view_i64(&member->backend, "spec.port", 0)
+                                             : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
+    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
+    if (!tt_json_set_str(object.doc, object.root, "spec.address", member->address) ||
+        !tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) ||
+        !tt_json_set(object.doc, object.root, "spec.drainSeconds",
+                     yyjson_mut_sint(object.doc, drain_s))) {
+        return TT_TOO_LARGE(err, "an object of the pool");
+    }
+    return tt_pass_update(pool->pass, &member->backend, &object, TT_PART_MAIN, err);
 }
 
 int pool_advance(struct pool *pool, const struct member *member, struct tt_err *err)
 {
     if (member->state.step > POOL_LEAVING) {
         return pool_sync_power(pool, member, err);
+    }
+    int r = pool_sync_software(pool, member, err);
+    if (r != TT_OK) {
+        return r;
     }
     bool may_join = member->state.step >= POOL_JOINING && member->state.step < POOL_LEAVING;
     /* Never install on a member that has served: that would change all members simultaneously. */
@@ -156,10 +163,24 @@ static int update_records(struct pool *pool, int64_t excluded, struct tt_err *er
         return r;
     }
     yyjson_mut_val *values = addresses(pool, excluded, object.doc);
+    yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
+    yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
+    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* same zone */
+    if (aws != NULL &&
+        !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
+        return TT_TOO_LARGE(err, "an object of the pool");
+    }
+    if (key == NULL) {
+        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* may be absent */
+    } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
+                            yyjson_val_mut_copy(object.doc, key))) {
+        return TT_TOO_LARGE(err, "an object of the pool");
+    }
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK;
     }
-    return tt_json_set(object.doc, object.root, "spec.values", values)
+    return tt_json_set(object.doc, object.root, "spec.values", values) &&
+                   tt_json_set(object.doc, object.root, "spec.ttl", ttl)
                ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "an object of the pool");
 }
@@ -239,10 +260,7 @@ bool pool_is_unpublished(const struct pool *pool, int64_t leaving)
 bool pool_may_be_cached(const struct pool *pool, struct member *member)
 {
     uint64_t now_ms = pool->pass->now_ms;
-    /* The records may not have the pool's TTL yet. */
-    uint64_t ttl_ms =
-        1000 * tt_u64_max((uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0),
-                          (uint64_t)tt_json_get_i64(pool->records.root, "spec.ttl", 0));
+    uint64_t ttl_ms = (uint64_t)tt_json_get_i64(pool->spec, "records.ttl", 0) * 1000;
     if (!pool_needs_records(pool) || !has_v4(member) || !member->state.has_served ||
         member->state.step == POOL_FAILED) {
         return false;

@@ -1,10 +1,10 @@
-/* Copies the settings that apply in place from a pool to its objects. The pool's user chooses them,
- * so admission checks each update. No other step of the pool depends on the result. */
+/* Copies the fields that apply in place from a pool's templates to its Servers and Software.
+ * Admission checks the updates of Servers, and no other step depends on the result (ADR 0900). */
 #include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
-enum { REJECTED_RETRY_MS = 5000, REJECTIONS_MAX = 8 /* in one pass, to spare the webhooks */ };
+enum { REJECTED_RETRY_MS = 5000 };
 
 void pool_report_rejection(const struct pool *pool, const struct tt_err *why)
 {
@@ -65,13 +65,12 @@ static int update_admitted(struct pool *pool, const struct tt_view *view, struct
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }
     spec.admitted = yyjson_mut_obj_get(object->root, "spec");
-    if (r != TT_OK) {
+    if (r != TT_OK && pool->rejection == NULL) {
         pool_report_rejection(pool, &why);
-        if (pool->rejection_count++ == 0) {
-            pool->rejection = tt_arena_printf(pool->pass->arena, "%s", tt_err_cause(&why));
-        }
-    } else if (is_reverted(
-                   spec)) { /* a mutation that adds a timestamp would cause endless writes */
+        const char *cause = tt_arena_printf(pool->pass->arena, "%s", tt_err_cause(&why));
+        pool->rejection = cause != NULL ? cause : "the update of a Server was rejected";
+    } else if (r == TT_OK && is_reverted(spec)) {
+        /* A mutation that also adds a timestamp would otherwise cause endless writes. */
         tt_pass_roll_back(pool->pass, &before);
     }
     return TT_OK;
@@ -119,118 +118,79 @@ static bool sync_tags(yyjson_val *template, yyjson_val *spec, struct tt_object *
     return ok;
 }
 
-/* Copies the template's mutable fields to a Server or Software. */
-static int sync_mutable_fields(struct pool *pool, const struct tt_view *view, yyjson_val *template,
-                               struct tt_err *err)
+/* Reports whether a Server or Software lacks a mutable field or a tag of its template. */
+static bool differs(const struct tt_view *view, yyjson_val *template)
 {
     yyjson_val *spec = yyjson_obj_get(view->root, "spec");
-    struct tt_object object;
     bool is_changed = !sync_tags(template, spec, NULL);
     for (size_t i = 0; i < POOL_MUTABLE_FIELDS; i++) {
         is_changed |= !is_same(yyjson_obj_get(template, pool_mutable_fields[i]),
                                yyjson_obj_get(spec, pool_mutable_fields[i]));
     }
-    int r = is_changed ? tt_pass_edit(pool->pass, view, &object, err) : TT_OK;
-    if (r != TT_OK || !is_changed) {
+    return is_changed;
+}
+
+/* Makes a copy of a Server or Software with the mutable fields and the tags of its template. */
+static int edit(struct pool *pool, const struct tt_view *view, yyjson_val *template,
+                struct tt_object *ret_object, struct tt_err *err)
+{
+    int r = tt_pass_edit(pool->pass, view, ret_object, err);
+    if (r != TT_OK) {
         return r;
     }
-    yyjson_mut_val *changed = yyjson_mut_obj_get(object.root, "spec");
-    bool ok = sync_tags(template, spec, &object);
+    yyjson_mut_val *spec = yyjson_mut_obj_get(ret_object->root, "spec");
+    bool ok = sync_tags(template, yyjson_obj_get(view->root, "spec"), ret_object);
     for (size_t i = 0; ok && i < POOL_MUTABLE_FIELDS; i++) {
-        ok = copy_field(&object, changed, pool_mutable_fields[i],
+        ok = copy_field(ret_object, spec, pool_mutable_fields[i],
                         yyjson_obj_get(template, pool_mutable_fields[i]));
     }
-    return ok ? update_admitted(pool, view, &object, err)
-              : TT_TOO_LARGE(err, "an object of the pool");
+    return ok ? TT_OK : TT_TOO_LARGE(err, "an object of the pool");
 }
 
-/* Copies the pool's settings to the backend. An outdated member keeps its port: the new one applies
- * to its replacement. */
-static int sync_backend_settings(struct pool *pool, const struct member *member, struct tt_err *err)
+int pool_sync_software(struct pool *pool, const struct member *member, struct tt_err *err)
 {
-    int64_t old_port = tt_view_i64(&member->backend, "spec.port", 0);
-    int64_t port =
-        member->state.is_outdated ? old_port : tt_json_get_i64(pool->spec, "loadBalancer.port", 0);
-    int64_t drain_s = tt_json_get_i64(pool->spec, "loadBalancer.drainSeconds", 0);
-    if (port == old_port && drain_s == tt_view_i64(&member->backend, "spec.drainSeconds", 0)) {
+    yyjson_val *template = yyjson_obj_get(pool->spec, "software");
+    if (member->software.item == NULL || member->state.is_outdated ||
+        !differs(&member->software, template)) {
         return TT_OK;
     }
     struct tt_object object;
-    int r = tt_pass_edit(pool->pass, &member->backend, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    return tt_json_set(object.doc, object.root, "spec.port", yyjson_mut_sint(object.doc, port)) &&
-                   tt_json_set(object.doc, object.root, "spec.drainSeconds",
-                               yyjson_mut_sint(object.doc, drain_s))
-               ? update_admitted(pool, &member->backend, &object, err)
-               : TT_TOO_LARGE(err, "an object of the pool");
+    int r = edit(pool, &member->software, template, &object, err);
+    return r != TT_OK ? r
+                      : tt_pass_update(pool->pass, &member->software, &object, TT_PART_MAIN, err);
 }
 
-/* Copies the pool's mutable settings to the records. */
-static int sync_record_settings(struct pool *pool, struct tt_err *err)
+/* Reports whether the pass commits a change, which causes another pass. */
+static bool has_work(const struct pool *pool)
 {
-    struct tt_object object;
-    int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
-    yyjson_mut_val *spec = yyjson_mut_obj_get(object.root, "spec");
-    static const char *const fields[] = {"ttl", "tsigSecretRef", "aws" /* has the same zone */};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        if (!copy_field(&object, spec, fields[i], yyjson_obj_get(desired, fields[i]))) {
-            return TT_TOO_LARGE(err, "an object of the pool");
-        }
-    }
-    return update_admitted(pool, &pool->records, &object, err);
-}
-
-static int sync_member(struct pool *pool, const struct member *member, struct tt_err *err)
-{
-    int r = TT_OK;
-    if (member->state.step >= POOL_LEAVING) {
-        return TT_OK;
-    }
-    if (member->location != POOL_NO_LOCATION) {
-        r = sync_mutable_fields(pool, &member->server,
-                                pool_location(pool, (size_t)member->location), err);
-    }
-    if (r == TT_OK && member->software.item != NULL && !member->state.is_outdated) {
-        r = sync_mutable_fields(pool, &member->software, yyjson_obj_get(pool->spec, "software"),
-                                err);
-    }
-    bool has_backend = member->backend.item != NULL && !tt_view_is_deleting(&member->backend) &&
-                       yyjson_obj_get(pool->spec, "loadBalancer") != NULL;
-    return r == TT_OK && has_backend ? sync_backend_settings(pool, member, err) : r;
-}
-
-/* Reports whether the pass has other work, which must not wait for a slow webhook. Its commit
- * causes another pass. */
-static bool is_busy(const struct pool *pool)
-{
-    bool has_work = pool->pass->write_count > 0;
+    bool has_change = pool->pass->write_count > 0;
     for (size_t i = 0; i < pool->count; i++) {
-        has_work |= pool->members[i].is_new_step;
+        has_change |= pool->members[i].is_new_step;
     }
-    return has_work;
+    return has_change;
 }
 
-int pool_sync_settings(struct pool *pool, struct tt_err *err)
+int pool_sync_servers(struct pool *pool, struct tt_err *err)
 {
+    bool is_busy = has_work(pool); /* other work must not wait for a slow webhook */
     int r = TT_OK;
-    if (pool->replicas == 0 || is_busy(pool)) {
-        return TT_OK;
-    }
-    if (pool_needs_records(pool) && pool->records.item != NULL && pool_owns(pool, &pool->records) &&
-        !tt_view_is_deleting(&pool->records)) {
-        r = sync_record_settings(pool, err);
-        pool->are_records_stale |= pool->pass->write_count > 0;
-    }
-    for (size_t i = 0; r == TT_OK && i < pool->count && pool->rejection_count < REJECTIONS_MAX &&
-                       !tt_pass_is_depleted(pool->pass);
-         i++) {
-        r = sync_member(pool, &pool->members[i], err);
+    for (size_t i = 0; r == TT_OK && pool->replicas > 0 && i < pool->count; i++) {
+        const struct member *member = &pool->members[i];
+        if (member->state.step >= POOL_LEAVING || member->location == POOL_NO_LOCATION ||
+            member->server.item == NULL) {
+            continue;
+        }
+        yyjson_val *template = pool_location(pool, (size_t)member->location);
+        if (!differs(&member->server, template)) {
+            continue;
+        }
+        if (is_busy || tt_pass_is_depleted(pool->pass)) {
+            pool->has_deferred_update = has_work(pool);
+            break;
+        }
+        struct tt_object object;
+        r = edit(pool, &member->server, template, &object, err);
+        r = r != TT_OK ? r : update_admitted(pool, &member->server, &object, err);
     }
     return r;
 }

@@ -384,12 +384,6 @@ static void change_all_settings(struct tt_object *pool)
     set_server_timeout(pool);
     set_software_timeout(pool);
     move_port(pool);
-    set_number(pool, "spec.records.ttl", 7);
-}
-
-static void move_address(struct tt_object *server)
-{
-    assert_true(tt_json_set_str(server->doc, server->root, "status.address", TT_STR("10.9.9.9")));
 }
 
 static bool contains(struct world *world, struct tt_object_ref ref, const char *text)
@@ -400,32 +394,38 @@ static bool contains(struct world *world, struct tt_object_ref ref, const char *
     return tt_str_find_str(view.item->value.bytes, tt_str_c(text)) >= 0;
 }
 
-static void policies_block_settings_but_not_addresses(void **state)
+static void add_replicas(struct tt_object *pool)
+{
+    set_number(pool, "spec.replicas", 6);
+}
+
+static void denied_server_updates_block_nothing_else(void **state)
 {
     struct world *world = *state;
-    const struct tt_object_ref records =
-        world_ref("dns.tutti.dev", "dnsrecordsets", "default", "web");
     bring_up(world);
-    const struct found servers = find(world, INFRA, "servers");
+    update(world, add_replicas);
     world_add_costly_policy(world, "UPDATE", "false");
     world_edit(world, WEB, change_all_settings);
     world_reconcile_with_policies(world, 0, "default/web");
-    assert_true(world_has_event(world, "denied request"));
-    assert_true(contains(world, WEB, "\"Refused\"") && contains(world, WEB, "denied request"));
-    world_edit(world, world_ref(INFRA, "servers", "default", servers.names[0]), move_address);
-    for (int i = 0; i < 3; i++) {
+    assert_int_equal(count_with(world, "software", "spec.timeoutSeconds", 7), 2);
+    assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), 2);
+    for (int i = 0; i < 3; i++) { /* the changed backends give the next pass other work */
         world_reconcile_with_policies(world, 0, "default/web");
     }
-    assert_true(contains(world, records, "10.9.9.9"));
-    assert_true(contains(
-        world, world_ref(INFRA, "loadbalancerbackends", "default", servers.names[0]), "10.9.9.9"));
-    for (size_t applied = 0; applied <= 2; applied += 2) {
-        assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), applied);
-        assert_int_equal(count_with(world, "software", "spec.timeoutSeconds", 7), applied);
-        assert_int_equal(count_with(world, "loadbalancerbackends", "spec.port", 81), applied);
-        assert_int_equal(contains(world, records, "\"ttl\":7"), applied > 0);
-        world_settle(world); /* without the policy */
-    }
+    assert_true(world_has_event(world, "denied request"));
+    assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 0);
+    world_settle(world); /* without the policy */
+    assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 6);
+}
+
+static void a_denied_server_update_is_reported_in_ready(void **state)
+{
+    struct world *world = *state;
+    bring_up(world);
+    world_add_costly_policy(world, "UPDATE", "false");
+    world_edit(world, WEB, set_server_timeout);
+    world_reconcile_with_policies(world, 0, "default/web");
+    assert_true(contains(world, WEB, "\"Refused\"") && contains(world, WEB, "denied request"));
 }
 
 static void reverted_settings_are_not_written(void **state)
@@ -449,11 +449,6 @@ static void reverted_settings_are_not_written(void **state)
     assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 0);
     assert_false(
         contains(world, world_ref(INFRA, "servers", "default", servers.names[0]), "\"stamp\""));
-}
-
-static void add_replicas(struct tt_object *pool)
-{
-    set_number(pool, "spec.replicas", 6);
 }
 
 static void denied_software_does_not_freeze_the_pool(void **state)
@@ -560,7 +555,8 @@ int main(void)
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
         TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
-        TEST(policies_block_settings_but_not_addresses),
+        TEST(denied_server_updates_block_nothing_else),
+        TEST(a_denied_server_update_is_reported_in_ready),
         TEST(reverted_settings_are_not_written),
         TEST(denied_software_does_not_freeze_the_pool),
         TEST(server_changed_in_place_keeps_serving),
