@@ -7,6 +7,7 @@
 #define RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 
 #include "model/cost/price.h"
+#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/pass.h"
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
@@ -64,7 +65,8 @@ struct pool {
     struct tt_view records;         /* the DNSRecordSet; item is NULL if there is none */
     bool are_records_stale;         /* this pass changed them, or failed to */
     bool has_deferred_update;       /* the next pass updates a Server */
-    const char *rejection;          /* why this pass could not update a Server, or NULL */
+    struct tt_str rejection;        /* why a Server cannot be updated, or empty */
+    struct tt_rounds *rounds;       /* borrowed; of the updates of Servers */
     yyjson_val *checked;            /* new health check results, or NULL */
     size_t replicas;                /* members that should serve: spec.replicas within its bounds */
     size_t size;            /* members to keep, including stopped ones; at least `replicas` */

@@ -27,6 +27,7 @@ enum { CHECKPOINT_MS = 60000 };
 struct pool_controller {
     struct tt_controller base; /* first member */
     struct tt_price_cache prices;
+    struct tt_rounds *rounds; /* owned */
 };
 
 /* ---- removing members ---- */
@@ -217,18 +218,6 @@ static const char *with_count(const struct pool *pool, const char *text, int64_t
                : text;
 }
 
-/* Returns the Ready condition of a pool with a rejected update. Keeps the message for the whole
- * generation, because a cause that differs in each response would cause endless status writes. */
-static struct tt_condition refused_condition(const struct pool *pool)
-{
-    yyjson_val *old = tt_view_condition(&pool->view, "Ready");
-    bool is_known =
-        tt_str_eq_c(tt_json_get_str(old, "reason"), "Refused") && !pool_is_stale(&pool->view);
-    return (struct tt_condition){"Ready", "False", "Refused",
-                                 is_known ? tt_json_get_str(old, "message")
-                                          : tt_str_c(pool->rejection)};
-}
-
 /* Sets the Ready condition: true if exactly the desired members exist and serve, and their records
  * are ready. */
 static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
@@ -255,8 +244,8 @@ static bool set_ready(struct pool *pool, int64_t serving, int64_t outdated)
                outdated > 0 || pool->has_deferred_update) {
         ready.status = "False";
         ready.reason = "Updating";
-    } else if (pool->rejection != NULL) {
-        ready = refused_condition(pool);
+    } else if (pool->rejection.len > 0) {
+        ready = (struct tt_condition){"Ready", "False", "Refused", pool->rejection};
     } else if (pool_needs_records(pool)) {
         check_records(pool, &ready);
     }
@@ -407,6 +396,7 @@ static int reconcile_pool(struct tt_controller *self, struct tt_pass *pass,
                                           view->ref.ns, view->ref.name};
     pool.prices = tt_price_cache_get(&TT_CONTAINER_OF(self, struct pool_controller, base)->prices,
                                      pass->version);
+    pool.rounds = TT_CONTAINER_OF(self, struct pool_controller, base)->rounds;
     pool.spec = yyjson_obj_get(pool.view.root, "spec");
     int r = tt_pass_edit(pass, &pool.view, &pool.object, err);
     if (r == TT_OK) {
@@ -438,6 +428,7 @@ static void free_controller(struct tt_controller *base)
 {
     struct pool_controller *self = TT_CONTAINER_OF(base, struct pool_controller, base);
     tt_price_cache_fini(&self->prices);
+    tt_rounds_free(self->rounds);
     tt_free(self);
 }
 
@@ -456,5 +447,6 @@ struct tt_controller *tt_pool_controller_new(void)
 {
     struct pool_controller *self = TT_NEW(struct pool_controller);
     tt_controller_init(&self->base, &declaration);
+    self->rounds = tt_rounds_new(0);
     return &self->base;
 }

@@ -1,7 +1,7 @@
 /* Copies the fields that apply in place from a pool's templates to its Servers and Software.
  * Admission checks the updates of Servers, and no other step depends on the result (ADR 0900). */
-#include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/attempt/attempt.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
 
 enum { REJECTED_RETRY_MS = 5000 };
@@ -65,10 +65,10 @@ static int update_admitted(struct pool *pool, const struct tt_view *view, struct
         return TT_FAIL(err, r, "%s", tt_err_cause(&why));
     }
     spec.admitted = yyjson_mut_obj_get(object->root, "spec");
-    if (r != TT_OK && pool->rejection == NULL) {
+    if (r != TT_OK && pool->rejection.len == 0) {
         pool_report_rejection(pool, &why);
         const char *cause = tt_arena_printf(pool->pass->arena, "%s", tt_err_cause(&why));
-        pool->rejection = cause != NULL ? cause : "the update of a Server was rejected";
+        pool->rejection = tt_str_c(cause != NULL ? cause : "the update of a Server was rejected");
     } else if (r == TT_OK && is_reverted(spec)) {
         /* A mutation that also adds a timestamp would otherwise cause endless writes. */
         tt_pass_roll_back(pool->pass, &before);
@@ -170,27 +170,61 @@ static bool has_work(const struct pool *pool)
     return has_change;
 }
 
-int pool_sync_servers(struct pool *pool, struct tt_err *err)
+/* Returns the template of a member whose Server needs an update, or NULL. */
+static yyjson_val *changed_template(const struct pool *pool, const struct member *member)
 {
-    bool is_busy = has_work(pool); /* other work must not wait for a slow webhook */
+    if (pool->replicas == 0 || member->state.step >= POOL_LEAVING ||
+        member->location == POOL_NO_LOCATION || member->server.item == NULL) {
+        return NULL;
+    }
+    yyjson_val *template = pool_location(pool, (size_t)member->location);
+    return differs(&member->server, template) ? template : NULL;
+}
+
+static int update_servers(struct pool *pool, struct tt_round *round, struct tt_err *err)
+{
     int r = TT_OK;
-    for (size_t i = 0; r == TT_OK && pool->replicas > 0 && i < pool->count; i++) {
+    for (size_t i = 0; r == TT_OK && i < pool->count; i++) {
         const struct member *member = &pool->members[i];
-        if (member->state.step >= POOL_LEAVING || member->location == POOL_NO_LOCATION ||
-            member->server.item == NULL) {
+        yyjson_val *template = changed_template(pool, member);
+        if (template == NULL || tt_round_defer(round, pool->pass)) {
             continue;
         }
-        yyjson_val *template = pool_location(pool, (size_t)member->location);
-        if (!differs(&member->server, template)) {
-            continue;
-        }
-        if (is_busy || tt_pass_is_depleted(pool->pass)) {
-            pool->has_deferred_update = has_work(pool);
-            break;
-        }
+        size_t write_count = pool->pass->write_count;
         struct tt_object object;
+        round->webhook_count++;
         r = edit(pool, &member->server, template, &object, err);
         r = r != TT_OK ? r : update_admitted(pool, &member->server, &object, err);
+        round->position -= pool->pass->write_count > write_count; /* it is not offered again */
     }
     return r;
+}
+
+int pool_sync_servers(struct pool *pool, struct tt_err *err)
+{
+    if (pool->replicas > 0 && has_work(pool)) { /* other work must not wait for a slow webhook */
+        for (size_t i = 0; i < pool->count; i++) {
+            pool->has_deferred_update |= changed_template(pool, &pool->members[i]) != NULL;
+        }
+        return TT_OK;
+    }
+    uint64_t generation = (uint64_t)tt_view_i64(&pool->view, "metadata.generation", 0);
+    struct tt_round round = tt_round_begin(pool->rounds, pool->pass,
+                                           tt_str_hash(tt_view_uid(&pool->view)) + generation);
+    int r = update_servers(pool, &round, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_round_end(pool->rounds, pool->pass, &round);
+    pool->has_deferred_update = round.is_full && pool->pass->write_count > 0;
+    /* Another pass of the round may see the rejection again. */
+    yyjson_val *ready = tt_view_condition(&pool->view, "Ready");
+    bool is_partial = round.is_full || round.skip_count > 0;
+    if (!pool_is_stale(&pool->view) && (is_partial || pool->rejection.len > 0) &&
+        tt_str_eq_c(tt_json_get_str(ready, "reason"), "Refused")) {
+        /* A cause that differs in each response would otherwise cause endless status writes. */
+        pool->rejection = tt_json_get_str(ready, "message");
+        pool_requeue(pool, REJECTED_RETRY_MS);
+    }
+    return TT_OK;
 }

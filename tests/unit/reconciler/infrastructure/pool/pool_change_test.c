@@ -418,6 +418,21 @@ static void denied_server_updates_block_nothing_else(void **state)
     assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 6);
 }
 
+static void denied_servers_do_not_starve_later_ones(void **state)
+{
+    struct world *world = *state;
+    update(world, add_replicas);
+    const struct found servers = find(world, INFRA, "servers");
+    TT_AUTO_FREE char *is_last =
+        tt_xasprintf("object.metadata.name == '%s'", servers.names[servers.count - 1]);
+    world_add_costly_policy(world, "UPDATE", is_last);
+    world_edit(world, WEB, set_server_timeout);
+    for (size_t i = 0; i < servers.count; i++) {
+        world_reconcile_with_policies(world, 0, "default/web");
+    }
+    assert_int_equal(count_with(world, "servers", "spec.timeoutSeconds", 7), 1);
+}
+
 static void a_denied_server_update_is_reported_in_ready(void **state)
 {
     struct world *world = *state;
@@ -556,6 +571,7 @@ int main(void)
         TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
         TEST(denied_server_updates_block_nothing_else),
+        TEST(denied_servers_do_not_starve_later_ones),
         TEST(a_denied_server_update_is_reported_in_ready),
         TEST(reverted_settings_are_not_written),
         TEST(denied_software_does_not_freeze_the_pool),
