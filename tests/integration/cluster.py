@@ -495,12 +495,13 @@ class Cluster:
             for server in self.first:
                 server.peer_address = f"127.0.0.1:{self.relay.ports[server.name]}"
         members = ",".join(f"{s.name}={s.peer_address}" for s in self.first)
+        is_new = not any(os.path.exists(f"{s.data_dir}/member") for s in self.first)
         for server in self.first:
             server.membership = ["--bootstrap", members]
             server.start()
         for server in self.first:
             server.wait_ready()
-        if self.build == programs():  # an earlier release may have a lower level
+        if is_new and self.build == programs():  # an earlier release may have a lower level
             wait_for("the feature level that enables events and the audit log",
                      lambda: all(s.status().get("featureLevel", 0) >= 3 for s in self.first))
         # With a kubeconfig, new certificates record when they were issued, so they are valid even
