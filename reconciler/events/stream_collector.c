@@ -65,7 +65,7 @@ static int collect(struct tt_controller *self, struct tt_pass *pass, struct tt_s
     if (r != TT_OK) {
         return r;
     }
-    /* Continue until a whole scan finds nothing: a trim is limited, and enqueues no key. */
+    /* Requeue until a full scan finds nothing: a trim may be partial, and triggers no pass. */
     if (pass->write_count > 0 || is_resumed) {
         tt_pass_requeue_after(pass, 1);
     }

@@ -17,7 +17,7 @@
 #define TT_GITOPS_RESTORE_REQUEST "delivery.tutti.dev/restore-request"
 /* Labels a Stack with the name of the GitRepository that writes it. */
 #define TT_GITOPS_LABEL "delivery.tutti.dev/repository"
-/* The paths of the users who last set spec.url and spec.secretRef (ADR 0895). */
+/* The status fields that record who last set spec.url and spec.secretRef (ADR 0895). */
 #define TT_GITOPS_URL_AUTHOR    "status.urlAuthor"
 #define TT_GITOPS_SECRET_AUTHOR "status.secretRefAuthor"
 /* The Stacks of the GitRepository NAME are git-NAME, git-NAME-part-2 and so on. */

@@ -527,7 +527,7 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     }
     tt_pass_truncate(rec->pass, writes);
     rec->work += claim->item->value.bytes.len;
-    rec->is_turn_over = tt_pass_is_depleted(rec->pass); /* the rest is for other namespaces */
+    rec->is_turn_over = tt_pass_is_depleted(rec->pass); /* saves budget for other namespaces */
     r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
         tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",

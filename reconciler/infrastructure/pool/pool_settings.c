@@ -217,12 +217,12 @@ int pool_sync_servers(struct pool *pool, struct tt_err *err)
     }
     tt_round_end(pool->rounds, pool->pass, &round);
     pool->has_deferred_update = round.is_full && pool->pass->write_count > 0;
-    /* Another pass of the round may see the rejection again. */
+    /* Keep Refused if this pass has not submitted every Server, because another may be rejected. */
     yyjson_val *ready = tt_view_condition(&pool->view, "Ready");
     bool is_partial = round.is_full || round.skip_count > 0;
     if (!pool_is_stale(&pool->view) && (is_partial || pool->rejection.len > 0) &&
         tt_str_eq_c(tt_json_get_str(ready, "reason"), "Refused")) {
-        /* A cause that differs in each response would otherwise cause endless status writes. */
+        /* Reuse the message: one that varies by response would cause endless status writes. */
         pool->rejection = tt_json_get_str(ready, "message");
         pool_requeue(pool, REJECTED_RETRY_MS);
     }
