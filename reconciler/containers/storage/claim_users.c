@@ -4,6 +4,9 @@
 #include <stdio.h>
 
 #include "model/kinds/storage/claim_name.h"
+#include "reconciler/engine/engine.h"
+
+#define CLAIM_NEEDLE "olumeClaim" /* in persistentVolumeClaim and volumeClaimTemplate */
 
 int claim_users_track(struct tt_map *users, struct tt_arena *arena, struct tt_str key,
                       struct tt_err *err)
@@ -70,4 +73,16 @@ uint64_t claim_users_oldest(const struct tt_map *users, struct tt_str ns, struct
     char key[TT_OBJECT_KEY_SIZE_MAX];
     const uint64_t *oldest = tt_map_get(users, user_key(ns, name, key));
     return oldest != NULL ? *oldest : UINT64_MAX;
+}
+
+bool claim_users_has_ended(const struct tt_change *change, const struct tt_object_ref *ref,
+                           struct tt_observer *observer)
+{
+    (void)ref; /* the declaration selects the resource */
+    const struct tt_item *pod = change->item != NULL ? change->item : change->prev;
+    struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
+    bool is_finished = change->item == NULL || tt_str_eq_c(phase, "Succeeded") ||
+                       tt_str_eq_c(phase, "Failed") ||
+                       tt_observe_contains(observer, pod, "\"deletionGracePeriodSeconds\":0");
+    return is_finished && tt_observe_contains(observer, pod, CLAIM_NEEDLE);
 }

@@ -9,9 +9,7 @@
 #define RECONCILER_CONTAINERS_STORAGE_CLAIM_USERS_H
 
 #include "base/map.h"
-#include "reconciler/engine/pass.h"
-
-#define CLAIM_NEEDLE "olumeClaim" /* in persistentVolumeClaim and volumeClaimTemplate */
+#include "reconciler/engine/controller.h"
 
 /* Adds an entry for the claim `key`, unless it has one. */
 int claim_users_track(struct tt_map *users, struct tt_arena *arena, struct tt_str key,
@@ -21,5 +19,8 @@ int claim_users_search(struct tt_map *users, struct tt_pass *pass, struct tt_str
                        struct tt_err *err) TT_MUST_USE;
 /* Returns the create_revision of the claim's oldest pod, or UINT64_MAX if none was found. */
 uint64_t claim_users_oldest(const struct tt_map *users, struct tt_str ns, struct tt_str name);
+/* Accepts a finished or deleted pod with a claim, which may have been the claim's last user. */
+bool claim_users_has_ended(const struct tt_change *change, const struct tt_object_ref *ref,
+                           struct tt_observer *observer);
 
 #endif

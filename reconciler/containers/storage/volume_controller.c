@@ -86,9 +86,9 @@ struct volume_pass {
     struct tt_map *usage;           /* owned; namespace to struct usage */
     struct usage overflow;          /* of the namespaces that do not fit in `usage` */
     struct tt_map *rates;           /* borrowed */
-    uint64_t work;     /* in this turn, apart from pods and the arena; see work_rate.h */
-    bool is_turn_over; /* rejected volumes have depleted the budget for admission */
-    bool is_full;      /* `lists` is full, so the lists are incomplete */
+    uint64_t work;    /* in this turn, apart from pods and the arena; see work_rate.h */
+    bool is_depleted; /* rejected volumes have spent the pass's budget for admission */
+    bool is_full;     /* `lists` is full, so the lists are incomplete */
 };
 
 /* ---- reading ---- */
@@ -527,7 +527,7 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     }
     tt_pass_truncate(rec->pass, writes);
     rec->work += claim->item->value.bytes.len;
-    rec->is_turn_over = tt_pass_is_depleted(rec->pass); /* saves budget for other namespaces */
+    rec->is_depleted = tt_pass_is_depleted(rec->pass);
     r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
         tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
@@ -545,14 +545,13 @@ static int reconcile_claims(struct volume_pass *rec, const struct claim *first, 
         return TT_OK;
     }
     rec->work = 0;
-    rec->is_turn_over = false;
     size_t start = tt_arena_used(rec->pass->arena);
     int r = TT_OK;
     for (const struct claim *claim = first;
          r == TT_OK && claim != NULL && tt_str_eq(claim->ns, first->ns); claim = claim->next) {
         size_t used = tt_arena_used(rec->pass->arena);
         if (used - start >= NAMESPACE_SIZE_MAX || used > TT_PASS_ARENA_MAX / 2 ||
-            rec->work > TURN_WORK_MAX || rec->is_turn_over) {
+            rec->work > TURN_WORK_MAX || rec->is_depleted) {
             tt_pass_requeue_after(rec->pass, RETRY_MS);
             break;
         }
@@ -560,6 +559,9 @@ static int reconcile_claims(struct volume_pass *rec, const struct claim *first, 
     }
     rec->work += tt_arena_used(rec->pass->arena) - start;
     work_rate_charge(rec->rates, rec->pass, first->ns, rec->work);
+    if (rec->is_depleted && rec->pass->write_count == 0) {
+        work_rate_suspend(rec->rates, rec->pass, first->ns);
+    }
     return r;
 }
 
@@ -696,7 +698,7 @@ static int take_turns(struct volume_pass *rec, struct tt_err *err)
         }
     }
     int r = TT_OK;
-    while (r == TT_OK && count > 0 && rec->pass->write_count == 0) {
+    while (r == TT_OK && count > 0 && rec->pass->write_count == 0 && !rec->is_depleted) {
         size_t i = (size_t)tt_rng_below(&rec->pass->rng, count);
         const struct claim *first = turns[i];
         turns[i] = turns[--count];
@@ -746,19 +748,6 @@ static int reconcile_volumes(struct tt_controller *self, struct tt_pass *pass, s
     return r;
 }
 
-/* Accepts a finished or deleted pod with a claim, which may have been the claim's last user. */
-static bool frees_claims(const struct tt_change *change, const struct tt_object_ref *ref,
-                         struct tt_observer *observer)
-{
-    (void)ref; /* the declaration selects the resource */
-    const struct tt_item *pod = change->item != NULL ? change->item : change->prev;
-    struct tt_str phase = tt_observe_text(observer, pod, TT_STR("status"), TT_STR("phase"));
-    bool is_finished = change->item == NULL || tt_str_eq_c(phase, "Succeeded") ||
-                       tt_str_eq_c(phase, "Failed") ||
-                       tt_observe_contains(observer, pod, "\"deletionGracePeriodSeconds\":0");
-    return is_finished && tt_observe_contains(observer, pod, CLAIM_NEEDLE);
-}
-
 static void reset(struct tt_controller *self)
 {
     tt_map_free(controller_of(self)->claims);
@@ -775,14 +764,16 @@ static void free_controller(struct tt_controller *self)
 static const struct tt_controller declaration = {
     .name = "volume",
     .component = "persistentvolume-controller",
-    .watches =
-        {{.plural = "persistentvolumes", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
-         {.plural = "persistentvolumeclaims", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
-         {.group = "storage.k8s.io",
-          .plural = "storageclasses",
-          .enqueue = TT_ENQUEUE_KEY,
-          .key = KEY},
-         {.plural = "pods", .enqueue = TT_ENQUEUE_KEY, .key = KEY, .predicate = frees_claims}},
+    .watches = {{.plural = "persistentvolumes", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
+                {.plural = "persistentvolumeclaims", .enqueue = TT_ENQUEUE_KEY, .key = KEY},
+                {.group = "storage.k8s.io",
+                 .plural = "storageclasses",
+                 .enqueue = TT_ENQUEUE_KEY,
+                 .key = KEY},
+                {.plural = "pods",
+                 .enqueue = TT_ENQUEUE_KEY,
+                 .key = KEY,
+                 .predicate = claim_users_has_ended}},
     .reconcile = reconcile_volumes,
     .reset = reset,
     .free = free_controller,

@@ -16,6 +16,9 @@ void work_rate_expire(struct tt_map *buckets, const struct tt_pass *pass);
 /* Drains the bucket of `ns` by `size` bytes, if the namespace has tenants. */
 void work_rate_charge(struct tt_map *buckets, const struct tt_pass *pass, struct tt_str ns,
                       uint64_t size);
+/* Empties the bucket of `ns` for 5 seconds, and requeues the key for the other namespaces. Use it
+ * when the namespace's denied volumes have spent the pass's budget for admission. */
+void work_rate_suspend(struct tt_map *buckets, struct tt_pass *pass, struct tt_str ns);
 /* Reports whether the bucket of `ns` is empty, and then requeues the key for when it is full. */
 bool work_rate_defer(const struct tt_map *buckets, struct tt_pass *pass, struct tt_str ns);
 

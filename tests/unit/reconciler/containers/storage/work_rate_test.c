@@ -106,18 +106,23 @@ static void add_local_claim(struct world *world, const char *ns, int number)
     world_create(world, "v1", "PersistentVolumeClaim", ns, json);
 }
 
-static void denied_volumes_end_only_their_namespaces_turn(void **state)
+static void denied_volumes_suspend_only_their_namespaces(void **state)
 {
     struct world *world = *state;
     world_create(world, "v1", "Node", "", "{\"metadata\":{\"name\":\"n\"}}");
     world_create(world, "storage.k8s.io/v1", "StorageClass", "",
                  "{\"metadata\":{\"name\":\"local\"},\"provisioner\":\"tutti.dev/local\"}");
     world_add_costly_policy(world, "CREATE", "object.spec.claimRef.namespace == 'b'");
-    for (int i = 0; i < 10; i++) {
-        add_local_claim(world, "a", i);
+    for (int i = 0; i < 60; i++) {
+        char ns[] = {'a', (char)('0' + i / 10), '\0'};
+        TT_AUTO_FREE char *json = tt_xasprintf("{\"metadata\":{\"name\":\"%s\"}}", ns);
+        if (i % 10 == 0) {
+            world_create(world, "v1", "Namespace", "", json);
+        }
+        add_local_claim(world, ns, i);
     }
     add_local_claim(world, "b", 0);
-    for (int i = 0; i < 8; i++) { /* the order of the turns is random */
+    for (int i = 0; i < 9; i++) { /* one pass for each denied namespace, and three to bind */
         world_reconcile_with_policies(world, 0, "*/all");
     }
     const struct tt_object_ref ref = world_ref("", "persistentvolumeclaims", "b", "c0");
@@ -133,7 +138,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(selectors_are_charged_to_their_tenant, setup, teardown),
         cmocka_unit_test_setup_teardown(pods_are_charged_to_their_tenant, setup, teardown),
-        cmocka_unit_test_setup_teardown(denied_volumes_end_only_their_namespaces_turn, setup,
+        cmocka_unit_test_setup_teardown(denied_volumes_suspend_only_their_namespaces, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
