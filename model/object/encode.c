@@ -9,7 +9,6 @@
 #include "model/object/renames.h"
 #include "model/object/secret.h"
 #include "model/object/storable.h"
-#include "model/object/storage_alias.h"
 
 static void write_key(struct tt_buf *buf, yyjson_mut_val *key)
 {
@@ -82,19 +81,10 @@ static int encode_as_is(const struct tt_object *object, size_t size_max, struct 
 static int convert_to_stored(const struct tt_object *object, struct tt_object *ret_stored,
                              struct tt_err *err)
 {
-    struct tt_object stored = {
-        .kind = object->kind->stored, .arena = object->arena, .doc = object->doc};
     struct tt_issues issues;
     tt_issues_init(&issues, object->arena);
-    stored.root = tt_json_copy(object->doc, object->root);
-    if (stored.root == NULL ||
-        !tt_storage_alias_to_stored(object->kind->alias, stored.doc, stored.root)) {
-        return TT_TOO_LARGE(err, "the object");
-    }
-    int r = tt_object_adopt(&stored, TT_FIELDS_IGNORE, &issues, err);
-    r = r ? r : tt_object_validate(&stored, &issues, err);
-    *ret_stored = stored;
-    return r;
+    int r = tt_object_copy_as_stored(object, ret_stored, err);
+    return r == TT_OK ? tt_object_validate(ret_stored, &issues, err) : r;
 }
 
 /* Changes a custom resource to its storage version, and checks that form too if it differs. */

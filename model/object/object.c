@@ -431,26 +431,28 @@ static bool spec_changed(yyjson_mut_val *a, yyjson_mut_val *b)
     return differ(a, b, kinds_is_spec);
 }
 
-/* Returns a copy of an object of a storage alias in its stored form, or NULL if that fails. */
-static yyjson_mut_val *stored_form(const struct tt_object *object)
+int tt_object_copy_as_stored(const struct tt_object *object, struct tt_object *ret_stored,
+                             struct tt_err *err)
 {
-    struct tt_object copy = {.kind = object->kind->stored,
-                             .arena = object->arena,
-                             .doc = object->doc,
-                             .root = tt_json_copy(object->doc, object->root)};
     struct tt_issues ignored;
     tt_issues_init(&ignored, object->arena);
-    bool ok = copy.root != NULL &&
-              tt_storage_alias_to_stored(object->kind->alias, copy.doc, copy.root) &&
-              tt_object_adopt(&copy, TT_FIELDS_IGNORE, &ignored, NULL) == TT_OK;
-    return ok ? copy.root : NULL;
+    *ret_stored = (struct tt_object){.kind = object->kind->stored,
+                                     .arena = object->arena,
+                                     .doc = object->doc,
+                                     .root = tt_json_copy(object->doc, object->root)};
+    if (ret_stored->root == NULL ||
+        !tt_storage_alias_to_stored(object->kind->alias, object->doc, ret_stored->root)) {
+        return TT_TOO_LARGE(err, "the object");
+    }
+    return tt_object_adopt(ret_stored, TT_FIELDS_IGNORE, &ignored, err);
 }
 
 static bool is_next_generation(const struct tt_object *object, const struct tt_object *old)
 {
     if (object->kind->alias != NULL) { /* its annotations may hold parts of the spec */
-        yyjson_mut_val *a = stored_form(object), *b = stored_form(old);
-        return a == NULL || b == NULL || spec_changed(a, b);
+        struct tt_object a, b;
+        return tt_object_copy_as_stored(object, &a, NULL) != TT_OK ||
+               tt_object_copy_as_stored(old, &b, NULL) != TT_OK || spec_changed(a.root, b.root);
     }
     return spec_changed(object->root, old->root) &&
            (!tt_kind_strategy(object->kind)->has_tags ||

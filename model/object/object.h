@@ -50,6 +50,10 @@ struct tt_str tt_object_strict_message(const struct tt_issues *issues, struct tt
  * TT_FIELDS_STRICT if ret_issues is not empty. Applies no defaults. */
 int tt_object_adopt(struct tt_object *object, enum tt_field_validation validation,
                     struct tt_issues *ret_issues, struct tt_err *err) TT_MUST_USE;
+/* Copies an object whose kind has a storage alias, within its document, and converts the copy to
+ * the stored kind. Returns the errors of tt_object_adopt. */
+int tt_object_copy_as_stored(const struct tt_object *object, struct tt_object *ret_stored,
+                             struct tt_err *err) TT_MUST_USE;
 /* Parses stored JSON into a mutable object of `kind` in the arena, without validating or defaulting
  * it. Converts it to the API version of `kind` and to the current field names (renames.h). If
  * revision > 0, sets metadata.resourceVersion. Returns TT_EUNAVAILABLE for a custom resource that
