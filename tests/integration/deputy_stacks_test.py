@@ -210,6 +210,21 @@ class Stacks(DeputyTest):
                 self.edit(path, **patch)
                 self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
 
+    def test_new_server_needs_the_grants_of_its_software(self):
+        self.grant("machines", rule(INFRA, "serverproviders", "use"))
+        servers, spec = self.path(INFRA, "servers"), {"provider": "none"}
+        software = {"variables": {"server": "other"}, "server": "node", "playbook": "join"}
+        self.call("POST", self.path(INFRA, "software"), named("join", spec=software))
+        self.forbidden('use playbooks.infra.tutti.dev "join"', "POST", servers,
+                       named("node", spec=spec), user="ann")  # fmt: skip
+        self.call("POST", servers, named("other", spec=spec), "ann")
+        server = {"apiVersion": f"{INFRA}/v1", "kind": "Server", "spec": spec}
+        self.call("POST", self.stacks, stack("web", {"name": "node", "object": server}), "ann")
+        wait_for("the rejection", lambda: "use playbooks" in str(self.call("GET", self.web)))
+        self.assertFalse(self.exists(f"{servers}/node"))
+        self.grant("join", rule(INFRA, "playbooks", "use", resourceNames=["join"]))
+        self.call("POST", f"{servers}?dryRun=All", named("node", spec=spec), "ann")
+
     def test_server_keeps_its_finalizer(self):
         """The second finalizer holds the Server. Its provider is not installed."""
         self.grant("web", rule(INFRA, "serverproviders", "use"))

@@ -102,7 +102,8 @@ int pool_advance(struct pool *pool, const struct member *member, struct tt_err *
     bool may_join = member->state.step >= POOL_JOINING && member->state.step < POOL_LEAVING;
     /* Never install on a member that has served: that would change all members simultaneously. */
     if (member->state.step == POOL_INSTALLING && member->software.item == NULL) {
-        return create_software(pool, member, err);
+        /* Any creator of Servers can name the pool as the owner of another machine (ADR 0901). */
+        return member->location != POOL_NO_LOCATION ? create_software(pool, member, err) : TT_OK;
     }
     if (!may_join || yyjson_obj_get(pool->spec, "loadBalancer") == NULL || !pool_has_ip(member)) {
         return TT_OK;

@@ -146,11 +146,10 @@ bool stack_awaits_outer(const struct stack_pass *stack, const struct tt_stack_ch
  * an object with a deletion check to what this Stack deletes. If so, sets `state`. */
 bool stack_row_awaits_outer(const struct stack_pass *stack,
                             const struct tt_stack_resource *resource, struct stack_state *state);
-/* Reports whether the change must wait, because the Stack has a scope and would adopt a Role, or
- * bind one that belongs neither to its outermost Stack nor to its hub. The hub has authorized the
- * Stack against its own Role of that name (ADR 0892). If so, sets `state`. */
-bool stack_awaits_role(const struct stack_pass *stack, const struct tt_stack_change *change,
-                       struct stack_state *state);
+/* Reports whether the change must wait, because it names a Role or a Server that may belong to
+ * someone else. If so, sets `state`. */
+bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,
+                         struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
  * without which its object cannot be finalized. */
 int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *inventory,

@@ -255,8 +255,11 @@ static bool may_bind(const struct stack_pass *stack, const struct tt_object_ref 
                      tt_str_eq(tt_view_uid(&owner), tt_view_uid(&root));
 }
 
-bool stack_awaits_role(const struct stack_pass *stack, const struct tt_stack_change *change,
-                       struct stack_state *state)
+/* Reports whether a Stack with a scope would adopt a Role, or bind one that belongs neither to its
+ * outermost Stack nor to its hub. The hub has authorized the Stack against its own Role of that
+ * name (ADR 0892). */
+static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state)
 {
     const struct tt_deputy *deputy = stack->identity.deputy;
     if (deputy == NULL || deputy->subject.scope.len == 0 ||
@@ -278,8 +281,52 @@ bool stack_awaits_role(const struct stack_pass *stack, const struct tt_stack_cha
     } else {
         return false;
     }
+    return true;
+}
+
+/* Reports whether the Server of a resource is the machine that the spec describes. If it does not
+ * exist, makes the commit depend on that: admission authorizes whichever user creates it later. */
+static bool is_declared_server(const struct stack_pass *stack,
+                               const struct tt_stack_resource *server)
+{
+    const struct tt_view missing = {.ref = server->ref};
+    struct tt_stack_change change;
+    if (tt_stack_change_find(&stack->world, server, &change, NULL) != TT_OK) {
+        return false;
+    }
+    return change.item == NULL ? tt_pass_rely(stack->pass, &missing, NULL) == TT_OK
+                               : change.kind == TT_STACK_UNCHANGED ||
+                                     (change.kind == TT_STACK_UPDATE && change.unknown_count == 0);
+}
+
+/* Reports whether the Stack would install Software on another user's machine that has taken the
+ * name of one of its Servers (ADR 0901). */
+static bool awaits_server(const struct stack_pass *stack, const struct tt_stack_change *change,
+                          struct stack_state *state)
+{
+    if (!tt_str_eq_c(state->ref.group, "infra.tutti.dev") ||
+        !tt_str_eq_c(state->ref.resource, "software")) {
+        return false;
+    }
+    const struct tt_object_ref ref = {state->ref.group, TT_STR("servers"), state->ref.ns,
+                                      tt_json_mut_get_str(change->desired.root, "spec.server")};
+    const struct tt_stack_resource *server = tt_graph_find_object(&stack->graph, &ref);
+    if (server == NULL || is_declared_server(stack, server)) {
+        return false;
+    }
+    state->message =
+        stack_printf(stack, "for the Server %.*s to match the manifest", TT_STR_ARG(ref.name));
+    return true;
+}
+
+bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,
+                         struct stack_state *state)
+{
+    if (!awaits_role(stack, change, state) && !awaits_server(stack, change, state)) {
+        return false;
+    }
     state->step = STACK_WAITING;
-    state->is_deferred = true; /* the cache does not track the Role */
+    state->is_deferred = true; /* the cache does not track the target */
     return true;
 }
 

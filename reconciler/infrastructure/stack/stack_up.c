@@ -397,8 +397,7 @@ static int write_object(struct stack_pass *stack, struct tt_stack_change *change
                         struct stack_state *state, struct tt_err *err)
 {
     const struct tt_pass_savepoint before = tt_pass_save(stack->pass);
-    bool is_creation = change->kind == TT_STACK_CREATE;
-    int r = is_creation ? create(stack, change, state, err) : update(stack, change, state, err);
+    int r = (change->kind == TT_STACK_CREATE ? create : update)(stack, change, state, err);
     if (r != TT_EBUSY || stack->pass->write_count == before.write_count) {
         return r;
     }
@@ -518,7 +517,8 @@ static bool must_wait(struct stack_pass *stack, const struct tt_stack_change *ch
     }
     if (change->unknown_count == 0) {
         return stack_awaits_start(stack, change, state) ||
-               stack_awaits_outer(stack, change, state) || stack_awaits_role(stack, change, state);
+               stack_awaits_outer(stack, change, state) ||
+               stack_awaits_target(stack, change, state);
     }
     set_step(state, STACK_WAITING, stack_printf(stack, "for %.*s", TT_STR_ARG(change->unknown)));
     return true;

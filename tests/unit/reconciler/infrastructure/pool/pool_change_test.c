@@ -554,6 +554,26 @@ static void pool_shrinks_after_a_rejected_update(void **state)
     assert_string_equal(steps(world), "Serving");
 }
 
+static void use_other_provider(struct tt_object *server)
+{
+    ready_status = "True";
+    set_status(server);
+    assert_true(tt_json_set_str(server->doc, server->root, "spec.provider", TT_STR("other")));
+}
+
+static void servers_that_match_no_location_get_no_software(void **state)
+{
+    struct world *world = *state;
+    const struct found servers = find(world, INFRA, "servers");
+    for (size_t i = 0; i < servers.count; i++) {
+        world_edit(world, world_ref(INFRA, "servers", "default", servers.names[i]),
+                   use_other_provider);
+    }
+    while (world_step(world, 0)) { /* each pass removes only one member */
+        assert_int_equal(count(world, "software"), 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -570,6 +590,7 @@ int main(void)
         TEST(a_pool_is_not_ready_in_the_pass_that_changes_its_records),
         TEST(pool_shrinks_after_a_rejected_update),
         TEST(software_timeout_is_propagated),
+        TEST(servers_that_match_no_location_get_no_software),
         TEST(denied_server_updates_block_nothing_else),
         TEST(denied_servers_do_not_starve_later_ones),
         TEST(a_denied_server_update_is_reported_in_ready),
