@@ -37,6 +37,7 @@ enum {
     RESYNC_AFTER_OVERFLOW_MS = 1000,
     /* Both sides of a change, parsed. Observers take a side that does not fit for absent. */
     SCRATCH_MAX = 2 * TT_PASS_ARENA_MAX,
+    YIELD_MS_MAX = 1000,   /* for which a lane yields after a slow pass */
     TIME_SLICE_MS = 5,     /* time slice of dispatch before it yields */
     KINDS_WAIT_MS = 20,    /* requeue delay while kind definitions compile */
     REVIEW_MS_MAX = 60000, /* deadline for all webhook calls of one key */
@@ -448,15 +449,20 @@ static void arm_timer(struct tt_engine *engine)
     tt_timer_start(&engine->timer, tt_u64_min(due - now, check_ms), 0);
 }
 
-/* Runs one pass of the lane if it has a ready key and capacity. Returns whether it ran one. */
+/* Runs one pass of the lane if it has a ready key and capacity, and is not yielding. Returns
+ * whether it ran one. */
 static bool step(struct tt_engine *engine, struct lane *lane, uint64_t now)
 {
     struct tt_str key;
     tt_waitlist_resume(lane->waitlist, lane->queue, now);
-    if (!can_run(engine, lane) || !tt_key_queue_take(lane->queue, now, &key)) {
+    if (now < lane->yield_until_ms || !can_run(engine, lane) ||
+        !tt_key_queue_take(lane->queue, now, &key)) {
         return false;
     }
     run_key(engine, lane, key, NULL);
+    uint64_t end = now_ms(engine);
+    lane->yield_until_ms =
+        end > now + TIME_SLICE_MS ? end + tt_u64_min(end - now, YIELD_MS_MAX) : 0;
     return true;
 }
 
@@ -476,8 +482,28 @@ static bool step_fanout(struct tt_engine *engine)
     return true;
 }
 
+/* Runs one pass of a lane that is yielding, because no other has work. Returns whether it did. */
+static bool step_yielding(struct tt_engine *engine, uint64_t now)
+{
+    struct lane *first = NULL;
+    for (size_t i = 0; i < engine->config.controller_count; i++) {
+        struct lane *lane = &engine->lanes[i];
+        if (now < lane->yield_until_ms && can_run(engine, lane) &&
+            (first == NULL || lane->yield_until_ms < first->yield_until_ms) &&
+            tt_key_queue_next_due_ms(lane->queue, now) <= now) {
+            first = lane;
+        }
+    }
+    if (first == NULL) {
+        return false;
+    }
+    first->yield_until_ms = 0;
+    return step(engine, first, now);
+}
+
 /* Runs the lanes round-robin, one pass each, for one time slice. The fan-outs take the turn after
- * the last lane. The next call resumes at the following turn. */
+ * the last lane. The next call resumes at the following turn. After a slow pass, a lane yields for
+ * as long as that pass took. Otherwise each key of the other lanes would wait for one slow pass. */
 static void dispatch(struct tt_engine *engine)
 {
     size_t count = engine->config.controller_count + 1;
@@ -489,6 +515,7 @@ static void dispatch(struct tt_engine *engine)
         bool has_run = engine->next_lane + 1 < count
                            ? step(engine, &engine->lanes[engine->next_lane], now)
                            : step_fanout(engine);
+        has_run = has_run || (idle + 1 == count && step_yielding(engine, now));
         idle = has_run ? 0 : idle + 1;
         now = has_run ? now_ms(engine) : now;
         engine->next_lane = (engine->next_lane + 1) % count;
