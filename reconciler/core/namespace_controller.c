@@ -13,10 +13,13 @@
  *
  * A user who keeps updating one object makes every transaction that deletes it fail. Once the
  * deletion is overdue, each pass therefore deletes objects of only one random kind, which
- * eventually removes that user's RoleBinding.
+ * eventually removes that user's RoleBinding. The conditions must not depend on that order, because
+ * each change of the status enqueues the namespace again.
  *
  * Admission rejects creates in a terminating namespace and compares the namespace's row, so no
  * object can be created between the last scan and the removal. */
+#include <stdio.h>
+
 #include "api/auth/login_token.h"
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
@@ -25,22 +28,22 @@
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_capacity.h"
 
-enum { DELETE_MAX = 100, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096 };
+enum { DELETE_MAX = 100, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096, NAME_SIZE = 320 };
 enum { OVERDUE_MS = 10000 };
 
 /* A finalizer and the number of objects that have it. */
 struct holder {
-    struct tt_str name; /* in the pass's arena */
+    char name[NAME_SIZE];
     size_t count;
 };
 struct namespace_pass {
     struct tt_pass *pass;                  /* borrowed */
     struct tt_str name;                    /* borrowed; the namespace */
     size_t left;                           /* objects that still exist */
-    struct tt_buf kinds;                   /* remaining objects per kind, as text */
-    const char *rejection;                 /* why a deletion was rejected; in the pass's arena */
+    size_t *left_by_kind;                  /* borrowed; indexed like the pass's kinds */
+    char *rejection;                       /* owned; the lowest cause of a rejected deletion */
     const char *denial;                    /* the first by admission; in the pass's arena */
-    struct holder holders[FINALIZERS_MAX]; /* further finalizers are not reported */
+    struct holder holders[FINALIZERS_MAX]; /* the lowest names, in order */
     size_t holder_count;
     size_t left_before; /* `left` before the current kind */
     bool awaits_pods;   /* the current kind is not deleted yet */
@@ -49,18 +52,22 @@ struct namespace_pass {
 
 static void count_finalizer(struct namespace_pass *rec, struct tt_str name)
 {
-    for (size_t i = 0; i < rec->holder_count; i++) {
-        if (tt_str_eq(rec->holders[i].name, name)) {
-            rec->holders[i].count++;
-            return;
-        }
+    size_t at = 0;
+    name = tt_str_head(name, NAME_SIZE - 1);
+    while (at < rec->holder_count && tt_str_cmp(tt_str_c(rec->holders[at].name), name) < 0) {
+        at++;
     }
-    char *copy = rec->holder_count < FINALIZERS_MAX
-                     ? tt_arena_strndup(rec->pass->arena, name.ptr, name.len)
-                     : NULL;
-    if (copy != NULL) {
-        rec->holders[rec->holder_count++] = (struct holder){tt_str(copy, name.len), 1};
+    if (at == FINALIZERS_MAX) {
+        return;
     }
+    struct holder *holder = &rec->holders[at];
+    if (at == rec->holder_count || !tt_str_eq_c(name, holder->name)) {
+        rec->holder_count += rec->holder_count < FINALIZERS_MAX;
+        memmove(holder + 1, holder, (rec->holder_count - at - 1) * sizeof *holder);
+        (void)snprintf(holder->name, NAME_SIZE, "%.*s", TT_STR_ARG(name)); /* it fits */
+        holder->count = 0;
+    }
+    holder->count++;
 }
 
 static int try_delete(struct namespace_pass *rec, const struct tt_view *view, struct tt_err *err)
@@ -71,14 +78,12 @@ static int try_delete(struct namespace_pass *rec, const struct tt_view *view, st
     if (r == TT_OK) {
         r = tt_pass_delete(rec->pass, view, -1, &why);
     }
-    if (r == TT_ECONFLICT) {
-        rec->rejection = tt_arena_printf(rec->pass->arena, "%s", tt_err_cause(&why));
-        return rec->rejection != NULL
-                   ? TT_OK
-                   : TT_FAIL(err, TT_ETOOLARGE,
-                             "report a rejected deletion: memory limit exceeded");
+    if (r == TT_ECONFLICT &&
+        (rec->rejection == NULL || strcmp(tt_err_cause(&why), rec->rejection) < 0)) {
+        tt_free(rec->rejection);
+        rec->rejection = tt_xasprintf("%s", tt_err_cause(&why));
     }
-    return r == TT_OK ? r : TT_FAIL(err, r, "%s", tt_err_cause(&why));
+    return r == TT_OK || r == TT_ECONFLICT ? TT_OK : TT_FAIL(err, r, "%s", tt_err_cause(&why));
 }
 
 /* Reviews a deletion like tt_reviewed_check_delete. An object that changes during each webhook call
@@ -143,17 +148,14 @@ static int delete_one(void *ctx, const struct tt_view *view, struct tt_err *err)
     return rec->awaits_pods ? TT_OK : review_and_delete(rec, view, err);
 }
 
-static int empty_kind(struct namespace_pass *rec, const struct tt_kind *kind, struct tt_err *err)
+static int empty_kind(struct namespace_pass *rec, size_t at, struct tt_err *err)
 {
+    const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, at);
     const struct tt_object_ref prefix = {
         .group = kind->group, .resource = kind->plural, .ns = rec->name};
     rec->left_before = rec->left;
     int r = tt_pass_each(rec->pass, &prefix, delete_one, rec, err);
-    if (rec->left > rec->left_before) {
-        tt_buf_printf(&rec->kinds, "%s%.*s.%.*s has %zu resource instances",
-                      rec->kinds.len > 0 ? ", " : "", TT_STR_ARG(kind->plural),
-                      TT_STR_ARG(kind->group), rec->left - rec->left_before);
-    }
+    rec->left_by_kind[at] = rec->left - rec->left_before;
     return r;
 }
 
@@ -180,7 +182,7 @@ static int empty_kinds(struct namespace_pass *rec, bool is_last_phase, struct tt
     for (size_t i = 0; r == TT_OK && i < count; i++) {
         const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, order[i]);
         if (kind->namespaced && !kind->is_other_version && is_deleted_last(kind) == is_last_phase) {
-            r = empty_kind(rec, kind, err);
+            r = empty_kind(rec, order[i], err);
         }
         /* A pending pass continues, or it would wait for a hung webhook once for each kind. */
         if (r == TT_OK && rec->is_overdue && rec->pass->write_count > 0 && !rec->pass->is_pending) {
@@ -199,19 +201,32 @@ static int empty(struct namespace_pass *rec, struct tt_err *err)
     return r == TT_OK && !is_blocked ? empty_kinds(rec, true, err) : r;
 }
 
+static void list_kinds(const struct namespace_pass *rec, struct tt_buf *out)
+{
+    for (size_t i = 0; i < tt_kinds_count(rec->pass->kinds); i++) {
+        const struct tt_kind *kind = tt_kinds_at(rec->pass->kinds, i);
+        if (rec->left_by_kind[i] > 0) {
+            tt_buf_printf(out, "%s%.*s.%.*s has %zu resource instances", out->len > 0 ? ", " : "",
+                          TT_STR_ARG(kind->plural), TT_STR_ARG(kind->group), rec->left_by_kind[i]);
+        }
+    }
+}
+
 /* Sets the conditions that list the remaining content, in Kubernetes' wording. */
 static bool put_conditions(struct namespace_pass *rec, struct tt_object *object)
 {
     TT_AUTO_BUF struct tt_buf finalizers;
+    TT_AUTO_BUF struct tt_buf kinds;
     tt_buf_init(&finalizers, TEXT_SIZE_MAX);
+    tt_buf_init(&kinds, TEXT_SIZE_MAX);
+    list_kinds(rec, &kinds);
     for (size_t i = 0; i < rec->holder_count; i++) {
-        tt_buf_printf(&finalizers, "%s%.*s in %zu resource instances", i > 0 ? ", " : "",
-                      TT_STR_ARG(rec->holders[i].name), rec->holders[i].count);
+        tt_buf_printf(&finalizers, "%s%s in %zu resource instances", i > 0 ? ", " : "",
+                      rec->holders[i].name, rec->holders[i].count);
     }
-    char *remaining =
-        tt_arena_printf(rec->pass->arena, "Some resources are remaining: %.*s%s%s",
-                        TT_STR_ARG(tt_buf_view(&rec->kinds)), rec->rejection != NULL ? "; " : "",
-                        rec->rejection != NULL ? rec->rejection : "");
+    char *remaining = tt_arena_printf(
+        rec->pass->arena, "Some resources are remaining: %.*s%s%s", TT_STR_ARG(tt_buf_view(&kinds)),
+        rec->rejection != NULL ? "; " : "", rec->rejection != NULL ? rec->rejection : "");
     char *held = tt_arena_printf(rec->pass->arena,
                                  "Some content in the namespace has finalizers remaining: %.*s",
                                  TT_STR_ARG(tt_buf_view(&finalizers)));
@@ -337,9 +352,10 @@ static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass,
     uint64_t since_ms = 0;
     rec.is_overdue = tt_time_parse(tt_view_str(view, "metadata.deletionTimestamp"), &since_ms) &&
                      pass->now_ms > since_ms + OVERDUE_MS;
-    tt_buf_init(&rec.kinds, TEXT_SIZE_MAX);
+    TT_AUTO_FREE size_t *counts = tt_xcalloc(tt_kinds_count(pass->kinds) + 1, sizeof *counts);
+    rec.left_by_kind = counts;
     int r = reconcile_deletion(&rec, view, err);
-    tt_buf_fini(&rec.kinds);
+    tt_free(rec.rejection);
     return r;
 }
 
