@@ -154,6 +154,9 @@ static void start_event(struct tt_event_aggregator *aggregator, struct entry *en
     hash = tt_fnv1a(hash, &aggregator->seed, sizeof aggregator->seed);
     hash = tt_fnv1a(hash, &now_ms, sizeof now_ms);
     struct tt_str prefix = tt_str_head(event->object_name, NAME_PREFIX_MAX);
+    while (tt_str_ends(prefix, TT_STR(".")) || tt_str_ends(prefix, TT_STR("-"))) {
+        prefix.len--; /* neither may precede the dot */
+    }
     (void)snprintf(event->name, sizeof event->name, "%.*s.%016llx", TT_STR_ARG(prefix),
                    (unsigned long long)hash);
     event->count = 0;

@@ -216,6 +216,16 @@ static void long_names_and_messages_are_truncated(void **state)
     assert_int_equal(tt_event_aggregator_stats(aggregator).dropped, 1);
 }
 
+static void truncated_name_does_not_end_in_a_separator(void **state)
+{
+    TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
+    struct fixture f = {.aggregator = aggregator};
+    TT_AUTO_FREE char *note = tt_xasprintf("%0234d--a Created it", 0);
+    (void)state;
+    record(&f, tt_str_c(note), 1);
+    assert_int_equal(tt_event_aggregator_take(aggregator)->name[234], '.');
+}
+
 static void a_flood_leaves_room_for_other_namespaces(void **state)
 {
     TT_AUTO(tt_event_aggregator) aggregator = tt_event_aggregator_new(TT_STR("n1"), SEED);
@@ -247,6 +257,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(golden_cases),
+        cmocka_unit_test(truncated_name_does_not_end_in_a_separator),
         cmocka_unit_test(a_flood_leaves_room_for_other_namespaces),
         cmocka_unit_test(event_json_matches_kubernetes),
         cmocka_unit_test(long_names_and_messages_are_truncated),
