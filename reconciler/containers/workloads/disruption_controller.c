@@ -128,6 +128,7 @@ static int64_t desired_of(const struct budget_pass *rec, int64_t *ret_expected)
     yyjson_val *most = tt_json_get(rec->budget.root, "spec.maxUnavailable");
     bool is_count = least != NULL && !yyjson_is_str(least);
     int64_t expected = is_count ? rec->pods : rec->replicas;
+    expected = expected < INT32_MAX ? expected : INT32_MAX; /* the status has 32 bits */
     /* An unusable value allows no disruption. */
     int64_t desired = most != NULL
                           ? expected - int_or_percent(most, expected, true, 0)
