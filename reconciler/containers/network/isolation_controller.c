@@ -5,12 +5,14 @@
  * Selectors and named ports are resolved to the current addresses and numbers.
  *
  * A node denies all traffic of an unlisted pod in such a namespace. Anything missing, late or
- * beyond a limit therefore fails closed, and a starting pod waits for its rules. A pod change
- * enqueues its own namespace and the namespaces that have cross-namespace policies. */
+ * beyond a limit therefore fails closed, and a starting pod waits for its rules. The change of a
+ * pod that has an IP enqueues its own namespace and the namespaces that have cross-namespace
+ * policies. Their passes read other namespaces' pods only through a cache (ADR 0902). */
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/containers/network/network_policy.h"
+#include "reconciler/containers/network/peer_cache.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/pass_capacity.h"
@@ -23,7 +25,9 @@ enum {
     RULES_SIZE_MAX = 2 << 20, /* what the object expands to on a node */
     INPUTS_MAX = 1 << 20,
     COST_MAX = 1 << 27, /* comparisons per pass for its own pods, and for all others */
-    POD_SIZE = 80       /* per listed pod, excluding name, uid and policies */
+    BYTE_COST = 2,      /* of parsing a cached pod, in comparisons */
+    SCRATCH_CHUNK = 64 << 10,
+    POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
 };
 #define POLICY_GROUP    "networking.k8s.io"
 #define ISOLATION_GROUP "network.tutti.dev"
@@ -32,6 +36,7 @@ enum {
 struct isolation_controller {
     struct tt_controller base; /* first member */
     struct tt_index *policies; /* owned; "in/NAMESPACE" and OUTSIDE to policies */
+    struct tt_map *peers;      /* owned; see peer_cache.h */
 };
 struct entry {
     struct entry *next; /* in name order */
@@ -40,6 +45,8 @@ struct entry {
 };
 struct isolation_pass {
     struct tt_pass *pass;     /* borrowed */
+    struct tt_map *peers;     /* borrowed */
+    struct tt_arena *scratch; /* borrowed; holds one cached pod at a time */
     struct tt_str ns;         /* of the key */
     struct entry *first;      /* list of all policies */
     struct entry **end;       /* tail of the list */
@@ -49,6 +56,7 @@ struct isolation_pass {
     struct policy_writer writer;
     yyjson_mut_val *pods;        /* the object's pod list */
     struct network_policy total; /* only the sums for network_policy_cost */
+    bool has_peers;              /* a policy may match the pods of last_ns */
     uint64_t cost_left;          /* for the pods of last_ns */
     uint64_t others_cost_left;   /* for the pods of all other namespaces than `ns` */
 };
@@ -79,6 +87,7 @@ static int set_namespace(struct isolation_pass *rec, struct tt_str ns, struct tt
         r == TT_OK && view.item != NULL ? tt_json_get(view.root, "metadata.labels") : NULL;
     bool is_own = tt_str_eq(ns, rec->ns);
     rec->last_ns = ns;
+    rec->has_peers = false;
     rec->cost_left = is_own ? COST_MAX : rec->others_cost_left / 2; /* leaves some for the next */
     if (!spend(rec, rec->total.size +
                         (uint64_t)rec->total.requirement_count * (1 + yyjson_obj_size(labels)))) {
@@ -86,7 +95,7 @@ static int set_namespace(struct isolation_pass *rec, struct tt_str ns, struct tt
         return r;
     }
     for (struct entry *entry = rec->first; entry != NULL; entry = entry->next) {
-        network_policy_set_namespace(&entry->policy, labels, is_own);
+        rec->has_peers |= network_policy_set_namespace(&entry->policy, labels, is_own);
     }
     return r;
 }
@@ -106,15 +115,6 @@ static bool list_pod(struct isolation_pass *rec, const struct tt_view *pod,
     return one != NULL && yyjson_mut_arr_append(rec->pods, one);
 }
 
-/* Reports whether the pod has its own IP and has not finished. */
-static bool has_pod_network(const struct tt_view *pod, uint32_t *ret_address)
-{
-    struct tt_str phase = tt_view_str(pod, "status.phase");
-    return !yyjson_is_true(tt_json_get(pod->root, "spec.hostNetwork")) &&
-           !tt_str_eq_c(phase, "Succeeded") && !tt_str_eq_c(phase, "Failed") &&
-           tt_ipv4_parse(tt_view_str(pod, "status.podIP"), ret_address);
-}
-
 /* Passes the pod to every policy. Appends the indexes of the policies that select it to `sides`. */
 static bool match_policies(struct isolation_pass *rec, const struct policy_pod *pod,
                            yyjson_mut_val *const *sides)
@@ -131,13 +131,12 @@ static bool match_policies(struct isolation_pass *rec, const struct policy_pod *
     return ok;
 }
 
-static int visit_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
+static int visit_own_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct isolation_pass *rec = ctx;
-    struct policy_pod pod = {.view = view,
-                             .labels = tt_json_get(view->root, "metadata.labels"),
-                             .is_own = tt_str_eq(view->ref.ns, rec->ns)};
-    if (!has_pod_network(view, &pod.address)) {
+    struct policy_pod pod = {
+        .view = view, .labels = tt_json_get(view->root, "metadata.labels"), .is_own = true};
+    if (!pod_has_network(view, &pod.address)) {
         return TT_OK;
     }
     int r = set_namespace(rec, view->ref.ns, err);
@@ -147,9 +146,44 @@ static int visit_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
         return r; /* an omitted pod is neither listed nor a peer, so its traffic is denied */
     }
     bool ok = sides[0] != NULL && sides[1] != NULL && match_policies(rec, &pod, sides) &&
-              (!pod.is_own || list_pod(rec, view, sides));
+              list_pod(rec, view, sides);
     return ok ? TT_OK
               : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
+}
+
+static int visit_other_pod(struct isolation_pass *rec, const struct cached_peer *peer,
+                           struct tt_err *err)
+{
+    yyjson_doc *doc = NULL;
+    int r = set_namespace(rec, peer->ns, err);
+    if (r != TT_OK || !rec->has_peers || !spend(rec, BYTE_COST * (uint64_t)peer->json.len)) {
+        return r;
+    }
+    tt_arena_reset(rec->scratch);
+    r = tt_json_read(rec->scratch, peer->json, &doc, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    const struct tt_view view = {.ref.ns = peer->ns, .root = yyjson_doc_get_root(doc)};
+    const struct policy_pod pod = {.view = &view,
+                                   .labels = tt_json_get(view.root, "metadata.labels"),
+                                   .address = peer->address};
+    bool is_affordable = spend(rec, network_policy_cost(&rec->total, &pod));
+    for (struct entry *entry = rec->first; is_affordable && entry != NULL; entry = entry->next) {
+        (void)network_policy_add_pod(&entry->policy, &pod, &rec->pool); /* it is only a peer */
+    }
+    return TT_OK;
+}
+
+static int visit_peer(void *ctx, const struct cached_peer *peer, struct tt_err *err)
+{
+    struct isolation_pass *rec = ctx;
+    struct tt_view view;
+    if (!tt_str_eq(peer->ns, rec->ns)) {
+        return visit_other_pod(rec, peer, err);
+    }
+    int r = tt_pass_peek(rec->pass, peer->item, &view, err);
+    return r == TT_OK ? visit_own_pod(rec, &view, err) : r;
 }
 
 /* ---- policies ---- */
@@ -189,16 +223,14 @@ static int read_policies(struct isolation_pass *rec, bool *ret_is_cross_ns, stru
 
 static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct tt_err *err)
 {
-    struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->ns};
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->ns};
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_own_pod, .ctx = rec};
     bool is_cross_ns = false;
     int r = read_policies(rec, &is_cross_ns, err);
-    if (is_cross_ns) {
-        pods.ns = TT_STR("");
-    }
-    const struct tt_pass_search search = {
-        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_pod, .ctx = rec};
     if (r == TT_OK) {
-        r = tt_pass_search(rec->pass, &search, err);
+        r = is_cross_ns ? peer_cache_each(rec->peers, rec->pass, visit_peer, rec, err)
+                        : tt_pass_search(rec->pass, &search, err);
     }
     for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
         yyjson_mut_val *one = network_policy_write(&entry->policy, &rec->writer);
@@ -270,16 +302,19 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
 {
     struct tt_str ns = tt_str_head(key, key.len - 1);
     pass->ns = TT_STR(""); /* policies must take effect even if the namespace's share is full */
-    struct isolation_pass rec = {.pass = pass,
-                                 .ns = ns,
-                                 .others_cost_left = COST_MAX,
-                                 .pool = {.arena = pass->arena, .left = RANGES_MAX}};
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
+    struct isolation_pass rec = {
+        .pass = pass,
+        .peers = TT_CONTAINER_OF(base, struct isolation_controller, base)->peers,
+        .scratch = scratch,
+        .ns = ns,
+        .others_cost_left = COST_MAX,
+        .pool = {.arena = pass->arena, .left = RANGES_MAX}};
     const struct tt_object_ref policies = {TT_STR(POLICY_GROUP), TT_STR("networkpolicies"), ns,
                                            TT_STR("")};
     const struct tt_object_ref ref = {TT_STR(ISOLATION_GROUP), TT_STR("networkisolations"), ns,
                                       TT_STR("policies")};
     struct tt_view old;
-    (void)base; /* its index only selects the keys to enqueue */
     rec.end = &rec.first;
     int r = tt_pass_each(pass, &policies, collect_policy, &rec, err);
     if (r != TT_OK || rec.first != NULL) {
@@ -337,6 +372,7 @@ static bool write_policy_inputs(const struct tt_item *item, struct tt_observer *
                                 struct tt_buf *out)
 {
     struct tt_view pod;
+    uint32_t address;
     size_t i, n;
     yyjson_val *key;
     yyjson_val *value;
@@ -346,9 +382,10 @@ static bool write_policy_inputs(const struct tt_item *item, struct tt_observer *
     if (!tt_observe_view(observer, item, &pod)) {
         return false;
     }
-    tt_buf_printf(out, "%.*s %.*s %.*s", TT_STR_ARG(tt_view_uid(&pod)),
-                  TT_STR_ARG(tt_view_str(&pod, "status.podIP")),
-                  TT_STR_ARG(tt_view_str(&pod, "status.phase")));
+    if (!pod_has_network(&pod, &address)) {
+        return true;
+    }
+    tt_buf_printf(out, "%.*s %u", TT_STR_ARG(tt_view_uid(&pod)), address);
     yyjson_obj_foreach(tt_json_get(pod.root, "metadata.labels"), i, n, key, value)
     {
         tt_buf_printf(out, " %.*s=%.*s", TT_STR_ARG(tt_json_str_of(key)),
@@ -365,6 +402,9 @@ static void observe_pod(struct isolation_controller *self, const struct tt_chang
     char text[TT_OBJECT_KEY_SIZE_MAX];
     tt_buf_init(&before, INPUTS_MAX);
     tt_buf_init(&after, INPUTS_MAX);
+    if (change->prev != NULL) { /* no further pass may come to remove it */
+        (void)tt_map_remove(self->peers, change->prev->key);
+    }
     if (tt_index_empty(self->policies) || (write_policy_inputs(change->prev, observer, &before) &&
                                            write_policy_inputs(change->item, observer, &after) &&
                                            tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
@@ -374,6 +414,14 @@ static void observe_pod(struct isolation_controller *self, const struct tt_chang
         tt_observe_namespace(observer, ns, 0);
     }
     tt_observe_each(observer, self->policies, TT_STR(OUTSIDE), enqueue_namespace, 0);
+}
+
+static bool changes_labels(const struct tt_change *change, struct tt_observer *observer)
+{
+    struct tt_view before, after;
+    return !tt_observe_view(observer, change->prev, &before) ||
+           !tt_observe_view(observer, change->item, &after) ||
+           !tt_view_has_same(&before, &after, "metadata.labels");
 }
 
 static void observe_isolation(struct tt_controller *base, const struct tt_change *change,
@@ -387,7 +435,8 @@ static void observe_isolation(struct tt_controller *base, const struct tt_change
         tt_observe_namespace(observer, ref->ns, 0);
     } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "pods")) {
         observe_pod(self, change, ref->ns, observer);
-    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces")) {
+    } else if (ref->group.len == 0 && tt_str_eq_c(ref->resource, "namespaces") &&
+               changes_labels(change, observer)) {
         tt_observe_each(observer, self->policies, TT_STR(OUTSIDE), enqueue_namespace, 0);
     }
 }
@@ -397,12 +446,15 @@ static void reset_isolation(struct tt_controller *base)
     struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
     tt_index_free(self->policies);
     self->policies = tt_index_new("network policies", POLICIES_MAX);
+    tt_map_free(self->peers);
+    self->peers = peer_cache_new();
 }
 
 static void free_isolation(struct tt_controller *base)
 {
     struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
     tt_index_free(self->policies);
+    tt_map_free(self->peers);
     tt_free(self);
 }
 

@@ -197,8 +197,9 @@ int network_policy_read(struct network_policy *policy, const struct tt_view *vie
 
 /* ---- pods ---- */
 
-void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own)
+bool network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own)
 {
+    bool has_peers = false;
     for (size_t side = 0; side < POLICY_SIDES; side++) {
         for (size_t i = 0; i < policy->rule_count[side]; i++) {
             struct policy_rule *rule = &policy->rules[side][i];
@@ -207,9 +208,12 @@ void network_policy_set_namespace(struct network_policy *policy, yyjson_val *lab
                 peer->matches_ns = peer->namespaces != NULL
                                        ? tt_label_selector_imatch(peer->namespaces, labels)
                                        : is_own;
+                has_peers |= peer->matches_ns;
             }
+            has_peers |= rule->is_for_all && is_rule_cross_ns(rule, (enum policy_side)side);
         }
     }
+    return has_peers;
 }
 
 static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod)

@@ -38,8 +38,9 @@ struct policy_pod {
 int network_policy_read(struct network_policy *policy, const struct tt_view *view,
                         struct address_pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Evaluates the policy's namespace selectors against `labels`, those of the namespace whose pods
- * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace. */
-void network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
+ * are passed to network_policy_add_pod next. `is_own` means that it is the policy's namespace.
+ * Returns whether those pods can be peers or provide named ports. */
+bool network_policy_set_namespace(struct network_policy *policy, yyjson_val *labels, bool is_own);
 /* Returns an upper bound for the comparisons that network_policy_add_pod makes for the pod.
  * `policy` may hold the sums of several policies. */
 uint64_t network_policy_cost(const struct network_policy *policy, const struct policy_pod *pod);

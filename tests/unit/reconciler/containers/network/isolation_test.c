@@ -269,6 +269,44 @@ static void readiness_change_causes_no_reconcile(void **state)
     assert_false(world_step(world, 0));
 }
 
+static void annotate(struct tt_object *object)
+{
+    assert_true(tt_json_set_str(object->doc, object->root, "metadata.annotations.a", TT_STR("b")));
+}
+
+static void changes_that_affect_no_rule_cause_no_reconcile(void **state)
+{
+    struct world *world = *state;
+    world_create(world, "networking.k8s.io/v1", "NetworkPolicy", "default", from_friends);
+    add(world, "{\"namespace\":\"other\",\"name\":\"pending\",\"labels\":{}}");
+    world_settle(world);
+    world_edit(world, world_ref("", "pods", "other", "pending"), label_as_web);
+    assert_false(world_step(world, 0));
+    world_edit(world, world_ref("", "namespaces", "", "other"), annotate);
+    assert_false(world_step(world, 0));
+}
+
+static void other_namespaces_pods_are_parsed_only_after_a_change(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "networking.k8s.io/v1", "NetworkPolicy", "default",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"podSelector\":{},\"ingress\":[{\"from\":[{"
+        "\"namespaceSelector\":{},\"podSelector\":{\"matchLabels\":{\"app\":\"web\"}}}]}]}}");
+    add(world, "{\"namespace\":\"other\",\"name\":\"c\",\"ip\":\"10.244.1.2\",\"labels\":{}}");
+    world_settle(world);
+    assert_isolation(world, "");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, TT_STR("default/"), NULL),
+                     TT_OK);
+    const struct tt_item *policy =
+        tt_version_get(pass->version, TT_STR("o/networking.k8s.io/networkpolicies/default/p"));
+    assert_int_equal(pass->scanned_size, policy->value.bytes.len);
+    world_edit(world, world_ref("", "pods", "other", "c"), label_as_web);
+    world_settle(world);
+    assert_isolation(world, "p ingress 10.244.1.2 All 0-0\n");
+}
+
 static void set_oversized_selector(struct tt_object *policy)
 {
     yyjson_mut_val *selector =
@@ -469,6 +507,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(namespaces_have_their_own_numbers_of_a_named_port, setup,
                                         teardown),
         cmocka_unit_test(policies_resolve_to_addresses),
+        cmocka_unit_test_setup_teardown(changes_that_affect_no_rule_cause_no_reconcile, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(other_namespaces_pods_are_parsed_only_after_a_change, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(label_changes_apply_immediately, setup, teardown),
         cmocka_unit_test_setup_teardown(without_policies_nothing_is_isolated, setup, teardown),
         cmocka_unit_test_setup_teardown(readiness_change_causes_no_reconcile, setup, teardown),
