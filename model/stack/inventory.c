@@ -32,6 +32,7 @@ static bool read_row(struct tt_arena *arena, const struct tt_item *item, size_t 
         (yyjson_is_true(yyjson_obj_get(root, "kept")) ? TT_INVENTORY_KEPT : 0) |
         (yyjson_is_true(yyjson_obj_get(root, "replaced")) ? TT_INVENTORY_REPLACED : 0);
     ret_entry->is_protected = yyjson_is_true(yyjson_obj_get(root, "protect"));
+    ret_entry->uid = tt_json_get_str(root, "uid");
     ret_entry->applied = tt_json_get_str(root, "applied");
     ret_entry->revision = (uint64_t)tt_json_get_i64(root, "revision", (int64_t)item->mod_revision);
     ret_entry->replicas = tt_json_get_i64(root, "replicas", 0);

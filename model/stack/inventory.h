@@ -41,6 +41,7 @@ struct tt_inventory_entry {
     unsigned flags;             /* enum tt_inventory_flag bits */
     bool is_protected;          /* only an explicit change may delete the object */
     struct tt_str applied;      /* digest of the applied manifest in hex (drift.h), or "" */
+    struct tt_str uid;          /* of a Server that the Stack has created or adopted, or "" */
     uint64_t revision;          /* of the last write that did more than renew `applied` */
     int64_t replicas;           /* autoscaled count of the object being replaced, or 0 */
     const struct tt_item *item; /* the row; borrowed from the version */

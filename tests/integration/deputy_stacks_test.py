@@ -225,6 +225,28 @@ class Stacks(DeputyTest):
         self.grant("join", rule(INFRA, "playbooks", "use", resourceNames=["join"]))
         self.call("POST", f"{servers}?dryRun=All", named("node", spec=spec), "ann")
 
+    def test_stack_keeps_a_server_that_it_could_not_recreate(self):
+        self.grant("machines", rule(INFRA, "serverproviders", "use"))
+        node = f"{self.path(INFRA, 'servers')}/node"
+
+        def resources(provider):
+            spec = {"provider": provider}
+            return [{"name": "node",
+                     "object": {"apiVersion": f"{INFRA}/v1", "kind": "Server", "spec": spec}}]
+
+        self.call("POST", self.stacks, stack("web", *resources("a"), failurePolicy="Keep"), "ann")
+        wait_for("the Server", lambda: self.exists(node))
+        self.call("POST", self.path(INFRA, "software"),
+                  named("join", spec={"server": "node", "playbook": "join"}))  # fmt: skip
+        self.edit(self.web, resources=resources("b"))
+
+        def is_deleted():
+            return "deletionTimestamp" in self.call("GET", node)["metadata"]
+
+        wait_for("the rejection",
+                 lambda: is_deleted() or "use playbooks" in str(self.call("GET", self.web)))
+        self.assertFalse(is_deleted())
+
     def test_server_keeps_its_finalizer(self):
         """The second finalizer holds the Server. Its provider is not installed."""
         self.grant("web", rule(INFRA, "serverproviders", "use"))

@@ -133,8 +133,9 @@ int stack_check_capacity(const struct stack_pass *stack, struct tt_err *err) TT_
  * stopped. If so, sets the resource's `state`. */
 bool stack_awaits_start(struct stack_pass *stack, const struct tt_stack_change *change,
                         struct stack_state *state);
-/* Returns false, and fails `state`, if the change would delete a RoleBinding whose replacement the
- * Stack's identity may not create. The check of the spec defers that to the write (ADR 0881). */
+/* Returns false, and fails `state`, if the change would delete a RoleBinding or a Server whose
+ * replacement the Stack's identity may not create. The check of the spec defers that to the write
+ * (ADRs 0881 and 0901). */
 bool stack_authorize_replacement(const struct stack_pass *stack,
                                  const struct tt_stack_change *change, struct stack_state *state);
 /* Reports whether the change must wait, because an outer Stack is being deleted and the change
@@ -146,6 +147,10 @@ bool stack_awaits_outer(const struct stack_pass *stack, const struct tt_stack_ch
  * an object with a deletion check to what this Stack deletes. If so, sets `state`. */
 bool stack_row_awaits_outer(const struct stack_pass *stack,
                             const struct tt_stack_resource *resource, struct stack_state *state);
+static inline bool stack_is_server(const struct tt_object_ref *ref)
+{
+    return tt_str_eq_c(ref->resource, "servers") && tt_str_eq_c(ref->group, "infra.tutti.dev");
+}
 /* Reports whether the change must wait, because it names a Role or a Server that may belong to
  * someone else. If so, sets `state`. */
 bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,

@@ -3,6 +3,7 @@
  * Failure: the caller pauses the Stack. */
 #include "reconciler/infrastructure/stack/stack_authorize.h"
 
+#include "api/admission/plugin.h"
 #include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/infra/stack_resource.h"
 #include "model/kinds/site/placed.h"
@@ -144,8 +145,10 @@ bool stack_authorize_replacement(const struct stack_pass *stack,
                                  const struct tt_stack_change *change, struct stack_state *state)
 {
     const struct tt_pass *pass = stack->pass;
-    if (change->kind != TT_STACK_REPLACE || !stack_is_foreign(stack, &state->ref) ||
-        !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
+    bool is_server = stack_is_server(&state->ref) && !change->resource->creates_first;
+    bool is_grant =
+        tt_str_eq_c(state->ref.group, TT_RBAC_GROUP) && stack_is_foreign(stack, &state->ref);
+    if (change->kind != TT_STACK_REPLACE || !(is_server || is_grant)) {
         return true;
     }
     struct tt_admission admission = {.version = pass->version,
@@ -155,7 +158,9 @@ bool stack_authorize_replacement(const struct stack_pass *stack,
                                      .now_ms = pass->now_ms};
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = admission_authorize_grant(&admission, &change->desired, &cause);
+    struct tt_object object = change->desired;
+    int r = is_server ? admission_server_plugin.on_create(&admission, &object, &cause)
+                      : admission_authorize_grant(&admission, &object, &cause);
     if (r != TT_OK) {
         state->step = STACK_FAILED;
         state->message = stack_printf(stack, "%s", tt_err_cause(&cause));
@@ -284,22 +289,27 @@ static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_ch
     return true;
 }
 
-/* Reports whether the Server of a resource is the machine that the spec describes. If it does not
- * exist, makes the commit depend on that: admission authorizes whichever user creates it later. */
-static bool is_declared_server(const struct stack_pass *stack,
-                               const struct tt_stack_resource *server)
+/* Returns why Software may not be installed on the Stack's `server` yet, or NULL. A missing Server
+ * also counts, because another user could create it concurrently. */
+static const char *check_server(const struct stack_pass *stack,
+                                const struct tt_stack_resource *server)
 {
-    const struct tt_view missing = {.ref = server->ref};
-    struct tt_stack_change change;
-    if (tt_stack_change_find(&stack->world, server, &change, NULL) != TT_OK) {
-        return false;
+    struct tt_inventory_entry row;
+    const struct tt_item *item = NULL;
+    yyjson_val *root = NULL;
+    if (tt_world_get(&stack->world, &server->ref, &item, &root, NULL) != TT_OK || item == NULL ||
+        tt_json_get(root, "metadata.deletionTimestamp") != NULL ||
+        tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id, server->name, &row,
+                         NULL) != TT_OK ||
+        row.item == NULL || !tt_is_same_object(&row.ref, &server->ref)) {
+        return "";
     }
-    return change.item == NULL ? tt_pass_rely(stack->pass, &missing, NULL) == TT_OK
-                               : change.kind == TT_STACK_UNCHANGED ||
-                                     (change.kind == TT_STACK_UPDATE && change.unknown_count == 0);
+    return row.uid.len == 0 || tt_str_eq(row.uid, tt_json_get_str(root, "metadata.uid"))
+               ? NULL
+               : ", which was recreated outside the stack: delete that Server";
 }
 
-/* Reports whether the Stack would install Software on another user's machine that has taken the
+/* Reports whether the Stack could install Software on another user's machine that has taken the
  * name of one of its Servers (ADR 0901). */
 static bool awaits_server(const struct stack_pass *stack, const struct tt_stack_change *change,
                           struct stack_state *state)
@@ -311,12 +321,11 @@ static bool awaits_server(const struct stack_pass *stack, const struct tt_stack_
     const struct tt_object_ref ref = {state->ref.group, TT_STR("servers"), state->ref.ns,
                                       tt_json_mut_get_str(change->desired.root, "spec.server")};
     const struct tt_stack_resource *server = tt_graph_find_object(&stack->graph, &ref);
-    if (server == NULL || is_declared_server(stack, server)) {
-        return false;
+    const char *why = server != NULL ? check_server(stack, server) : NULL;
+    if (why != NULL) {
+        state->message = stack_printf(stack, "for the Server %.*s%s", TT_STR_ARG(ref.name), why);
     }
-    state->message =
-        stack_printf(stack, "for the Server %.*s to match the manifest", TT_STR_ARG(ref.name));
-    return true;
+    return why != NULL;
 }
 
 bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,

@@ -2,6 +2,7 @@
 
 #include "api/admission/capacity.h"
 #include "api/admission/seal.h"
+#include "lib/json/find.h"
 #include "model/stack/policy/drift.h"
 
 enum { HEX_SIZE_MAX = 2 * TT_MANIFEST_SEALED_SIZE_MAX + 1 };
@@ -44,10 +45,47 @@ static bool has_room(const struct stack_pass *stack, const struct tt_inventory_e
     return old->applied.len > 0 || tt_capacity_check(stack->pass->version, &request, NULL) == TT_OK;
 }
 
+/* Returns the UID of the Server that the row now records. The row of a Server that does not exist
+ * yet gets a value that matches no object. */
+static struct tt_str recorded_uid(const struct stack_pass *stack,
+                                  const struct tt_stack_change *change, unsigned flags)
+{
+    const struct tt_item *item = NULL;
+    yyjson_val *root = NULL;
+    if (flags & TT_INVENTORY_CREATED) {
+        return tt_json_find_str(stack->pass->writes[stack->pass->write_count - 1].json,
+                                TT_STR("metadata"), TT_STR("uid"));
+    }
+    return tt_world_get(&stack->world, &change->resource->ref, &item, &root, NULL) == TT_OK &&
+                   item != NULL
+               ? tt_json_get_str(root, "metadata.uid")
+               : TT_STR("none");
+}
+
+/* Adds the member "uid" to the row of a Server. Its mark can be forged (ADR 0901). */
+static void add_server_uid(const struct stack_pass *stack, const struct tt_stack_change *change,
+                           const struct tt_inventory_entry *old, unsigned flags,
+                           struct tt_buf *json)
+{
+    const struct tt_object_ref *ref = &change->resource->ref;
+    if (!stack_is_server(ref) || !tt_buf_ok(json)) {
+        return;
+    }
+    bool is_kept = old->item != NULL && tt_is_same_object(&old->ref, ref) &&
+                   !(flags & TT_INVENTORY_CREATED) &&
+                   !(change->is_adoption && (flags & TT_INVENTORY_APPLIED));
+    struct tt_str uid = is_kept ? old->uid : recorded_uid(stack, change, flags);
+    if (uid.len > 0) {
+        json->len--; /* reopens the object */
+        tt_buf_printf(json, ",\"uid\":\"%.*s\"}", TT_STR_ARG(uid));
+    }
+}
+
 void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_change *change,
                       const struct tt_inventory_entry *old, unsigned flags, struct tt_buf *json)
 {
     char hex[HEX_SIZE_MAX];
+    add_server_uid(stack, change, old, flags, json);
     bool is_same = old->item != NULL && tt_is_same_object(&old->ref, &change->resource->ref);
     bool is_applied =
         (flags & (TT_INVENTORY_CREATED | TT_INVENTORY_APPLIED)) ||

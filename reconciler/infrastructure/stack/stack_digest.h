@@ -16,7 +16,8 @@
 struct tt_str stack_row_members(const struct tt_inventory_entry *entry);
 /* Adds the digest of change->manifest to `json`, the row that follows `old`, if `flags` (enum
  * tt_inventory_flag) or `change` show that the Stack has applied that manifest. Otherwise keeps the
- * digest that `old` has for the same object. */
+ * digest that `old` has for the same object. Also records the UID of a Server. With
+ * TT_INVENTORY_CREATED, the last write of the pass must be that of the object. */
 void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_change *change,
                       const struct tt_inventory_entry *old, unsigned flags, struct tt_buf *json);
 

@@ -20,9 +20,10 @@ static void report_ready(struct tt_object *object)
                             yyjson_mut_sint(object->doc, 1)));
 }
 
-static void use_other_provider(struct tt_object *server)
+/* Changes the UID, as if a user had recreated the Server with the same spec and annotations. */
+static void recreate(struct tt_object *server)
 {
-    assert_true(tt_json_set_str(server->doc, server->root, "spec.provider", TT_STR("other")));
+    assert_true(tt_json_set_str(server->doc, server->root, "metadata.uid", TT_STR("other")));
 }
 
 static void repair_installs_nothing_on_another_machine(void **state)
@@ -40,7 +41,7 @@ static void repair_installs_nothing_on_another_machine(void **state)
         world_settle(world);
         assert_string_equal(not_ready_reason(world), "");
         if (i == 1) {
-            world_edit(world, node, use_other_provider);
+            world_edit(world, node, recreate);
         }
         world_delete(world, join);
         world_settle(world);
@@ -50,7 +51,6 @@ static void repair_installs_nothing_on_another_machine(void **state)
     world_settle(world);
     world_edit(world, node, report_ready);
     world_settle(world);
-    assert_string_equal(text_at(world, node, "spec.provider"), "p1");
     assert_true(exists(world, join));
 }
 
