@@ -153,7 +153,7 @@ static inline bool stack_is_server(const struct tt_object_ref *ref)
 }
 /* Reports whether the change must wait, because it names a Role or a Server that may belong to
  * someone else. If so, sets `state`. */
-bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,
+bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
  * without which its object cannot be finalized. */

@@ -7,6 +7,7 @@
 #include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/infra/stack_resource.h"
 #include "model/kinds/site/placed.h"
+#include "reconciler/infrastructure/stack/stack_digest.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
 
@@ -291,27 +292,29 @@ static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_ch
 
 /* Returns why Software may not be installed on the Stack's `server` yet, or NULL. A missing Server
  * also counts, because another user could create it concurrently. */
-static const char *check_server(const struct stack_pass *stack,
-                                const struct tt_stack_resource *server)
+static const char *check_server(struct stack_pass *stack, const struct tt_stack_resource *server,
+                                const struct tt_stack_resource *software)
 {
-    struct tt_inventory_entry row;
-    const struct tt_item *item = NULL;
-    yyjson_val *root = NULL;
-    if (tt_world_get(&stack->world, &server->ref, &item, &root, NULL) != TT_OK || item == NULL ||
-        tt_json_get(root, "metadata.deletionTimestamp") != NULL ||
-        tt_inventory_get(stack->pass->version, stack->world.arena, &stack->id, server->name, &row,
-                         NULL) != TT_OK ||
-        row.item == NULL || !tt_is_same_object(&row.ref, &server->ref)) {
-        return "";
+    struct tt_stack_change change;
+    bool runs_first = false; /* the spec installs the Software before it replaces the Server */
+    for (uint32_t i = 0; i < server->need_count; i++) {
+        runs_first |= &stack->graph.resources[server->needs[i]] == software;
     }
-    return row.uid.len == 0 || tt_str_eq(row.uid, tt_json_get_str(root, "metadata.uid"))
+    if (tt_stack_change_find(&stack->world, server, &change, NULL) != TT_OK || change.is_adoption ||
+        (change.kind != TT_STACK_UNCHANGED && change.kind != TT_STACK_UPDATE &&
+         !(change.kind == TT_STACK_REPLACE && runs_first))) {
+        return " to match the manifest";
+    }
+    struct tt_str uid = stack_server_uid(stack, &server->ref);
+    return uid.len == 0 || tt_str_eq(uid, tt_json_get_str(change.stored, "metadata.uid"))
                ? NULL
-               : ", which was recreated outside the stack: delete that Server";
+               : ", which this stack did not create: delete it, or remove its annotation "
+                 "infra.tutti.dev/stack and set adopt";
 }
 
 /* Reports whether the Stack could install Software on another user's machine that has taken the
  * name of one of its Servers (ADR 0901). */
-static bool awaits_server(const struct stack_pass *stack, const struct tt_stack_change *change,
+static bool awaits_server(struct stack_pass *stack, const struct tt_stack_change *change,
                           struct stack_state *state)
 {
     if (!tt_str_eq_c(state->ref.group, "infra.tutti.dev") ||
@@ -321,14 +324,14 @@ static bool awaits_server(const struct stack_pass *stack, const struct tt_stack_
     const struct tt_object_ref ref = {state->ref.group, TT_STR("servers"), state->ref.ns,
                                       tt_json_mut_get_str(change->desired.root, "spec.server")};
     const struct tt_stack_resource *server = tt_graph_find_object(&stack->graph, &ref);
-    const char *why = server != NULL ? check_server(stack, server) : NULL;
+    const char *why = server != NULL ? check_server(stack, server, change->resource) : NULL;
     if (why != NULL) {
         state->message = stack_printf(stack, "for the Server %.*s%s", TT_STR_ARG(ref.name), why);
     }
     return why != NULL;
 }
 
-bool stack_awaits_target(const struct stack_pass *stack, const struct tt_stack_change *change,
+bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state)
 {
     if (!awaits_role(stack, change, state) && !awaits_server(stack, change, state)) {

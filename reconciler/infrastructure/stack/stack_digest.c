@@ -45,25 +45,23 @@ static bool has_room(const struct stack_pass *stack, const struct tt_inventory_e
     return old->applied.len > 0 || tt_capacity_check(stack->pass->version, &request, NULL) == TT_OK;
 }
 
-/* Returns the UID of the Server that the row now records. The row of a Server that does not exist
- * yet gets a value that matches no object. */
-static struct tt_str recorded_uid(const struct stack_pass *stack,
-                                  const struct tt_stack_change *change, unsigned flags)
+struct tt_str stack_server_uid(struct stack_pass *stack, const struct tt_object_ref *ref)
 {
-    const struct tt_item *item = NULL;
-    yyjson_val *root = NULL;
-    if (flags & TT_INVENTORY_CREATED) {
-        return tt_json_find_str(stack->pass->writes[stack->pass->write_count - 1].json,
-                                TT_STR("metadata"), TT_STR("uid"));
+    struct tt_inventory rows = {0};
+    const struct tt_inventory_entry *newest = NULL;
+    int r =
+        tt_inventory_find(stack->pass->version, stack->world.arena, &stack->rows, ref, &rows, NULL);
+    for (size_t i = 0; r == TT_OK && i < rows.count; i++) {
+        if (newest == NULL || rows.items[i].revision > newest->revision) {
+            newest = &rows.items[i];
+        }
     }
-    return tt_world_get(&stack->world, &change->resource->ref, &item, &root, NULL) == TT_OK &&
-                   item != NULL
-               ? tt_json_get_str(root, "metadata.uid")
-               : TT_STR("none");
+    return newest != NULL ? newest->uid : TT_STR("none");
 }
 
-/* Adds the member "uid" to the row of a Server. Its mark can be forged (ADR 0901). */
-static void add_server_uid(const struct stack_pass *stack, const struct tt_stack_change *change,
+/* Adds the member "uid" to the row of a Server. Only a creation or an adoption records a new UID,
+ * because any writer can forge the mark (ADR 0901). */
+static void add_server_uid(struct stack_pass *stack, const struct tt_stack_change *change,
                            const struct tt_inventory_entry *old, unsigned flags,
                            struct tt_buf *json)
 {
@@ -71,17 +69,22 @@ static void add_server_uid(const struct stack_pass *stack, const struct tt_stack
     if (!stack_is_server(ref) || !tt_buf_ok(json)) {
         return;
     }
-    bool is_kept = old->item != NULL && tt_is_same_object(&old->ref, ref) &&
-                   !(flags & TT_INVENTORY_CREATED) &&
-                   !(change->is_adoption && (flags & TT_INVENTORY_APPLIED));
-    struct tt_str uid = is_kept ? old->uid : recorded_uid(stack, change, flags);
+    struct tt_str uid = old->uid;
+    if (flags & TT_INVENTORY_CREATED) {
+        uid = tt_json_find_str(stack->pass->writes[stack->pass->write_count - 1].json,
+                               TT_STR("metadata"), TT_STR("uid"));
+    } else if (change->is_adoption && (flags & TT_INVENTORY_APPLIED)) {
+        uid = tt_json_get_str(change->stored, "metadata.uid");
+    } else if (old->item == NULL || !tt_is_same_object(&old->ref, ref)) {
+        uid = stack_server_uid(stack, ref);
+    }
     if (uid.len > 0) {
         json->len--; /* reopens the object */
         tt_buf_printf(json, ",\"uid\":\"%.*s\"}", TT_STR_ARG(uid));
     }
 }
 
-void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_change *change,
+void stack_add_digest(struct stack_pass *stack, const struct tt_stack_change *change,
                       const struct tt_inventory_entry *old, unsigned flags, struct tt_buf *json)
 {
     char hex[HEX_SIZE_MAX];

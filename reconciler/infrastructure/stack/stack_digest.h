@@ -18,7 +18,10 @@ struct tt_str stack_row_members(const struct tt_inventory_entry *entry);
  * tt_inventory_flag) or `change` show that the Stack has applied that manifest. Otherwise keeps the
  * digest that `old` has for the same object. Also records the UID of a Server. With
  * TT_INVENTORY_CREATED, the last write of the pass must be that of the object. */
-void stack_add_digest(const struct stack_pass *stack, const struct tt_stack_change *change,
+void stack_add_digest(struct stack_pass *stack, const struct tt_stack_change *change,
                       const struct tt_inventory_entry *old, unsigned flags, struct tt_buf *json);
+/* Returns the UID that the Stack has recorded for the Server `ref`, under any resource name. The
+ * result is "" if an earlier version wrote the row, and matches no object if there is no row. */
+struct tt_str stack_server_uid(struct stack_pass *stack, const struct tt_object_ref *ref);
 
 #endif

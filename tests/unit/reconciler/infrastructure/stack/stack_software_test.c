@@ -6,6 +6,8 @@
     "\",\"spec\":" spec "}}"
 #define JOIN RESOURCE("join", "Software", "{\"server\":\"node\",\"playbook\":\"join\"}")
 #define NODE RESOURCE("node", "Server", "{\"provider\":\"p${config.data.size}\"}")
+#define SHOP                                                                                       \
+    "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" JOIN "," NODE "," CONFIG "]}}"
 
 static struct tt_object_ref infra_ref(const char *resource, const char *name)
 {
@@ -31,9 +33,7 @@ static void repair_installs_nothing_on_another_machine(void **state)
     struct world *world = *state;
     const struct tt_object_ref node = infra_ref("servers", "node");
     const struct tt_object_ref join = infra_ref("software", "join");
-    world_create(world, STACK, "Stack", "default",
-                 "{\"metadata\":{\"name\":\"shop\"},\"spec\":{\"resources\":[" JOIN "," NODE
-                 "," CONFIG "]}}");
+    world_create(world, STACK, "Stack", "default", SHOP);
     world_settle(world);
     world_edit(world, node, report_ready);
     for (int i = 0; i < 2; i++) { /* the first deletion is repaired */
@@ -54,9 +54,26 @@ static void repair_installs_nothing_on_another_machine(void **state)
     assert_true(exists(world, join));
 }
 
+static void forged_mark_does_not_make_a_server_trusted(void **state)
+{
+    struct world *world = *state;
+    world_create(world, STACK, "Server", "default",
+                 "{\"metadata\":{\"name\":\"node\",\"annotations\":{\"infra.tutti.dev/stack\":"
+                 "\"default/shop\"}},\"spec\":{\"provider\":\"p1\"}}");
+    world_create(world, STACK, "Stack", "default", SHOP);
+    world_settle(world);
+    world_edit(world, infra_ref("servers", "node"), report_ready);
+    world_settle(world);
+    assert_string_equal(steps(world), "join:Waiting config:Ready node:Ready");
+    assert_false(exists(world, infra_ref("software", "join")));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(
-        repair_installs_nothing_on_another_machine, setup, teardown)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(repair_installs_nothing_on_another_machine, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(forged_mark_does_not_make_a_server_trusted, setup,
+                                        teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
