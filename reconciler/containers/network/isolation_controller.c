@@ -25,9 +25,7 @@ enum {
     RULES_SIZE_MAX = 2 << 20, /* what the object expands to on a node */
     INPUTS_MAX = 1 << 20,
     COST_MAX = 1 << 27, /* comparisons per pass for its own pods, and for all others */
-    BYTE_COST = 2,      /* of parsing a cached pod, in comparisons */
-    SCRATCH_CHUNK = 64 << 10,
-    POD_SIZE = 80 /* per listed pod, excluding name, uid and policies */
+    POD_SIZE = 80       /* per listed pod, excluding name, uid and policies */
 };
 #define POLICY_GROUP    "networking.k8s.io"
 #define ISOLATION_GROUP "network.tutti.dev"
@@ -36,7 +34,7 @@ enum {
 struct isolation_controller {
     struct tt_controller base; /* first member */
     struct tt_index *policies; /* owned; "in/NAMESPACE" and OUTSIDE to policies */
-    struct tt_map *peers;      /* owned; see peer_cache.h */
+    struct peer_cache peers;   /* loaded by the first pass with a cross-namespace policy */
 };
 struct entry {
     struct entry *next; /* in name order */
@@ -45,8 +43,7 @@ struct entry {
 };
 struct isolation_pass {
     struct tt_pass *pass;     /* borrowed */
-    struct tt_map *peers;     /* borrowed */
-    struct tt_arena *scratch; /* borrowed; holds one cached pod at a time */
+    struct peer_cache *peers; /* borrowed */
     struct tt_str ns;         /* of the key */
     struct entry *first;      /* list of all policies */
     struct entry **end;       /* tail of the list */
@@ -134,8 +131,10 @@ static bool match_policies(struct isolation_pass *rec, const struct policy_pod *
 static int visit_own_pod(void *ctx, const struct tt_view *view, struct tt_err *err)
 {
     struct isolation_pass *rec = ctx;
-    struct policy_pod pod = {
-        .view = view, .labels = tt_json_get(view->root, "metadata.labels"), .is_own = true};
+    struct policy_pod pod = {.view = view,
+                             .ns = view->ref.ns,
+                             .labels = tt_json_get(view->root, "metadata.labels"),
+                             .is_own = true};
     if (!pod_has_network(view, &pod.address)) {
         return TT_OK;
     }
@@ -151,39 +150,38 @@ static int visit_own_pod(void *ctx, const struct tt_view *view, struct tt_err *e
               : TT_FAIL(err, TT_ETOOLARGE, "list the namespace's pods: memory limit exceeded");
 }
 
-static int visit_other_pod(struct isolation_pass *rec, const struct cached_peer *peer,
-                           struct tt_err *err)
+static int visit_own_pods(struct isolation_pass *rec, struct tt_err *err)
 {
-    yyjson_doc *doc = NULL;
-    int r = set_namespace(rec, peer->ns, err);
-    if (r != TT_OK || !rec->has_peers || !spend(rec, BYTE_COST * (uint64_t)peer->json.len)) {
-        return r;
-    }
-    tt_arena_reset(rec->scratch);
-    r = tt_json_read(rec->scratch, peer->json, &doc, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    const struct tt_view view = {.ref.ns = peer->ns, .root = yyjson_doc_get_root(doc)};
-    const struct policy_pod pod = {.view = &view,
-                                   .labels = tt_json_get(view.root, "metadata.labels"),
-                                   .address = peer->address};
+    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->ns};
+    const struct tt_pass_search search = {
+        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_own_pod, .ctx = rec};
+    return tt_pass_search(rec->pass, &search, err);
+}
+
+static void visit_other_pod(struct isolation_pass *rec, const struct cached_pod *cached)
+{
+    const struct policy_pod pod = {
+        .cached = cached, .ns = cached->ns, .labels = cached->labels, .address = cached->address};
     bool is_affordable = spend(rec, network_policy_cost(&rec->total, &pod));
     for (struct entry *entry = rec->first; is_affordable && entry != NULL; entry = entry->next) {
         (void)network_policy_add_pod(&entry->policy, &pod, &rec->pool); /* it is only a peer */
     }
-    return TT_OK;
 }
 
-static int visit_peer(void *ctx, const struct cached_peer *peer, struct tt_err *err)
+static int visit_all_pods(struct isolation_pass *rec, struct tt_err *err)
 {
-    struct isolation_pass *rec = ctx;
-    struct tt_view view;
-    if (!tt_str_eq(peer->ns, rec->ns)) {
-        return visit_other_pod(rec, peer, err);
+    const struct peer_cache *peers = rec->peers;
+    int r = peer_cache_load(rec->peers, rec->pass, err);
+    for (size_t at = 0, end; r == TT_OK && at < peers->count; at = end) {
+        struct tt_str ns = peers->pods[at]->ns;
+        bool is_own = tt_str_eq(ns, rec->ns);
+        end = peer_cache_namespace_end(peers, at);
+        r = is_own ? visit_own_pods(rec, err) : set_namespace(rec, ns, err);
+        for (size_t i = at; r == TT_OK && !is_own && rec->has_peers && i < end; i++) {
+            visit_other_pod(rec, peers->pods[i]);
+        }
     }
-    int r = tt_pass_peek(rec->pass, peer->item, &view, err);
-    return r == TT_OK ? visit_own_pod(rec, &view, err) : r;
+    return r;
 }
 
 /* ---- policies ---- */
@@ -223,14 +221,10 @@ static int read_policies(struct isolation_pass *rec, bool *ret_is_cross_ns, stru
 
 static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct tt_err *err)
 {
-    const struct tt_object_ref pods = {.resource = TT_STR("pods"), .ns = rec->ns};
-    const struct tt_pass_search search = {
-        .prefix = &pods, .needle = TT_STR("\"podIP\":"), .each = visit_own_pod, .ctx = rec};
     bool is_cross_ns = false;
     int r = read_policies(rec, &is_cross_ns, err);
     if (r == TT_OK) {
-        r = is_cross_ns ? peer_cache_each(rec->peers, rec->pass, visit_peer, rec, err)
-                        : tt_pass_search(rec->pass, &search, err);
+        r = is_cross_ns ? visit_all_pods(rec, err) : visit_own_pods(rec, err);
     }
     for (struct entry *entry = rec->first; r == TT_OK && entry != NULL; entry = entry->next) {
         yyjson_mut_val *one = network_policy_write(&entry->policy, &rec->writer);
@@ -302,11 +296,9 @@ static int reconcile_isolation(struct tt_controller *base, struct tt_pass *pass,
 {
     struct tt_str ns = tt_str_head(key, key.len - 1);
     pass->ns = TT_STR(""); /* policies must take effect even if the namespace's share is full */
-    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     struct isolation_pass rec = {
         .pass = pass,
-        .peers = TT_CONTAINER_OF(base, struct isolation_controller, base)->peers,
-        .scratch = scratch,
+        .peers = &TT_CONTAINER_OF(base, struct isolation_controller, base)->peers,
         .ns = ns,
         .others_cost_left = COST_MAX,
         .pool = {.arena = pass->arena, .left = RANGES_MAX}};
@@ -402,13 +394,16 @@ static void observe_pod(struct isolation_controller *self, const struct tt_chang
     char text[TT_OBJECT_KEY_SIZE_MAX];
     tt_buf_init(&before, INPUTS_MAX);
     tt_buf_init(&after, INPUTS_MAX);
-    if (change->prev != NULL) { /* no further pass may come to remove it */
-        (void)tt_map_remove(self->peers, change->prev->key);
-    }
-    if (tt_index_empty(self->policies) || (write_policy_inputs(change->prev, observer, &before) &&
-                                           write_policy_inputs(change->item, observer, &after) &&
-                                           tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
+    if ((tt_index_empty(self->policies) && !self->peers.is_loaded) ||
+        (write_policy_inputs(change->prev, observer, &before) &&
+         write_policy_inputs(change->item, observer, &after) &&
+         tt_str_eq(tt_buf_view(&before), tt_buf_view(&after)))) {
         return;
+    }
+    if (self->peers.is_loaded) {
+        struct tt_view pod;
+        peer_cache_update(&self->peers, (change->item != NULL ? change->item : change->prev)->key,
+                          tt_observe_view(observer, change->item, &pod) ? &pod : NULL);
     }
     if (tt_index_count(self->policies, term_of(ns, text)) > 0) {
         tt_observe_namespace(observer, ns, 0);
@@ -446,15 +441,14 @@ static void reset_isolation(struct tt_controller *base)
     struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
     tt_index_free(self->policies);
     self->policies = tt_index_new("network policies", POLICIES_MAX);
-    tt_map_free(self->peers);
-    self->peers = peer_cache_new();
+    peer_cache_clear(&self->peers);
 }
 
 static void free_isolation(struct tt_controller *base)
 {
     struct isolation_controller *self = TT_CONTAINER_OF(base, struct isolation_controller, base);
     tt_index_free(self->policies);
-    tt_map_free(self->peers);
+    peer_cache_clear(&self->peers);
     tt_free(self);
 }
 

@@ -233,7 +233,7 @@ static bool is_peer(const struct policy_rule *rule, const struct policy_pod *pod
 static struct port_number *find_number(struct policy_port *port, int64_t number,
                                        const struct policy_pod *pod, struct tt_arena *arena)
 {
-    struct tt_str ns = pod->view->ref.ns;
+    struct tt_str ns = pod->ns;
     struct port_number **end = &port->numbers;
     size_t count = 0, ns_count = 0;
     for (; *end != NULL; end = &(*end)->next) {
@@ -256,7 +256,8 @@ static struct port_number *find_number(struct policy_port *port, int64_t number,
 static void resolve_named_port(struct policy_port *port, const struct policy_pod *pod,
                                struct address_pool *pool)
 {
-    int64_t number = pod_port(pod->view, port->name, port->protocol);
+    int64_t number = pod->cached != NULL ? cached_pod_port(pod->cached, port->name, port->protocol)
+                                         : pod_port(pod->view, port->name, port->protocol);
     struct port_number *found = number != 0 ? find_number(port, number, pod, pool->arena) : NULL;
     if (found == NULL) {
         pool->is_truncated |= number != 0;
@@ -277,11 +278,12 @@ static void resolve_ports(struct policy_rule *rule, const struct policy_pod *pod
 
 uint64_t network_policy_cost(const struct network_policy *policy, const struct policy_pod *pod)
 {
-    enum { PORT_COST = 4 }; /* a port's fields are found by name */
-    uint64_t ports = 0;
+    enum { PORT_COST = 4 };                       /* a port's fields are found by name */
+    uint64_t ports = pod->cached != NULL ? 4 : 0; /* a binary search costs about as much */
+    yyjson_val *root = pod->view != NULL ? pod->view->root : NULL;
     size_t i, n;
     yyjson_val *container;
-    yyjson_arr_foreach(tt_json_get(pod->view->root, "spec.containers"), i, n, container)
+    yyjson_arr_foreach(tt_json_get(root, "spec.containers"), i, n, container)
     {
         ports += 1 + yyjson_arr_size(yyjson_obj_get(container, "ports"));
     }

@@ -11,7 +11,7 @@
 
 #include "model/object/selector.h"
 #include "reconciler/containers/network/address_set.h"
-#include "reconciler/engine/pass.h"
+#include "reconciler/containers/network/peer_cache.h"
 
 enum policy_side { POLICY_INGRESS, POLICY_EGRESS, POLICY_SIDES };
 
@@ -28,10 +28,12 @@ struct network_policy {
     size_t named_port_count;  /* each searches a pod's ports */
 };
 struct policy_pod {
-    const struct tt_view *view; /* borrowed */
-    yyjson_val *labels;         /* NULL: none */
-    uint32_t address;           /* its own IPv4 address, not its node's; host byte order */
-    bool is_own;                /* in the policy's namespace */
+    const struct tt_view *view;      /* borrowed; NULL if `cached` is set */
+    const struct cached_pod *cached; /* borrowed */
+    struct tt_str ns;                /* must outlive the policy */
+    yyjson_val *labels;              /* NULL: none */
+    uint32_t address;                /* its own IPv4 address, not its node's; host byte order */
+    bool is_own;                     /* in the policy's namespace */
 };
 /* Initializes `policy` from the NetworkPolicy in `view`, which must outlive it. Resolves ipBlock
  * peers at once; network_policy_add_pod adds the peers that selectors match. */
