@@ -48,6 +48,8 @@ struct defined {
     bool is_established;     /* according to its stored status */
     bool is_accepted;        /* its names are in use in this snapshot */
 };
+enum { CACHE_ENTRIES_MAX = 1 << 17 };
+
 struct tt_kinds {
     struct tt_registry *registry; /* its lock guards refs */
     uint32_t refs;                /* one per reader, plus one while current */
@@ -65,6 +67,8 @@ struct tt_registry {
     struct tt_kinds *current;    /* one reference; NULL only during teardown */
     _Atomic uint64_t generation; /* of current; read without the lock */
     _Atomic uint64_t revision;   /* of the latest define; read without the lock */
+    pthread_mutex_t cache_lock;  /* guards `cache` */
+    struct tt_map *cache;        /* owned */
 };
 
 /* A parsed API version: "v2beta1" has major 2, stage beta and minor 1. */
@@ -206,6 +210,8 @@ static bool snapshot_drop(struct tt_kinds *kinds)
 static void registry_destroy(struct tt_registry *registry)
 {
     (void)pthread_mutex_destroy(&registry->lock); /* cannot fail: it is unlocked */
+    (void)pthread_mutex_destroy(&registry->cache_lock);
+    tt_map_free(registry->cache);
     tt_free(registry);
 }
 
@@ -230,12 +236,14 @@ int kinds_registry_of(const struct tt_embedded_file *files, size_t count,
         return r;
     }
     struct tt_registry *registry = TT_NEW(struct tt_registry);
-    if (pthread_mutex_init(&registry->lock, NULL) != 0) {
+    if (pthread_mutex_init(&registry->lock, NULL) != 0 ||
+        pthread_mutex_init(&registry->cache_lock, NULL) != 0) {
         tt_free(registry);
         kinds_unit_free(unit);
         return TT_FAIL(err, TT_EINTERNAL, "cannot create the mutex of the kind registry");
     }
     registry->refs = 1;
+    registry->cache = tt_map_new(CACHE_ENTRIES_MAX, tt_free);
     struct tt_kinds *kinds = snapshot_new(registry, unit, unit->kind_count);
     for (size_t i = 0; i < unit->kind_count; i++) {
         snapshot_push(kinds, unit->kinds[i], unit);
@@ -592,6 +600,17 @@ struct tt_kinds *tt_registry_get(struct tt_registry *registry)
 uint64_t tt_registry_generation(const struct tt_registry *registry)
 {
     return atomic_load_explicit(&registry->generation, memory_order_acquire);
+}
+
+struct tt_map *tt_kinds_lock_cache(const struct tt_kinds *kinds)
+{
+    (void)pthread_mutex_lock(&kinds->registry->cache_lock);
+    return kinds->registry->cache;
+}
+
+void tt_kinds_unlock_cache(const struct tt_kinds *kinds)
+{
+    (void)pthread_mutex_unlock(&kinds->registry->cache_lock);
 }
 
 struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds)

@@ -11,6 +11,7 @@
 #ifndef MODEL_SCHEMA_REGISTRY_H
 #define MODEL_SCHEMA_REGISTRY_H
 
+#include "base/map.h"
 #include "model/schema/schema.h"
 
 struct tt_registry;
@@ -47,6 +48,10 @@ struct tt_kinds *tt_registry_get(struct tt_registry *registry);
 uint64_t tt_registry_generation(const struct tt_registry *registry);
 struct tt_kinds *tt_kinds_ref(struct tt_kinds *kinds);
 void tt_kinds_unref(struct tt_kinds *kinds); /* accepts NULL */
+/* Locks and returns a map that all snapshots of the registry share, and that frees its values with
+ * tt_free. One module defines its content (api/admission/network/allocations.h). */
+struct tt_map *tt_kinds_lock_cache(const struct tt_kinds *kinds);
+void tt_kinds_unlock_cache(const struct tt_kinds *kinds);
 /* Releases one reference to the snapshot, like tt_kinds_unref. It exists for TT_AUTO. */
 void tt_kinds_free(struct tt_kinds *kinds);
 TT_DEFINE_AUTO(tt_kinds)

@@ -18,20 +18,19 @@
  * Failure: 422 with the messages of Kubernetes, because clients display them. */
 #include <inttypes.h>
 
+#include "api/admission/network/allocations.h"
 #include "api/admission/network/reservation.h"
 #include "api/admission/network/unused_ports.h"
 #include "api/admission/plugin.h"
 #include "base/map.h"
 #include "base/share.h"
-#include "lib/json/find.h"
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/kinds/network/service_address.h"
 
 enum {
-    ADDRESSES = 1 << (32 - TT_SERVICE_RANGE_BITS),
+    ADDRESSES = TT_SERVICE_ADDRESSES,
     PORTS = TT_NODE_PORT_LAST - TT_NODE_PORT_FIRST + 1,
-    PORT_DIGITS = 5,
     /* Every agent caches all of these, also those without an address, in tables of a fixed size. */
     SERVICES_MAX = 1 << 16,
     SLICES_MAX = 100000,
@@ -58,50 +57,22 @@ static void set(uint8_t *bits, uint32_t at)
 
 /* ---- existing allocations ---- */
 
-static void mark_port(const struct allocated *allocated, struct tt_str digits)
+/* Marks a value of tt_allocation_visitor in `ctx`, a struct allocated. */
+static void mark(void *ctx, uint64_t value)
 {
-    uint64_t port;
-    if (tt_str_to_u64(digits, &port) && port >= TT_NODE_PORT_FIRST && port <= TT_NODE_PORT_LAST) {
-        set(allocated->ports, (uint32_t)port - TT_NODE_PORT_FIRST);
+    const struct allocated *allocated = ctx;
+    if (value < ADDRESSES) {
+        set(allocated->addresses, (uint32_t)value);
+    } else if (value < ADDRESSES + PORTS) {
+        set(allocated->ports, (uint32_t)value - ADDRESSES);
     }
-}
-
-/* Reads only the cluster IP and the node ports, without building a document, so that a thousand
- * Services take about a millisecond. Within the ports, the schema defines every key. */
-static void mark_allocated(const struct allocated *allocated, struct tt_str json)
-{
-    const struct tt_str member = TT_STR("\"nodePort\":");
-    struct tt_str spec = tt_json_find_value(json, TT_STR("spec"));
-    struct tt_str value = tt_json_find_value(spec, TT_STR("clusterIP"));
-    uint32_t address;
-    if (value.len > 2 && tt_ipv4_parse(tt_str(value.ptr + 1, value.len - 2), &address) &&
-        tt_cidr_has(tt_service_range(), address)) {
-        set(allocated->addresses, address - TT_SERVICE_RANGE_FIRST);
-    }
-    struct tt_str rest = tt_json_find_value(spec, TT_STR("ports"));
-    ptrdiff_t at;
-    while ((at = tt_str_find_str(rest, member)) >= 0) {
-        rest = tt_str_skip(rest, (size_t)at + member.len);
-        mark_port(allocated, tt_str_head(rest, PORT_DIGITS));
-    }
-    mark_port(allocated, tt_json_find_value(spec, TT_STR("healthCheckNodePort")));
 }
 
 /* State of one scan over all Services. */
 struct scan_ctx {
-    const struct allocated *allocated; /* borrowed; filled by the scan */
-    struct tt_str own_key;             /* key of the Service being written */
+    struct allocated *allocated; /* borrowed; filled by the scan */
+    struct tt_str own_key;       /* key of the Service being written */
 };
-
-static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *err)
-{
-    const struct scan_ctx *scan_ctx = ctx;
-    (void)err;
-    if (!tt_str_eq(item->key, scan_ctx->own_key) && item->value.codec == TT_CODEC_JSON) {
-        mark_allocated(scan_ctx->allocated, item->value.bytes);
-    }
-    return TT_OK;
-}
 
 /* Returns the lines of the Services that are already part of this transaction. */
 static struct tt_str pending_lines(const struct tt_admission *admission)
@@ -123,11 +94,7 @@ static void mark_pending(const struct tt_admission *admission, const struct scan
     while (tt_str_cut(&lines, '\n', &line)) {
         bool is_other = tt_str_cut(&line, ' ', &word) && !tt_str_eq(word, scan_ctx->own_key);
         while (is_other && tt_str_cut(&line, ' ', &word) && tt_str_to_u64(word, &value)) {
-            if (value < ADDRESSES) {
-                set(scan_ctx->allocated->addresses, (uint32_t)value);
-            } else if (value < ADDRESSES + PORTS) {
-                set(scan_ctx->allocated->ports, (uint32_t)value - ADDRESSES);
-            }
+            mark(scan_ctx->allocated, value);
         }
     }
 }
@@ -137,7 +104,8 @@ static int scan(struct tt_admission *admission, const struct tt_object_ref *ref,
                 struct scan_ctx *scan_ctx, struct tt_err *err)
 {
     mark_pending(admission, scan_ctx);
-    return admission_each(admission, ref, visit_service, scan_ctx, err);
+    const struct tt_allocation_visitor visitor = {mark, scan_ctx->allocated};
+    return tt_allocations_each(admission, ref->ns, scan_ctx->own_key, &visitor, err);
 }
 
 /* ---- addresses ---- */
@@ -538,7 +506,7 @@ static int exceeded(struct tt_str ns, const char *what, struct tt_err *err)
 static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx, struct tt_str ns,
                        struct usage others, struct tt_err *err)
 {
-    const struct allocated *allocated = scan_ctx->allocated;
+    struct allocated *allocated = scan_ctx->allocated;
     const struct tt_object_ref in_ns = {.resource = TT_STR("services"), .ns = ns};
     const struct usage total = usage_of(allocated);
     if (tt_share_fits(total.addresses, total.addresses, ADDRESSES) &&
@@ -556,7 +524,7 @@ static int check_share(struct tt_admission *admission, struct scan_ctx *scan_ctx
     own.ports += total.ports - others.ports;
     const struct tt_item *old = tt_version_get(admission->version, scan_ctx->own_key);
     if (old != NULL) {
-        mark_allocated(allocated, old->value.bytes);
+        tt_allocations_read(old->value.bytes, &(struct tt_allocation_visitor){mark, allocated});
     }
     const struct usage before = usage_of(allocated);
     if (own.addresses > before.addresses &&

@@ -219,10 +219,39 @@ static void only_a_write_that_keeps_losing_to_another_namespace_reserves(void **
     assert_true(reserve(b, "b", 1000, (struct tt_write_history){2, revision - 1}));
 }
 
+/* Stores the large Service b/big with this node port. */
+static void store_large_service(struct bench *b, int port)
+{
+    TT_AUTO_FREE char *json = tt_xasprintf("{\"metadata\":{\"annotations\":{\"a\":\"%0100000d\"}},"
+                                           "\"spec\":{\"ports\":[{\"nodePort\":%d}]}}",
+                                           0, port);
+    const struct tt_txn_op put = {.kind = TT_OP_PUT,
+                                  .key = TT_STR("o/core/services/b/big"),
+                                  .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(json)}};
+    commit(b, &put);
+}
+
+static void other_services_are_read_only_after_a_change(void **state)
+{
+    struct bench *b = *state;
+    uint64_t scanned_size = 0;
+    b->admission.scanned_size = &scanned_size;
+    store_large_service(b, 30001);
+    assert_int_equal(create(b, "a", "web", 30001), TT_EINVALID);
+    scanned_size = 0;
+    assert_int_equal(create(b, "a", "web", 30001), TT_EINVALID);
+    assert_true(scanned_size < 1000);
+    store_large_service(b, 30002);
+    assert_int_equal(create(b, "a", "web", 30002), TT_EINVALID);
+    assert_int_equal(create(b, "a", "web", 30001), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(services_of_one_transaction_get_different_values, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(other_services_are_read_only_after_a_change, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_namespace_pauses_after_a_long_run, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_step_does_not_extend_the_pause, setup, teardown),
