@@ -81,17 +81,24 @@ static void mark_with_a_dot_does_not_remove_the_rows_of_another_stack(void **sta
     }
 }
 
-/* Creates a Stack of Services with the given spec, where each admission scans 4 MB. */
-static void create_services(struct world *world, const char *spec)
+/* Creates a Stack of claims of `size`, where each admission scans 4 MB. The last LimitRange
+ * rejects more than 1 byte. */
+static void create_claims(struct world *world, const char *size)
 {
     for (int i = 0; i < LARGE_COUNT; i++) {
         TT_AUTO_FREE char *large =
             tt_xasprintf("{\"metadata\":{\"name\":\"large%d\",\"annotations\":{\"a\":\"%0*d\"}},"
-                         "\"spec\":{\"ports\":[{\"port\":80}]}}",
+                         "\"spec\":{\"limits\":[]}}",
                          i, LARGE_SIZE, 0);
-        world_create(world, "v1", "Service", "default", large);
+        world_create(world, "v1", "LimitRange", "default", large);
     }
-    TT_AUTO_FREE char *fields = tt_xasprintf("\"kind\":\"Service\",\"spec\":%s", spec);
+    world_create(world, "v1", "LimitRange", "default",
+                 "{\"metadata\":{\"name\":\"z\"},\"spec\":{\"limits\":[{\"type\":"
+                 "\"PersistentVolumeClaim\",\"max\":{\"storage\":\"1\"}}]}}");
+    TT_AUTO_FREE char *fields = tt_xasprintf(
+        "\"kind\":\"PersistentVolumeClaim\",\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],"
+        "\"resources\":{\"requests\":{\"storage\":\"%s\"}}}",
+        size);
     TT_AUTO_FREE char *stack = stack_with("a", "", fields);
     world_create(world, STACK, "Stack", "default", stack);
 }
@@ -113,18 +120,18 @@ static int count_after_pass(struct world *world, const char *step)
     return count;
 }
 
-static void services_are_created_over_several_passes(void **state)
+static void claims_are_created_over_several_passes(void **state)
 {
-    create_services(*state, "{\"ports\":[{\"port\":80}]}");
+    create_claims(*state, "1");
     for (int i = 0; count_after_pass(*state, ":Ready") < COUNT + 1; i++) {
         assert_true(i < COUNT);
     }
 }
 
-static void rejected_services_are_admitted_over_several_passes(void **state)
+static void rejected_claims_are_admitted_over_several_passes(void **state)
 {
     int failed = 0;
-    create_services(*state, "{\"clusterIP\":\"192.0.2.1\",\"ports\":[{\"port\":80}]}");
+    create_claims(*state, "2");
     for (int i = 0; failed == 0; i++) {
         assert_true(i < COUNT);
         failed = count_after_pass(*state, ":Failed");
@@ -416,8 +423,8 @@ int main(void)
         TEST(custom_resource_does_not_remove_the_record_of_an_expired_job),
         TEST(identity_resolution_limits_the_text_that_it_searches),
         TEST(cycle_of_long_names_is_reported),
-        TEST(services_are_created_over_several_passes),
-        TEST(rejected_services_are_admitted_over_several_passes),
+        TEST(claims_are_created_over_several_passes),
+        TEST(rejected_claims_are_admitted_over_several_passes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
