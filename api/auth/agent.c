@@ -7,6 +7,7 @@
 #include "api/auth/agent.h"
 
 #include "api/auth/pod_node.h"
+#include "lib/json/find.h"
 #include "lib/json/json.h"
 #include "model/kinds/network/virtual_host.h"
 #include "model/kinds/storage/volume.h"
@@ -138,14 +139,14 @@ static bool serves_certificate(struct tt_version *version, struct tt_str node_na
     for (const struct tt_item *item; !found && (item = tt_scan_next(scan)) != NULL;) {
         yyjson_doc *doc = NULL;
         tt_arena_reset(arena);
-        if (tt_str_find_str(item->value.bytes, name) < 0 ||
-            tt_str_find_str(item->value.bytes, ns) < 0 ||
-            tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
+        /* The namespace precedes the routes, so those of other namespaces are not read. */
+        struct tt_str text = item->value.bytes;
+        if (!tt_str_eq(tt_json_find_str(text, TT_STR("spec"), TT_STR("namespace")), ns) ||
+            tt_str_find_str(text, name) < 0 || tt_json_read(arena, text, &doc, NULL) != TT_OK) {
             continue;
         }
         yyjson_val *spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
-        found = tt_str_eq(tt_json_get_str(spec, "namespace"), ns) &&
-                tt_str_eq(tt_json_get_str(spec, "secretName"), name) &&
+        found = tt_str_eq(tt_json_get_str(spec, "secretName"), name) &&
                 tt_json_get_i64(spec, "secretRevision", 0) > 0 &&
                 tt_virtual_host_is_on_node(spec, node);
     }
