@@ -462,6 +462,22 @@ static void enqueue_host(void *ctx, struct tt_str claim)
                  tt_str_skip(claim, (size_t)tt_str_find(claim, ' ') + 1));
 }
 
+struct release {
+    const struct ingress_controller *self;
+    struct tt_observer *observer;
+};
+
+/* Enqueues a claim below a released wildcard, unless its host has an owner. Any tenant can claim
+ * and release the wildcard repeatedly. */
+static void enqueue_free_host(void *ctx, struct tt_str claim)
+{
+    const struct release *release = ctx;
+    struct tt_str host = tt_str_skip(claim, (size_t)tt_str_find(claim, ' ') + 1);
+    if (tt_map_get(release->self->usage, host) == NULL) {
+        enqueue_host(release->observer, claim);
+    }
+}
+
 /* Records the usage of a host. `spec` is that of its VirtualHost, or NULL if it has none. */
 static void set_usage(struct ingress_controller *self, struct tt_str host, yyjson_val *spec)
 {
@@ -497,7 +513,8 @@ static void observe_virtual_host(struct ingress_controller *self, const struct t
             tt_index_each(self->claims, term_of(term, "host", host), enqueue_host, observer);
         }
         if (change->item == NULL) {
-            tt_index_each(self->claims, term_of(term, "below", host), enqueue_host, observer);
+            tt_index_each(self->claims, term_of(term, "below", host), enqueue_free_host,
+                          &(struct release){self, observer});
         }
     }
 }

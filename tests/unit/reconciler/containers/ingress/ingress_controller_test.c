@@ -88,6 +88,30 @@ static void a_refused_namespace_takes_a_released_host(void **state)
     world_free(world);
 }
 
+static void a_released_wildcard_enqueues_only_free_hosts(void **state)
+{
+    struct world *world = ingress_world();
+    struct tt_str key;
+    size_t free_count = 0;
+    (void)state;
+    add_ingress(world, "b", 0, "{\"host\":\"owned.zone\"}");
+    world_settle(world);
+    add_ingress(world, "a", 0, "{\"host\":\"*.zone\"}");
+    world_settle(world);
+    add_ingress(world, "b", 1, "{\"host\":\"free.zone\"}");
+    world_settle(world);
+    world_delete(world,
+                 world_ref("network.tutti.dev", "virtualhosts", "", "zone.wildcard.invalid"));
+    world_observe(world);
+    while (tt_key_queue_take(world->queues[0], world->now_ms, &key)) {
+        assert_false(tt_str_eq_c(key, "b/ owned.zone"));
+        free_count += tt_str_eq_c(key, "b/ free.zone");
+        tt_key_queue_done(world->queues[0], key, TT_KEY_DONE, world->now_ms);
+    }
+    assert_int_equal(free_count, 1);
+    world_free(world);
+}
+
 /* world_settle fails if the new Service does not enqueue the host. */
 static void an_ingress_with_many_backends_depends_on_all_services(void **state)
 {
@@ -385,6 +409,7 @@ int main(void)
         cmocka_unit_test(routes_are_limited_to_a_fraction_of_the_share),
         cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
         cmocka_unit_test(a_refused_namespace_takes_a_released_host),
+        cmocka_unit_test(a_released_wildcard_enqueues_only_free_hosts),
         cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
         cmocka_unit_test(long_claims_are_limited_by_the_memory),
     };
