@@ -57,6 +57,13 @@ static void append_value(void *ctx, uint64_t value)
     (*entry)->values[(*entry)->count++] = (uint32_t)value;
 }
 
+static void visit_entry(const struct entry *entry, const struct tt_allocation_visitor *visitor)
+{
+    for (size_t i = 0; i < entry->count; i++) {
+        visitor->each(visitor->ctx, entry->values[i]);
+    }
+}
+
 static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct scan *scan = ctx;
@@ -65,19 +72,20 @@ static int visit_service(void *ctx, const struct tt_item *item, struct tt_err *e
     if (tt_str_eq(item->key, scan->skipped) || item->value.codec != TT_CODEC_JSON) {
         return TT_OK;
     }
-    const struct entry *entry = tt_map_get(scan->cache, item->key);
-    TT_AUTO_FREE struct entry *read = NULL;
-    if (entry == NULL || entry->item != (uintptr_t)item || entry->revision != item->mod_revision) {
-        read = TT_NEW(struct entry);
-        read->item = (uintptr_t)item;
-        read->revision = item->mod_revision;
-        tt_allocations_read(item->value.bytes,
-                            &(struct tt_allocation_visitor){append_value, &read});
-        scan->read_size += item->value.bytes.len;
-        entry = tt_map_set(scan->cache, item->key, read, NULL) == TT_OK ? TT_TAKE(read) : read;
+    const struct entry *cached = tt_map_get(scan->cache, item->key);
+    if (cached != NULL && cached->item == (uintptr_t)item &&
+        cached->revision == item->mod_revision) {
+        visit_entry(cached, scan->visitor);
+        return TT_OK;
     }
-    for (size_t i = 0; i < entry->count; i++) {
-        scan->visitor->each(scan->visitor->ctx, entry->values[i]);
+    struct entry *entry = TT_NEW(struct entry);
+    entry->item = (uintptr_t)item;
+    entry->revision = item->mod_revision;
+    tt_allocations_read(item->value.bytes, &(struct tt_allocation_visitor){append_value, &entry});
+    scan->read_size += item->value.bytes.len;
+    visit_entry(entry, scan->visitor);
+    if (tt_map_set(scan->cache, item->key, entry, NULL) != TT_OK) {
+        tt_free(entry); /* the cache is full */
     }
     return TT_OK;
 }

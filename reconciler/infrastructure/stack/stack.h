@@ -147,6 +147,7 @@ bool stack_awaits_outer(const struct stack_pass *stack, const struct tt_stack_ch
  * an object with a deletion check to what this Stack deletes. If so, sets `state`. */
 bool stack_row_awaits_outer(const struct stack_pass *stack,
                             const struct tt_stack_resource *resource, struct stack_state *state);
+/* Reports whether `ref` names a Server. */
 static inline bool stack_is_server(const struct tt_object_ref *ref)
 {
     return tt_str_eq_c(ref->resource, "servers") && tt_str_eq_c(ref->group, "infra.tutti.dev");
