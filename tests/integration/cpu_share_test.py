@@ -10,10 +10,12 @@ import json
 import os
 import resource
 import select
+import socket
 import time
 import unittest
 
-from cluster import HANG_S, Client, Cluster, free_ports, run_tests, wait_for
+from abuse import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame, request_block
+from cluster import HANG_S, Client, Cluster, client_context, free_ports, run_tests, wait_for
 from link import Link
 from states import States
 
@@ -96,6 +98,36 @@ class CpuShare(unittest.TestCase):
         self.cluster.first[0].resume()
         self.cluster.call("POST", f"{NS}/configmaps", {"metadata": {"name": "x"}}, codes=(201,))
         self.assertLess(cpu_s(self.cluster.first[0]) - began_s, 150 * each_s)
+
+    def hold_requests(self, user, path, count):
+        """Sends `count` requests over HTTP/2, and leaves them open."""
+        pki = self.cluster.pki
+        context = client_context(f"{pki}/ca.crt")
+        context.load_cert_chain(f"{pki}/{user}.crt", f"{pki}/{user}.key")
+        context.set_alpn_protocols(["h2"])
+        for _ in range(count // 250):
+            plain = socket.create_connection(("127.0.0.1", self.cluster.first[0].api_port))
+            connection = self.enterContext(context.wrap_socket(plain, server_hostname="127.0.0.1"))
+            connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(
+                frame(HEADERS, END_STREAM | END_HEADERS, 2 * i + 1, request_block(path))
+                for i in range(250)))  # fmt: skip
+
+    def test_an_account_has_limited_long_polls_and_watches_of_views(self):
+        topics = "/apis/events.tutti.dev/v1/namespaces/default/topics"
+        self.cluster.call("POST", topics, {"metadata": {"name": "t"}, "spec": {}}, codes=(201,))
+        bob, planner = (self.enterContext(self.cluster.client(user=user)) for user in ("bob", ""))
+        wait_for("the permission", lambda: bob.call("GET", f"{topics}/t/events").code == 200)
+        for path, text in [
+            (f"{topics}/t/events?waitSeconds=", "too many long polls"),
+            ("/tutti/v1/summary?namespace=default&watch=true&timeoutSeconds=", "too many watches"),
+        ]:
+            def is_rejected(path=path, text=text):
+                self.hold_requests("bob", f"{path}60", 250)  # a probe may have taken a slot
+                return text in bob.call("GET", f"{path}1").text
+
+            self.hold_requests("bob", f"{path}60", 1000)
+            wait_for(text, is_rejected)
+            self.assertEqual(planner.call("GET", f"{path}1", None, self.bearer).code, 200)
 
     def test_a_streamed_list_that_yields_is_complete(self):
         names = [f"a{i:02}" for i in range(70)] + [f"b{i}" for i in range(9)]

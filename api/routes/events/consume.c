@@ -9,6 +9,7 @@
 #include "api/serve/dialect.h"
 #include "base/intmath.h"
 #include "base/json.h"
+#include "base/share.h"
 #include "model/events/offsets.h"
 
 enum {
@@ -18,11 +19,19 @@ enum {
     READ_SIZE = 1 << 20, /* a response ends with the event that exceeds it */
     SCANNED_MAX = 2000,  /* events that one pull filters */
     SCAN_MS_MAX = 10,
+    POLLS_MAX = 1 << 20,
+    ACCOUNT_POLLS_MAX = 1000, /* every commit costs two lookups for each, which nobody is charged */
 };
 
+/* Per-worker state. */
+struct polls {
+    struct tt_list waiting;       /* struct read */
+    struct tt_share_pool *shares; /* owned; counts them by CPU account */
+};
 struct read {
     struct tt_list link; /* in the worker's list while the request waits, else self-linked */
     struct api_request *rq;
+    struct tt_share *share; /* owned; from the request's arrival, if it may wait */
     uint64_t limit, deadline_ms;
     bool has_offset; /* `from` is resolved */
     uint64_t offset;
@@ -48,6 +57,30 @@ static void stop_waiting(struct api_request *rq)
     }
 }
 
+static void end_read(struct api_request *rq)
+{
+    struct read *read = rq->op;
+    stop_waiting(rq);
+    tt_share_release(TT_TAKE(read->share));
+}
+
+/* Counts the request as a long poll of its account. Returns TT_EBUSY at the limit. */
+static int take_share(struct read *read, struct tt_err *err)
+{
+    const struct api_request *rq = read->rq;
+    struct polls *polls = api_state(rq->worker, &api_consume_feature);
+    read->share =
+        tt_share_take(polls->shares, tt_str((const char *)&rq->account, sizeof rq->account));
+    return read->share != NULL && (tt_share_count(read->share) <= ACCOUNT_POLLS_MAX ||
+                                   rq->account == TT_CPU_EXEMPT)
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "too many long polls: this account already has %d open; try again later, "
+                         "or omit "
+                         "waitSeconds",
+                         ACCOUNT_POLLS_MAX);
+}
+
 /* Suspends the request until `stream` or its row changes. Returns false after the deadline. */
 static bool wait_for_more(struct api_request *rq, struct tt_version *version, const char *stream,
                           api_resume_fn *resume)
@@ -60,7 +93,8 @@ static bool wait_for_more(struct api_request *rq, struct tt_version *version, co
     memcpy(read->stream, stream, sizeof read->stream);
     read->next = tt_stream_info(version, tt_str_c(stream)).next;
     read->row_revision = row_revision(version, read);
-    tt_list_push_back(api_state(rq->worker, &api_consume_feature), &read->link);
+    struct polls *polls = api_state(rq->worker, &api_consume_feature);
+    tt_list_push_back(&polls->waiting, &read->link);
     api_worker_listen(rq->worker);
     tt_poke_fire(&rq->worker->published); /* `version` may not be the newest */
     api_wait(rq, TT_LEAP_REVISION_MAX, read->deadline_ms - now_ms, resume);
@@ -70,7 +104,7 @@ static bool wait_for_more(struct api_request *rq, struct tt_version *version, co
 /* The worker resumes the requests that have reached their revision right after this hook. */
 static void wake(void *state, struct tt_version *version)
 {
-    struct tt_list *reads = state;
+    struct tt_list *reads = &((struct polls *)state)->waiting;
     for (struct tt_list *at = reads->next; at != reads; at = at->next) {
         struct read *read = TT_CONTAINER_OF(at, struct read, link);
         if (version == NULL || tt_stream_info(version, tt_str_c(read->stream)).next != read->next ||
@@ -248,17 +282,32 @@ static int handle_read(struct api_request *rq, struct tt_err *err)
                           .deadline_ms = api_now_ms(rq->worker) + 1000 * wait_s};
     tt_list_init(&read->link);
     rq->op = read;
-    rq->cleanup = stop_waiting;
+    rq->cleanup = end_read;
+    int r = wait_s > 0 ? take_share(read, err) : TT_OK;
+    if (r != TT_OK) {
+        return r;
+    }
     api_read_version(rq, tt_str_eq_c(rq->path.subresource, "pull") ? respond_pull : respond_events);
     return TT_OK;
 }
 
 static int open_state(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {
+    struct polls *polls = TT_NEW(struct polls);
     (void)worker, (void)err;
-    *ret_state = TT_NEW(struct tt_list);
-    tt_list_init(*ret_state);
+    tt_list_init(&polls->waiting);
+    polls->shares = tt_share_pool_new(POLLS_MAX);
+    *ret_state = polls;
     return TT_OK;
+}
+
+static void free_state(void *state)
+{
+    struct polls *polls = state;
+    if (polls != NULL) {
+        tt_share_pool_free(polls->shares);
+        tt_free(polls);
+    }
 }
 
 static void drain(void *state)
@@ -275,4 +324,4 @@ const struct api_feature api_consume_feature = {.name = "consume",
                                                 .open = open_state,
                                                 .publish = wake,
                                                 .drain = drain,
-                                                .free = tt_free};
+                                                .free = free_state};

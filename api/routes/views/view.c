@@ -5,7 +5,8 @@
  * time and on permissions, so each is rendered at least every REFRESH_MS.
  *
  * Rendering is charged to the caller's CPU account. One watch takes at most a tenth of the thread,
- * and all together half of it. A client that reads slowly skips documents.
+ * and all together half of it. Accounts take turns, because short renderings are not charged. A
+ * client that reads slowly skips documents.
  *
  * Failure: the stream ends, as it does when the credential expires or the server stops. */
 #include "api/routes/views/view.h"
@@ -13,6 +14,7 @@
 #include "api/routes/views/features.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
+#include "base/map.h"
 
 #include <openssl/sha.h>
 
@@ -23,11 +25,20 @@ enum {
     PAUSE_FACTOR = 9,
     TURN_MS = 5, /* no further watch is rendered in a loop iteration after this time */
     WATCH_TIMEOUT_S = 3600,
+    ACCOUNTS_MAX = 1 << 20,
+    ACCOUNT_WATCHES_MAX = 1000, /* every commit visits each watch */
 };
 
+/* The watches of one CPU account. */
+struct watcher {
+    uint64_t account;
+    size_t count;
+    uint64_t turn; /* watches->turn at its last rendering */
+};
 struct view_op {
     api_view_render render;
     struct api_request *rq;
+    struct watcher *watcher;            /* while watching */
     struct tt_list link;                /* in watches->all while watching */
     struct api_view_sources sources;    /* of the last rendering */
     uint64_t due_ms;                    /* monotonic; time of the next rendering */
@@ -39,6 +50,8 @@ struct view_op {
 struct watches {
     struct tt_api_worker *worker;
     struct tt_list all;       /* struct view_op, least recently rendered first */
+    struct tt_map *watchers;  /* owned; CPU account to struct watcher */
+    uint64_t turn;            /* counts the renderings */
     uv_timer_t timer;         /* fires when the next watch is due */
     uint64_t revision;        /* changes up to here have been matched against the watches */
     uint64_t rbac_revision;   /* of the RBAC index at that time */
@@ -121,15 +134,17 @@ static void refresh(struct view_op *op, struct tt_version *version, uint64_t now
     }
 }
 
+/* Returns a due watch of the account that has waited longest for its turn, or NULL. */
 static struct view_op *first_due(struct watches *watches, uint64_t now_ms)
 {
+    struct view_op *first = NULL;
     for (struct tt_list *node = watches->all.next; node != &watches->all; node = node->next) {
         struct view_op *op = TT_CONTAINER_OF(node, struct view_op, link);
-        if (op->due_ms <= now_ms) {
-            return op;
+        if (op->due_ms <= now_ms && (first == NULL || op->watcher->turn < first->watcher->turn)) {
+            first = op;
         }
     }
-    return NULL;
+    return first;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -143,6 +158,7 @@ static void on_timer(uv_timer_t *timer)
     while (now_ms - began_ms < TURN_MS && (op = first_due(watches, began_ms)) != NULL) {
         tt_list_remove(&op->link);
         tt_list_push_back(&watches->all, &op->link);
+        op->watcher->turn = ++watches->turn;
         refresh(op, version, now_ms);
         now_ms = api_now_ms(worker);
     }
@@ -195,9 +211,41 @@ static void publish(void *state, struct tt_version *version)
     (void)uv_timer_start(&watches->timer, on_timer, due_ms - now_ms + (due_ms > now_ms), 0);
 }
 
+static struct tt_str key_of(const uint64_t *account)
+{
+    return tt_str((const char *)account, sizeof *account);
+}
+
+/* Counts the request as a watch of its account. Returns TT_EBUSY at the limit. */
+static int join(struct watches *watches, struct view_op *op, struct tt_err *err)
+{
+    struct watcher *watcher = tt_map_get(watches->watchers, key_of(&op->rq->account));
+    if (watcher == NULL) {
+        watcher = TT_NEW(struct watcher);
+        watcher->account = op->rq->account;
+        watcher->turn = watches->turn; /* its first document was just rendered */
+        if (tt_map_set(watches->watchers, key_of(&op->rq->account), watcher, NULL) != TT_OK) {
+            tt_free(watcher);
+            return TT_FAIL(err, TT_EBUSY, "too many clients have watches; try again later");
+        }
+    }
+    if (watcher->count >= ACCOUNT_WATCHES_MAX && op->rq->account != TT_CPU_EXEMPT) {
+        return TT_FAIL(err, TT_EBUSY, "too many watches: this account already has %d of views",
+                       ACCOUNT_WATCHES_MAX);
+    }
+    watcher->count++;
+    op->watcher = watcher;
+    return TT_OK;
+}
+
 static void end_watch(struct api_request *rq)
 {
     struct view_op *op = rq->op;
+    struct watches *watches = api_state(rq->worker, &api_view_feature);
+    uint64_t account = op->watcher->account;
+    if (--op->watcher->count == 0) {
+        (void)tt_map_remove(watches->watchers, key_of(&account)); /* present */
+    }
     tt_list_remove(&op->link);
     rq->worker->metrics.watches--;
     api_worker_unlisten(rq->worker);
@@ -208,11 +256,16 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
     (void)ctx, (void)ex; /* send_event has scheduled the next attempt */
 }
 
-static void begin_watch(struct view_op *op, struct tt_version *version, struct tt_str event)
+static int begin_watch(struct view_op *op, struct tt_version *version, struct tt_str event,
+                       struct tt_err *err)
 {
     struct api_request *rq = op->rq;
     struct watches *watches = api_state(rq->worker, &api_view_feature);
     uint64_t revision = tt_version_revision(version);
+    int r = join(watches, op, err);
+    if (r != TT_OK) {
+        return r;
+    }
     if (tt_list_empty(&watches->all) || revision < watches->revision) {
         watches->revision = revision;
     }
@@ -225,6 +278,7 @@ static void begin_watch(struct view_op *op, struct tt_version *version, struct t
     if (tt_sm_state(&rq->sm) == API_STREAMING) {
         send_event(op, event);
     }
+    return TT_OK;
 }
 
 /* ---- requests ---- */
@@ -235,7 +289,7 @@ static int respond(struct api_request *rq, struct tt_version *version, struct tt
     tt_buf_init(&out, DOCUMENT_SIZE_MAX);
     int r = render(rq->op, version, &out, err);
     if (r == TT_OK && rq->query.watch) {
-        begin_watch(rq->op, version, tt_buf_view(&out));
+        r = begin_watch(rq->op, version, tt_buf_view(&out), err);
     } else if (r == TT_OK) {
         api_respond_json(rq, 200, tt_buf_view(&out));
     }
@@ -269,6 +323,7 @@ static int open_watches(struct tt_api_worker *worker, void **ret_state, struct t
     (void)err;
     watches->worker = worker;
     tt_list_init(&watches->all);
+    watches->watchers = tt_map_new(ACCOUNTS_MAX, tt_free);
     (void)uv_timer_init(tt_loop_uv(worker->loop), &watches->timer); /* cannot fail */
     watches->timer.data = watches;
     api_worker_hold(worker);
@@ -294,10 +349,19 @@ static void close_watches(void *state)
     uv_close((uv_handle_t *)&((struct watches *)state)->timer, on_closed);
 }
 
+static void free_watches(void *state)
+{
+    struct watches *watches = state;
+    if (watches != NULL) {
+        tt_map_free(watches->watchers);
+        tt_free(watches);
+    }
+}
+
 const struct api_feature api_view_feature = {.name = "views",
                                              .open = open_watches,
                                              .publish = publish,
                                              .tick = publish,
                                              .drain = drain_watches,
                                              .close = close_watches,
-                                             .free = tt_free};
+                                             .free = free_watches};
