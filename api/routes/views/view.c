@@ -25,6 +25,7 @@ enum {
     PAUSE_FACTOR = 9,
     TURN_MS = 5, /* no further watch is rendered in a loop iteration after this time */
     WATCH_TIMEOUT_S = 3600,
+    PIN_MS_MAX = 5000, /* a version retains what has been replaced since */
     ACCOUNTS_MAX = 1 << 20,
     ACCOUNT_WATCHES_MAX = 1000, /* every commit visits each watch */
 };
@@ -41,6 +42,7 @@ struct view_op {
     struct watcher *watcher;            /* while watching */
     struct tt_list link;                /* in watches->all while watching */
     struct api_view_sources sources;    /* of the last rendering */
+    uint64_t revision;                  /* of the last rendering */
     uint64_t due_ms;                    /* monotonic; time of the next rendering */
     uint64_t earliest_ms;               /* monotonic; a change cannot make it due before this */
     uint64_t deadline_ms;               /* monotonic; end of the stream */
@@ -49,13 +51,15 @@ struct view_op {
 /* Per-worker state. */
 struct watches {
     struct tt_api_worker *worker;
-    struct tt_list all;       /* struct view_op, least recently rendered first */
-    struct tt_map *watchers;  /* owned; CPU account to struct watcher */
-    uint64_t turn;            /* counts the renderings */
-    uv_timer_t timer;         /* fires when the next watch is due */
-    uint64_t revision;        /* changes up to here have been matched against the watches */
-    uint64_t rbac_revision;   /* of the RBAC index at that time */
-    uint64_t paused_until_ms; /* monotonic */
+    struct tt_list all;        /* struct view_op, least recently rendered first */
+    struct tt_map *watchers;   /* owned; CPU account to struct watcher */
+    uint64_t turn;             /* counts the renderings */
+    struct tt_version *pinned; /* owned; awaits the RBAC index; may be NULL */
+    uint64_t pinned_ms;        /* monotonic */
+    uv_timer_t timer;          /* fires when the next watch is due */
+    uint64_t revision;         /* changes up to here have been matched against the watches */
+    uint64_t rbac_revision;    /* of the RBAC index at that time */
+    uint64_t paused_until_ms;  /* monotonic */
 };
 
 /* Appends the document to `out`, as an event if the request is a watch. */
@@ -74,6 +78,7 @@ static int render(struct view_op *op, struct tt_version *version, struct tt_buf 
     api_kinds_put(kinds);
     uint64_t pause_ms = (tt_clock_thread_ns() - began_ns) * PAUSE_FACTOR / 1000000;
     op->sources = view.sources;
+    op->revision = tt_version_revision(version);
     op->earliest_ms = api_now_ms(rq->worker) + tt_u64_max(INTERVAL_MIN_MS, pause_ms);
     op->due_ms = tt_u64_min(op->earliest_ms + REFRESH_MS, op->deadline_ms);
     if (r == TT_OK && !tt_buf_ok(out)) {
@@ -104,8 +109,35 @@ static void send_event(struct view_op *op, struct tt_str event)
     }
 }
 
-/* Renders a watch that is due. May end the request. */
-static void refresh(struct view_op *op, struct tt_version *version, uint64_t now_ms)
+/* Reports whether the RBAC index covers the version. An older index could grant a permission that
+ * this version has revoked. */
+static bool is_indexed(struct tt_api_worker *worker, const struct tt_version *version)
+{
+    return api_rbac_covers(version, tt_rbac_revision(api_rbac_index(worker)));
+}
+
+/* Returns a reference to the version to render. While roles keep changing, the index never covers
+ * the newest version, so this keeps one version until it does. */
+static struct tt_version *choose_version(struct watches *watches, uint64_t now_ms)
+{
+    struct tt_version *newest = tt_store_version(watches->worker->api->config.store);
+    struct tt_version *pinned = watches->pinned;
+    if (is_indexed(watches->worker, newest)) {
+        tt_version_unref(TT_TAKE(watches->pinned));
+        return newest;
+    }
+    if (pinned != NULL && !is_indexed(watches->worker, pinned)) {
+        return newest;
+    }
+    watches->pinned = newest;
+    watches->pinned_ms = now_ms;
+    return pinned != NULL ? pinned : tt_version_ref(newest);
+}
+
+/* Renders a watch that is due. With `is_outdated`, changes after `version` have already been
+ * matched against the watch. May end the request. */
+static void refresh(struct view_op *op, struct tt_version *version, bool is_outdated,
+                    uint64_t now_ms)
 {
     struct api_request *rq = op->rq;
     struct tt_cpu_share *cpu = rq->worker->cpu;
@@ -119,14 +151,15 @@ static void refresh(struct view_op *op, struct tt_version *version, uint64_t now
     }
     uint64_t wait_ms =
         rq->account != TT_CPU_EXEMPT ? tt_cpu_share_wait_ms(cpu, rq->account, 0, now_ms) : 0;
-    /* An older index could grant a permission that this version has revoked. */
-    if (wait_ms > 0 || !api_rbac_covers(version, tt_rbac_revision(api_rbac_index(rq->worker)))) {
+    if (wait_ms > 0 || !is_indexed(rq->worker, version) ||
+        tt_version_revision(version) < op->revision) {
         op->due_ms = op->earliest_ms = now_ms + tt_u64_max(wait_ms, INTERVAL_MIN_MS);
         return;
     }
     struct tt_cpu_step step = tt_cpu_share_begin(cpu, rq->account);
     int r = render(op, version, &event, &err);
     tt_cpu_share_end(cpu, step);
+    op->due_ms = is_outdated ? tt_u64_min(op->due_ms, op->earliest_ms) : op->due_ms;
     if (r == TT_OK) {
         send_event(op, tt_buf_view(&event));
     } else {
@@ -151,15 +184,15 @@ static void on_timer(uv_timer_t *timer)
 {
     struct watches *watches = timer->data;
     struct tt_api_worker *worker = watches->worker;
-    TT_AUTO(tt_version) version = tt_store_version(worker->api->config.store);
     uint64_t began_ms = api_now_ms(worker), now_ms = began_ms;
+    TT_AUTO(tt_version) version = choose_version(watches, now_ms);
     struct view_op *op;
     tt_loop_mark(worker->loop, "api views");
     while (now_ms - began_ms < TURN_MS && (op = first_due(watches, began_ms)) != NULL) {
         tt_list_remove(&op->link);
         tt_list_push_back(&watches->all, &op->link);
         op->watcher->turn = ++watches->turn;
-        refresh(op, version, now_ms);
+        refresh(op, version, tt_version_revision(version) < watches->revision, now_ms);
         now_ms = api_now_ms(worker);
     }
     watches->paused_until_ms = now_ms + (now_ms - began_ms);
@@ -193,6 +226,9 @@ static void publish(void *state, struct tt_version *version)
     struct watches *watches = state;
     struct api_view_sources changed;
     uint64_t due_ms = UINT64_MAX;
+    if (watches->pinned != NULL && api_now_ms(watches->worker) > watches->pinned_ms + PIN_MS_MAX) {
+        tt_version_unref(TT_TAKE(watches->pinned));
+    }
     if (tt_list_empty(&watches->all)) {
         return;
     }
@@ -353,6 +389,7 @@ static void free_watches(void *state)
 {
     struct watches *watches = state;
     if (watches != NULL) {
+        tt_version_unref(watches->pinned);
         tt_map_free(watches->watchers);
         tt_free(watches);
     }
