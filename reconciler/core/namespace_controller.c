@@ -41,9 +41,9 @@ struct namespace_pass {
     struct tt_str name;                    /* borrowed; the namespace */
     size_t left;                           /* objects that still exist */
     size_t *left_by_kind;                  /* borrowed; indexed like the pass's kinds */
-    char *rejection;                       /* owned; the lowest cause of a rejected deletion */
+    char *rejection;                       /* owned; the alphabetically first error message */
     const char *denial;                    /* the first by admission; in the pass's arena */
-    struct holder holders[FINALIZERS_MAX]; /* the lowest names, in order */
+    struct holder holders[FINALIZERS_MAX]; /* the alphabetically first names, sorted */
     size_t holder_count;
     size_t left_before; /* `left` before the current kind */
     bool awaits_pods;   /* the current kind is not deleted yet */

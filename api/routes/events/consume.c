@@ -20,7 +20,7 @@ enum {
     SCANNED_MAX = 2000,  /* events that one pull filters */
     SCAN_MS_MAX = 10,
     POLLS_MAX = 1 << 20,
-    ACCOUNT_POLLS_MAX = 1000, /* every commit costs two lookups for each, which nobody is charged */
+    ACCOUNT_POLLS_MAX = 1000, /* each one adds two uncharged lookups to every commit */
 };
 
 /* Per-worker state. */
@@ -76,8 +76,7 @@ static int take_share(struct read *read, struct tt_err *err)
                ? TT_OK
                : TT_FAIL(err, TT_EBUSY,
                          "too many long polls: this account already has %d open; try again later, "
-                         "or omit "
-                         "waitSeconds",
+                         "or omit waitSeconds",
                          ACCOUNT_POLLS_MAX);
 }
 

@@ -25,7 +25,7 @@ enum {
     PAUSE_FACTOR = 9,
     TURN_MS = 5, /* no further watch is rendered in a loop iteration after this time */
     WATCH_TIMEOUT_S = 3600,
-    PIN_MS_MAX = 5000, /* a version retains what has been replaced since */
+    PIN_MS_MAX = 5000, /* a pinned version keeps replaced objects in memory */
     ACCOUNTS_MAX = 1 << 20,
     ACCOUNT_WATCHES_MAX = 1000, /* every commit visits each watch */
 };
@@ -266,7 +266,7 @@ static int join(struct watches *watches, struct view_op *op, struct tt_err *err)
         }
     }
     if (watcher->count >= ACCOUNT_WATCHES_MAX && op->rq->account != TT_CPU_EXEMPT) {
-        return TT_FAIL(err, TT_EBUSY, "too many watches: this account already has %d of views",
+        return TT_FAIL(err, TT_EBUSY, "too many watches of views: this account already has %d open",
                        ACCOUNT_WATCHES_MAX);
     }
     watcher->count++;

@@ -28,7 +28,7 @@ static int authorize_software(void *ctx, const struct tt_item *item, struct tt_e
     }
     return r == TT_OK
                ? TT_OK
-               : TT_FAIL(err, r, "%s would receive existing Software; choose another name: %s",
+               : TT_FAIL(err, r, "%s is the target of existing Software; choose another name: %s",
                          admission_title(search->server, search->admission->arena),
                          tt_err_cause(&cause));
 }
