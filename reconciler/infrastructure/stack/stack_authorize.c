@@ -308,8 +308,8 @@ static const char *check_server(struct stack_pass *stack, const struct tt_stack_
     struct tt_str uid = stack_server_uid(stack, &server->ref);
     return uid.len == 0 || tt_str_eq(uid, tt_json_get_str(change.stored, "metadata.uid"))
                ? NULL
-               : ", which this stack did not create: delete it, or remove its annotation "
-                 "infra.tutti.dev/stack and set adopt";
+               : ", which this stack did not create: delete it, or set adopt: true and then "
+                 "remove its annotation infra.tutti.dev/stack";
 }
 
 /* Reports whether the Stack could install Software on another user's machine that has taken the
