@@ -638,6 +638,15 @@ class RestoredCopy(FaultTest):
             server.cluster.call("POST", PATH, configmap(name, "1"), codes=(201, 409))
         return names
 
+    def current_commit_index(self, server):
+        """Returns a commit index that covers all acknowledged writes. A server refreshes its status
+        only every 100 ms, so a single read of it can predate them.
+        """
+        revision = int(server.cluster.call("GET", PATH)["metadata"]["resourceVersion"])
+        wait_for("the status covers the writes",
+                 lambda: server.wait_status()["revision"] >= revision)
+        return server.wait_status()["commitIndex"]
+
     def test_writes_survive_a_quorum_of_a_reverted_and_an_offline_server(self):
         with Cluster() as cluster:
             intact, reverted, offline = self.rng.sample(list(cluster.servers.values()), 3)
@@ -646,7 +655,7 @@ class RestoredCopy(FaultTest):
             copy = shutil.copytree(reverted.data_dir, f"{reverted.data_dir}.copy")
             reverted.start()
             kept = self.create(intact, "kept", 10)
-            index = intact.wait_status()["commitIndex"]
+            index = self.current_commit_index(intact)
             wait_for("the commit index is persisted",
                      lambda: self.persisted_index(intact, 0) >= index)
             intact.kill()
