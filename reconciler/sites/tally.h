@@ -28,6 +28,7 @@ struct tally {
     const char *stranded;              /* a lost site without a substitute */
     const char *dynamic;               /* dependencies that are known only at run time */
     const char *unknown;               /* a name in spec.siteNames without a Site */
+    bool is_denied;                    /* admission has rejected the update of a Delivery */
     bool tolerates_hold;               /* a held withdrawal leaves it Ready */
     bool has_waiting_sites;            /* a change waits for its wave */
     bool has_no_site;                  /* it selects objects, but no site */

@@ -64,8 +64,8 @@ struct pool {
     yyjson_val *spec;               /* borrowed from view */
     struct tt_view records;         /* the DNSRecordSet; item is NULL if there is none */
     bool are_records_stale;         /* this pass changed them, or failed to */
-    bool has_deferred_update;       /* the next pass updates a Server */
-    struct tt_str rejection;        /* why a Server cannot be updated, or empty */
+    bool has_deferred_update;       /* the next pass updates settings */
+    struct tt_str rejection;        /* why settings cannot be updated, or empty */
     struct tt_rounds *rounds;       /* borrowed; of the updates of Servers */
     yyjson_val *checked;            /* new health check results, or NULL */
     size_t replicas;                /* members that should serve: spec.replicas within its bounds */
@@ -195,9 +195,10 @@ int pool_advance(struct pool *pool, const struct member *member, struct tt_err *
 /* Copies pool_mutable_fields to the member's Software, unless the member is outdated. */
 int pool_sync_software(struct pool *pool, const struct member *member,
                        struct tt_err *err) TT_MUST_USE;
-/* Copies pool_mutable_fields and the tags to each Server that still matches a template, subject to
- * admission. Call it after the other steps. Sets pool->rejection and pool->has_deferred_update. */
-int pool_sync_servers(struct pool *pool, struct tt_err *err) TT_MUST_USE;
+/* Copies pool_mutable_fields and the tags to each Server that still matches a template, and the TTL
+ * and credentials to the DNSRecordSet, subject to admission. Call it after the other steps. Sets
+ * pool->rejection and pool->has_deferred_update. */
+int pool_sync_settings(struct pool *pool, struct tt_err *err) TT_MUST_USE;
 /* Records an Event for a write that admission has rejected, unless `why` is NULL, and requeues the
  * pool to retry the write. */
 void pool_report_rejection(const struct pool *pool, const struct tt_err *why);
@@ -207,6 +208,8 @@ void pool_report_rejection(const struct pool *pool, const struct tt_err *why);
  * name server, zone or record name has changed. Leaves a DNSRecordSet that the pool does not own
  * unchanged. */
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err) TT_MUST_USE;
+/* Reports whether the pool owns a DNSRecordSet that it updates instead of deleting. */
+bool pool_keeps_records(const struct pool *pool);
 /* Reports whether the pool has spec.records and at least one replica, and is not being deleted. */
 bool pool_needs_records(const struct pool *pool);
 /* Reports whether the member at index `leaving` has been removed from DNS: the pool's DNSRecordSet

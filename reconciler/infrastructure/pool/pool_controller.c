@@ -363,7 +363,7 @@ static int reconcile_members(struct pool *pool, struct tt_err *err)
     if (r == TT_OK && choice.needs_new && pool_best_location(pool) != NULL) {
         r = handle_rejection(pool, add_member(pool, err), err);
     }
-    r = r == TT_OK ? pool_sync_servers(pool, err) : r;
+    r = r == TT_OK ? pool_sync_settings(pool, err) : r;
     if (r == TT_OK) {
         r = pool_sync_checks(pool, err);
     }

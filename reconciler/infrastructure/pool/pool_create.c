@@ -154,7 +154,7 @@ static int create_records(struct pool *pool, int64_t excluded, struct tt_err *er
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
 
-/* Updates the records, but never removes the last address: a server that may recover is better than
+/* Updates the addresses, but never removes the last address: a server that may recover is better than
  * none. */
 static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
@@ -164,24 +164,10 @@ static int update_records(struct pool *pool, int64_t excluded, struct tt_err *er
         return r;
     }
     yyjson_mut_val *values = addresses(pool, excluded, object.doc);
-    yyjson_mut_val *ttl = yyjson_val_mut_copy(object.doc, tt_json_get(pool->spec, "records.ttl"));
-    yyjson_val *key = tt_json_get(pool->spec, "records.tsigSecretRef");
-    yyjson_val *aws = tt_json_get(pool->spec, "records.aws"); /* same zone */
-    if (aws != NULL &&
-        !tt_json_set(object.doc, object.root, "spec.aws", yyjson_val_mut_copy(object.doc, aws))) {
-        return TT_TOO_LARGE(err, "an object of the pool");
-    }
-    if (key == NULL) {
-        (void)tt_json_remove_path(object.root, "spec.tsigSecretRef"); /* may be absent */
-    } else if (!tt_json_set(object.doc, object.root, "spec.tsigSecretRef",
-                            yyjson_val_mut_copy(object.doc, key))) {
-        return TT_TOO_LARGE(err, "an object of the pool");
-    }
     if (values != NULL && yyjson_mut_arr_size(values) == 0) {
         return TT_OK;
     }
-    return tt_json_set(object.doc, object.root, "spec.values", values) &&
-                   tt_json_set(object.doc, object.root, "spec.ttl", ttl)
+    return tt_json_set(object.doc, object.root, "spec.values", values)
                ? tt_pass_update(pool->pass, &pool->records, &object, TT_PART_MAIN, err)
                : TT_TOO_LARGE(err, "an object of the pool");
 }
@@ -206,18 +192,23 @@ bool pool_needs_records(const struct pool *pool)
     return pool->replicas > 0 && yyjson_obj_get(pool->spec, "records") != NULL;
 }
 
+bool pool_keeps_records(const struct pool *pool)
+{
+    return pool->records.item != NULL && pool_owns(pool, &pool->records) &&
+           !tt_view_is_deleting(&pool->records) && pool_needs_records(pool) &&
+           !have_records_moved(pool);
+}
+
 int pool_sync_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
-    bool is_obsolete = !pool_needs_records(pool);
     if (pool->records.item == NULL) {
-        return is_obsolete ? TT_OK : create_records(pool, excluded, err);
+        return pool_needs_records(pool) ? create_records(pool, excluded, err) : TT_OK;
     }
     if (!pool_owns(pool, &pool->records) || tt_view_is_deleting(&pool->records)) {
         return TT_OK;
     }
-    return is_obsolete || have_records_moved(pool)
-               ? tt_pass_delete(pool->pass, &pool->records, -1, err)
-               : update_records(pool, excluded, err);
+    return pool_keeps_records(pool) ? update_records(pool, excluded, err)
+                                    : tt_pass_delete(pool->pass, &pool->records, -1, err);
 }
 
 /* Reports whether the member's address is in `values`: "spec.values" (may be published at any time)

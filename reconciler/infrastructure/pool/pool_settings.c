@@ -1,5 +1,5 @@
-/* Copies the fields that apply in place from a pool's templates to its Servers and Software.
- * Admission checks the updates of Servers, and no other step depends on the result (ADR 0900). */
+/* Copies the fields that apply in place from a pool's spec to its Servers, Software and records.
+ * Admission checks all but those of Software, and no other step depends on the result (ADR 0900). */
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"
@@ -68,7 +68,7 @@ static int update_admitted(struct pool *pool, const struct tt_view *view, struct
     if (r != TT_OK && pool->rejection.len == 0) {
         pool_report_rejection(pool, &why);
         const char *cause = tt_arena_printf(pool->pass->arena, "%s", tt_err_cause(&why));
-        pool->rejection = tt_str_c(cause != NULL ? cause : "the update of a Server was rejected");
+        pool->rejection = tt_str_c(cause != NULL ? cause : "an update of settings was rejected");
     } else if (r == TT_OK && is_reverted(spec)) {
         /* A mutation that also adds a timestamp would otherwise cause endless writes. */
         tt_pass_roll_back(pool->pass, &before);
@@ -200,9 +200,47 @@ static int update_servers(struct pool *pool, struct tt_round *round, struct tt_e
     return r;
 }
 
-int pool_sync_servers(struct pool *pool, struct tt_err *err)
+static const char *const record_settings[] = {"ttl", "tsigSecretRef", "aws"};
+
+/* Reports whether the pool's DNSRecordSet lacks a setting of spec.records. */
+static bool records_differ(const struct pool *pool)
+{
+    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
+    yyjson_val *spec = yyjson_obj_get(pool->records.root, "spec");
+    bool is_changed = false;
+    for (size_t i = 0; i < sizeof record_settings / sizeof record_settings[0]; i++) {
+        is_changed |= !is_same(yyjson_obj_get(desired, record_settings[i]),
+                               yyjson_obj_get(spec, record_settings[i]));
+    }
+    return is_changed && pool_keeps_records(pool);
+}
+
+static int update_records(struct pool *pool, struct tt_round *round, struct tt_err *err)
+{
+    if (!records_differ(pool) || tt_round_defer(round, pool->pass)) {
+        return TT_OK;
+    }
+    yyjson_val *desired = yyjson_obj_get(pool->spec, "records");
+    size_t write_count = pool->pass->write_count;
+    struct tt_object object;
+    int r = tt_pass_edit(pool->pass, &pool->records, &object, err);
+    for (size_t i = 0; r == TT_OK && i < sizeof record_settings / sizeof record_settings[0]; i++) {
+        bool ok = copy_field(&object, yyjson_mut_obj_get(object.root, "spec"), record_settings[i],
+                             yyjson_obj_get(desired, record_settings[i]));
+        r = ok ? TT_OK : TT_TOO_LARGE(err, "an object of the pool");
+    }
+    round->webhook_count++;
+    r = r != TT_OK ? r : update_admitted(pool, &pool->records, &object, err);
+    bool is_written = pool->pass->write_count > write_count;
+    round->position -= is_written;
+    pool->are_records_stale |= is_written;
+    return r;
+}
+
+int pool_sync_settings(struct pool *pool, struct tt_err *err)
 {
     if (pool->replicas > 0 && has_work(pool)) { /* other work must not wait for a slow webhook */
+        pool->has_deferred_update = records_differ(pool);
         for (size_t i = 0; i < pool->count; i++) {
             pool->has_deferred_update |= changed_template(pool, &pool->members[i]) != NULL;
         }
@@ -211,13 +249,14 @@ int pool_sync_servers(struct pool *pool, struct tt_err *err)
     uint64_t generation = (uint64_t)tt_view_i64(&pool->view, "metadata.generation", 0);
     struct tt_round round = tt_round_begin(pool->rounds, pool->pass,
                                            tt_str_hash(tt_view_uid(&pool->view)) + generation);
-    int r = update_servers(pool, &round, err);
+    int r = update_records(pool, &round, err);
+    r = r == TT_OK ? update_servers(pool, &round, err) : r;
     if (r != TT_OK) {
         return r;
     }
     tt_round_end(pool->rounds, pool->pass, &round);
     pool->has_deferred_update = round.is_full && pool->pass->write_count > 0;
-    /* Keep Refused if this pass has not submitted every Server, because another may be rejected. */
+    /* Keep Refused if this pass has not submitted every object, because another may be rejected. */
     yyjson_val *ready = tt_view_condition(&pool->view, "Ready");
     bool is_partial = round.is_full || round.skip_count > 0;
     if (!pool_is_stale(&pool->view) && (is_partial || pool->rejection.len > 0) &&

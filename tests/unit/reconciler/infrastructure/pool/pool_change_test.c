@@ -443,6 +443,40 @@ static void a_denied_server_update_is_reported_in_ready(void **state)
     assert_true(contains(world, WEB, "\"Refused\"") && contains(world, WEB, "denied request"));
 }
 
+static void change_record_settings(struct tt_object *pool)
+{
+    set_number(pool, "spec.records.ttl", 7);
+    assert_true(
+        tt_json_set_str(pool->doc, pool->root, "spec.records.tsigSecretRef.name", TT_STR("other")));
+}
+
+static void move_address(struct tt_object *server)
+{
+    assert_true(tt_json_set_str(server->doc, server->root, "status.address", TT_STR("10.9.9.9")));
+}
+
+static void policies_block_record_settings_but_not_addresses(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref records =
+        world_ref("dns.tutti.dev", "dnsrecordsets", "default", "web");
+    bring_up(world);
+    const struct found servers = find(world, INFRA, "servers");
+    world_add_costly_policy(world, "UPDATE", "false");
+    world_edit(world, WEB, change_record_settings);
+    world_reconcile_with_policies(world, 0, "default/web");
+    assert_true(contains(world, WEB, "\"Refused\"") && contains(world, WEB, "denied request"));
+    world_edit(world, world_ref(INFRA, "servers", "default", servers.names[0]), move_address);
+    for (int i = 0; i < 3; i++) {
+        world_reconcile_with_policies(world, 0, "default/web");
+    }
+    assert_true(contains(world, records, "10.9.9.9"));
+    assert_false(contains(world, records, "\"other\"") || contains(world, records, "\"ttl\":7"));
+    world->now_ms += 60000;
+    world_settle(world); /* without the policy */
+    assert_true(contains(world, records, "\"other\"") && contains(world, records, "\"ttl\":7"));
+}
+
 static void reverted_settings_are_not_written(void **state)
 {
     struct world *world = *state;
@@ -594,6 +628,7 @@ int main(void)
         TEST(denied_server_updates_block_nothing_else),
         TEST(denied_servers_do_not_starve_later_ones),
         TEST(a_denied_server_update_is_reported_in_ready),
+        TEST(policies_block_record_settings_but_not_addresses),
         TEST(reverted_settings_are_not_written),
         TEST(denied_software_does_not_freeze_the_pool),
         TEST(server_changed_in_place_keeps_serving),
