@@ -9,10 +9,11 @@
 #include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/log.h"
+#include "base/share.h"
 
 /* BACKLOG_MAX limits the bytes queued per stream. A slow watch or list is read from the store again
  * instead of being queued, so a thousand of them use at most 256 MiB. */
-enum { BACKLOG_MAX = 256 << 10, TUNNELS_MAX = 256 };
+enum { BACKLOG_MAX = 256 << 10, TUNNELS_MAX = 256, POLLS_MAX = 1 << 20 };
 /* A client needs several loop iterations to connect, during which it is not yet seen to contend. */
 enum { CPU_QUIET_FACTOR = 10 };
 
@@ -246,6 +247,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     worker->index = api->worker_count;
     worker->names = TT_NEW(struct api_names);
     worker->cpu = tt_cpu_share_new(api->config.clock, CPU_QUIET_FACTOR);
+    worker->polls = tt_share_pool_new(POLLS_MAX);
     tt_list_init(&worker->barrier);
     tt_list_init(&worker->waiting);
     tt_list_init(&worker->awaiting_rbac);
@@ -349,6 +351,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     api_pools_free(worker);
     tt_free(worker->names);
     tt_cpu_share_free(worker->cpu);
+    tt_share_pool_free(worker->polls);
     tt_arena_free(worker->scratch);
     api_audit_counter_free(worker->audit_counter);
     tt_buf_fini(&worker->audit);

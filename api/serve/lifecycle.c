@@ -2,6 +2,7 @@
 #include "api/serve/dialect.h"
 #include "api/serve/worker.h"
 #include "base/log.h"
+#include "base/share.h"
 
 static bool request_invariant(const struct tt_sm *sm, uint32_t state)
 {
@@ -94,6 +95,7 @@ void api_request_end(struct api_request *rq, int http_status)
     tt_list_remove(&rq->link);
     tt_list_remove(&rq->guard);
     api_tunnel_release(rq);
+    tt_share_release(TT_TAKE(rq->poll_share));
     api_bearer_release(rq);
     api_reviews_detach(rq);
     tt_version_unref(TT_TAKE(rq->pending_version));

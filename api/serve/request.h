@@ -86,9 +86,8 @@ struct api_request {
     api_resume_fn *resume; /* continues after a barrier or a wait; borrows `version` */
     void (*proceed)(struct api_request *rq); /* replaces `resume` after api_postpone */
     api_result_fn *result;
-    struct api_outcome outcome; /* of the last proposal, for `result` */
-    /* Frees what the handler holds beyond the arena when the request ends; may be NULL. */
-    void (*cleanup)(struct api_request *rq);
+    struct api_outcome outcome;              /* of the last proposal, for `result` */
+    void (*cleanup)(struct api_request *rq); /* frees what is not in the arena; may be NULL */
     /* Ends the stream cleanly when its permission is revoked. If NULL, the stream is aborted,
      * because a partial list or log would appear complete. */
     void (*revoked)(struct api_request *rq);
@@ -104,6 +103,7 @@ struct api_request {
     void *proposal;                     /* struct api_proposal, while writing */
     struct api_reviews *reviews;        /* webhook calls (reviews.h); NULL if none */
     uint64_t account;                   /* charged for its CPU time (throttle.h) */
+    struct tt_share *poll_share;        /* owned; see api_throttle_poll; may be NULL */
     uint32_t retry_after_s;             /* for a retryable failure; 0 means 1 */
     bool has_written;                   /* it may have changed an object */
     /* For the audit log (audit.h): */

@@ -8,6 +8,7 @@
 #include "api/serve/audit/event.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
+#include "base/share.h"
 #include "lib/http/retained.h"
 #include "lib/http/tenant.h"
 #include "model/object/strategy.h"
@@ -18,6 +19,7 @@ enum { OVERDRAFT_MS = 2000 };
 /* Limits how long after its authentication a request begins, and leaves a write time to commit. */
 enum { QUEUED_MS_MAX = API_WRITE_WAIT_MS / 2 };
 enum { HEARTBEAT_ACCOUNT_BIT = 4 }; /* keeps the account odd; watches use 2 */
+enum { ACCOUNT_POLLS_MAX = 1000 };  /* each one adds uncharged work to every commit */
 
 struct tt_str api_throttle_client(const struct api_request *rq)
 {
@@ -333,4 +335,19 @@ int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, stru
     rq->account = tt_cpu_account(name);
     *step = tt_cpu_share_begin(rq->worker->cpu, rq->account);
     return check(rq, 0, err);
+}
+
+int api_throttle_poll(struct api_request *rq, struct tt_err *err)
+{
+    TT_ASSERT(rq->poll_share == NULL);
+    if (rq->account == TT_CPU_EXEMPT) {
+        return TT_OK;
+    }
+    rq->poll_share =
+        tt_share_take(rq->worker->polls, tt_str((const char *)&rq->account, sizeof rq->account));
+    return rq->poll_share != NULL && tt_share_count(rq->poll_share) <= ACCOUNT_POLLS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_EBUSY,
+                         "too many long polls: this account already has %d open; try again later",
+                         ACCOUNT_POLLS_MAX);
 }

@@ -72,8 +72,7 @@ struct api_tunnels {
     struct tt_list lingering; /* connections whose request has ended; see api_tunnel_linger */
     uint32_t count, max;      /* open connections and their limit */
 };
-/* The error of a server that was removed from the cluster. Takes the configuration index as
- * PRIu64. */
+/* The error of a server that was removed from the cluster. Takes the configuration index. */
 #define API_REMOVED                                                                                \
     "this server was removed from the cluster (configuration index %" PRIu64                       \
     "): use another server; stop this one or add it again (docs/ops/joining.md)"
@@ -125,6 +124,7 @@ struct tt_api_worker {
     struct api_tunnels tunnels;              /* connections to agents */
     struct api_names *names;                 /* owned; registered clients (names.h) */
     struct tt_cpu_share *cpu;                /* owned; CPU time by client (throttle.h) */
+    struct tt_share_pool *polls;             /* owned; long polls by CPU account */
     struct api_audit_counter *audit_counter; /* owned; denials (audit/event.h) */
     struct tt_buf audit;                     /* scratch for encoded audit events */
     bool is_audited;                         /* the feature level enables the audit log */

@@ -4,6 +4,7 @@
  * token, so knowing the name is not enough.
  * Activities and Tasks are read from the local version, because a write that is based on a stale
  * Task conflicts. A conflict or a rejection is followed by a linearizable read. */
+#include "api/serve/throttle.h"
 #include "api/stepfunctions/call.h"
 #include "api/stepfunctions/work.h"
 
@@ -128,6 +129,17 @@ static void on_activity(struct states_call *call)
 static void get_task(struct states_call *call)
 {
     states_send_activity(call, TT_HTTP_GET, call->is_retry ? NULL : STATES_LOCAL_READ, on_activity);
+}
+
+static void begin_poll(struct states_call *call)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    if (api_throttle_poll(call->rq, &err) == TT_OK) {
+        get_task(call);
+    } else {
+        states_fail(call, "ActivityWorkerLimitExceeded", "%s", tt_err_cause(&err));
+    }
 }
 
 /* ---- task token callbacks ---- */
@@ -260,7 +272,7 @@ static void heartbeat(struct states_call *call)
 }
 
 const struct states_operation states_task_operations[] = {
-    {"GetActivityTask", get_task},
+    {"GetActivityTask", begin_poll},
     {"SendTaskSuccess", succeed},
     {"SendTaskFailure", fail},
     {"SendTaskHeartbeat", heartbeat},

@@ -196,12 +196,12 @@ static void release_bytes(const void *owner)
 }
 
 /* Sends a line and consumes the reference to it. */
-static int send_line(struct tt_watch *watch, struct tt_bytes *line, bool last)
+static int send_line(struct tt_watch *watch, struct tt_bytes *line, enum tt_watch_line_type type)
 {
     struct tt_http_part part = {.bytes = tt_str((const char *)line->ptr, line->size),
                                 .owner = line,
                                 .release = release_bytes};
-    int r = watch->sink.write(watch->sink.ctx, &part, last);
+    int r = watch->sink.write(watch->sink.ctx, &part, type);
     if (r) {
         tt_bytes_unref(line); /* the sink did not take it */
         watch->deadline_ms = r == TT_EFORBIDDEN ? 1 : watch->deadline_ms;
@@ -223,7 +223,7 @@ static void fail(struct tt_watch *watch, const struct tt_err *err)
 {
     struct tt_bytes *line = watch_line_error(err);
     if (line != NULL) {
-        (void)send_line(watch, line, true); /* best effort */
+        (void)send_line(watch, line, TT_WATCH_LINE_LAST); /* best effort */
     }
     watch->deadline_ms = 1;
 }
@@ -269,7 +269,7 @@ static int send_change(struct tt_watch *watch, struct watch_context *context)
         return r;
     }
     size_t size = line->size;
-    r = send_line(watch, line, false);
+    r = send_line(watch, line, TT_WATCH_LINE_EVENT);
     if (r == TT_OK) {
         watch->uncharged_size += size;
         watch->form.columns = false;
@@ -450,7 +450,7 @@ static void expire(struct tt_watch *watch, uint64_t compacted)
 {
     struct tt_bytes *line = watch_line_expired(watch->sent, compacted);
     /* Best effort; the client also relists when the stream ends. */
-    (void)send_line(watch, line, true);
+    (void)send_line(watch, line, TT_WATCH_LINE_LAST);
     watch_end(watch);
 }
 
@@ -509,7 +509,7 @@ static void finish_listing(struct tt_watch *watch)
     if (watch->initial_end) {
         struct tt_bytes *line =
             watch_line_bookmark(watch->kind, watch->form.form, watch->list_revision, true);
-        if (send_line(watch, line, false)) {
+        if (send_line(watch, line, TT_WATCH_LINE_EVENT)) {
             block(watch);
             return;
         }
@@ -711,11 +711,11 @@ static uint64_t delivered_revision(const struct tt_watch *watch)
     return watch->state == STATE_LIVE && published > watch->sent ? published : watch->sent;
 }
 
-static void send_bookmark(struct tt_watch *watch, bool last)
+static void send_bookmark(struct tt_watch *watch, enum tt_watch_line_type type)
 {
     struct tt_bytes *line =
         watch_line_bookmark(watch->kind, watch->form.form, delivered_revision(watch), false);
-    if (send_line(watch, line, last) == TT_OK) { /* on failure, the next bookmark supersedes it */
+    if (send_line(watch, line, type) == TT_OK) { /* on failure, the next bookmark supersedes it */
         watch->resume_revision = delivered_revision(watch);
     }
 }
@@ -763,7 +763,7 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
     }
     if (watch->blocked && now_ms - watch->blocked_ms >= STALL_MS) {
         if (watch->state == STATE_CATCHING) {
-            send_bookmark(watch, true);
+            send_bookmark(watch, TT_WATCH_LINE_LAST);
         }
         watch_end(watch);
         return;
@@ -776,7 +776,7 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
         watch->bookmark_ms = now_ms + BOOKMARK_MS;
         if (is_bookmark_due(watch, now_ms)) {
             watch->last_bookmark_ms = now_ms;
-            send_bookmark(watch, false);
+            send_bookmark(watch, TT_WATCH_LINE_BOOKMARK);
         }
     }
 }

@@ -28,14 +28,18 @@ struct tt_broadcaster;
 struct tt_cpu_share;
 struct tt_watch;
 
+enum tt_watch_line_type {
+    TT_WATCH_LINE_EVENT,
+    TT_WATCH_LINE_BOOKMARK, /* a periodic one, which contains no object */
+    TT_WATCH_LINE_LAST,     /* ends a stalled or expired watch, and uses reserved space */
+};
 /* The destination of a watch's events. */
 struct tt_watch_sink {
     /* Writes one event as a complete, shared line. On success, the sink must release `part`.
      * Returns TT_EBUSY if nothing was written; call tt_watch_drained once the sink can accept more.
      * TT_EFORBIDDEN ends the watch at the next tick. Any other error means that the client
-     * disconnected. `last` marks the final event of a stalled or expired watch, which uses reserved
-     * space. */
-    int (*write)(void *ctx, const struct tt_http_part *part, bool last);
+     * disconnected. */
+    int (*write)(void *ctx, const struct tt_http_part *part, enum tt_watch_line_type type);
     /* Called when the watch ends; the watch is freed afterwards. Not called after
      * tt_watch_cancel. */
     void (*ended)(void *ctx);

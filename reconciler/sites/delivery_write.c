@@ -195,6 +195,9 @@ static int update_content(struct placement_pass *run, const struct placement_bin
     tt_pass_event(run->pass, &run->rows.placements.views[binding->placement], TT_EVENT_WARNING,
                   "FailedDelivery", "%s", tt_err_cause(&why));
     tt_pass_requeue_after(run->pass, DENIED_RETRY_MS);
+    /* The status omits the cause, because one that varies would start endless passes. */
+    tally->rejection = "admission on the hub has rejected the update of a Delivery, so updates "
+                       "have stopped; the Placement's FailedDelivery Event has the cause";
     *ret_is_denied = tally->is_denied = true;
     return TT_OK;
 }

@@ -240,12 +240,6 @@ static struct tt_condition ready_condition(const struct tally *tally, const char
     if (held != NULL) {
         return (struct tt_condition){"Ready", "False", "Held", tt_str_c(held)};
     }
-    if (tally->is_denied) { /* a webhook's message may vary, and would cause endless writes */
-        return (struct tt_condition){
-            "Ready", "False", "Refused",
-            TT_STR("admission on the hub has rejected the update of a Delivery, so updates have "
-                   "stopped; the Placement's FailedDelivery Event has the cause")};
-    }
     if (tally->missing != NULL) {
         return (struct tt_condition){"Ready", "False", "DependencyMissing",
                                      tt_str_c(tally->missing)};

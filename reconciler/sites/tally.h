@@ -19,7 +19,7 @@ struct tally {
     const char *paused;                /* which permission its identity lacks */
     const char *blocked;               /* an update that another, paused Placement withholds */
     const char *missing;               /* the first required dependency that the hub lacks */
-    const char *rejection;             /* the first object that a site rejected */
+    const char *rejection;             /* the first object that a site rejected, or is_denied */
     const char *lagging;               /* an object that is not up to date yet */
     size_t lagging_order;              /* its position in the rollout */
     const char *halted;                /* a lost site that blocks the rollout */

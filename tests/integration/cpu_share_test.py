@@ -14,7 +14,7 @@ import socket
 import time
 import unittest
 
-from abuse import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame, request_block
+from abuse import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame, request_block
 from cluster import HANG_S, Client, Cluster, client_context, free_ports, run_tests, wait_for
 from link import Link
 from states import States
@@ -26,6 +26,15 @@ BINDINGS = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"
 def wide(prefix):
     data = {f"{prefix}{i}": "" for i in range(60000)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "wide"}, "data": data}
+
+
+def post_block(headers):
+    """Returns the HPACK block of a POST to "/". Each value must be shorter than 255 bytes."""
+    def literal(text):
+        return bytes([len(text)] if len(text) < 127 else [127, len(text) - 127]) + text.encode()
+
+    fields = (b"\0" + literal(name.lower()) + literal(value) for name, value in headers.items())
+    return b"\x83" + request_block("/")[1:] + b"".join(fields)
 
 
 def cpu_s(server):
@@ -99,15 +108,20 @@ class CpuShare(unittest.TestCase):
         self.cluster.call("POST", f"{NS}/configmaps", {"metadata": {"name": "x"}}, codes=(201,))
         self.assertLess(cpu_s(self.cluster.first[0]) - began_s, 150 * each_s)
 
-    def hold_requests(self, user, path, count):
-        """Sends `count` requests over HTTP/2, and leaves them open."""
+    def connect(self, port, user=None):
+        """Returns a TLS socket that has negotiated HTTP/2."""
         pki = self.cluster.pki
         context = client_context(f"{pki}/ca.crt")
-        context.load_cert_chain(f"{pki}/{user}.crt", f"{pki}/{user}.key")
+        if user:
+            context.load_cert_chain(f"{pki}/{user}.crt", f"{pki}/{user}.key")
         context.set_alpn_protocols(["h2"])
+        plain = socket.create_connection(("127.0.0.1", port))
+        return context.wrap_socket(plain, server_hostname="127.0.0.1")
+
+    def hold_requests(self, user, path, count):
+        """Sends `count` requests over HTTP/2, and leaves them open."""
         for _ in range(count // 250):
-            plain = socket.create_connection(("127.0.0.1", self.cluster.first[0].api_port))
-            connection = self.enterContext(context.wrap_socket(plain, server_hostname="127.0.0.1"))
+            connection = self.enterContext(self.connect(self.cluster.first[0].api_port, user))
             connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(
                 frame(HEADERS, END_STREAM | END_HEADERS, 2 * i + 1, request_block(path))
                 for i in range(250)))  # fmt: skip
@@ -128,6 +142,32 @@ class CpuShare(unittest.TestCase):
             self.hold_requests("bob", f"{path}60", 1000)
             wait_for(text, is_rejected)
             self.assertEqual(planner.call("GET", f"{path}1", None, self.bearer).code, 200)
+
+    def test_activity_polls_count_toward_the_limit_of_long_polls(self):
+        arn = self.signer.good("CreateActivity", name="a")["activityArn"]
+        body = json.dumps({"activityArn": arn})
+        headers = self.signer.headers("AWSStepFunctions.GetActivityTask", body, host="127.0.0.1")
+        del headers["host"]  # sent as :authority
+        topics = "/apis/events.tutti.dev/v1/namespaces/default/topics"
+        self.cluster.call("POST", topics, {"metadata": {"name": "t"}, "spec": {}}, codes=(201,))
+        planner = self.enterContext(self.cluster.client(user=""))
+
+        def poll_topic():
+            return planner.call("GET", f"{topics}/t/events?waitSeconds=1", None, self.bearer)
+
+        with contextlib.ExitStack() as polls:
+            def is_rejected():  # a probe may have taken a slot
+                connection = polls.enter_context(self.connect(self.signer.client.port))
+                connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(
+                    frame(HEADERS, END_HEADERS, 2 * i + 1, post_block(headers))
+                    + frame(DATA, END_STREAM, 2 * i + 1, body.encode())
+                    for i in range(250)))  # fmt: skip
+                return "too many long polls" in poll_topic().text
+
+            wait_for("the limit", is_rejected)
+            self.assertEqual(self.signer.error("GetActivityTask", activityArn=arn),
+                             "ActivityWorkerLimitExceeded")  # fmt: skip
+        wait_for("the release of the polls", lambda: poll_topic().code == 200)
 
     def test_a_streamed_list_that_yields_is_complete(self):
         names = [f"a{i:02}" for i in range(70)] + [f"b{i}" for i in range(9)]

@@ -7,9 +7,9 @@
 #include "api/routes/events/request.h"
 #include "api/routes/features.h"
 #include "api/serve/dialect.h"
+#include "api/serve/throttle.h"
 #include "base/intmath.h"
 #include "base/json.h"
-#include "base/share.h"
 #include "model/events/offsets.h"
 
 enum {
@@ -19,19 +19,15 @@ enum {
     READ_SIZE = 1 << 20, /* a response ends with the event that exceeds it */
     SCANNED_MAX = 2000,  /* events that one pull filters */
     SCAN_MS_MAX = 10,
-    POLLS_MAX = 1 << 20,
-    ACCOUNT_POLLS_MAX = 1000, /* each one adds two uncharged lookups to every commit */
 };
 
 /* Per-worker state. */
 struct polls {
-    struct tt_list waiting;       /* struct read */
-    struct tt_share_pool *shares; /* owned; counts them by CPU account */
+    struct tt_list waiting; /* struct read */
 };
 struct read {
     struct tt_list link; /* in the worker's list while the request waits, else self-linked */
     struct api_request *rq;
-    struct tt_share *share; /* owned; from the request's arrival, if it may wait */
     uint64_t limit, deadline_ms;
     bool has_offset; /* `from` is resolved */
     uint64_t offset;
@@ -55,29 +51,6 @@ static void stop_waiting(struct api_request *rq)
         tt_list_init(&read->link);
         api_worker_unlisten(rq->worker);
     }
-}
-
-static void end_read(struct api_request *rq)
-{
-    struct read *read = rq->op;
-    stop_waiting(rq);
-    tt_share_release(TT_TAKE(read->share));
-}
-
-/* Counts the request as a long poll of its account. Returns TT_EBUSY at the limit. */
-static int take_share(struct read *read, struct tt_err *err)
-{
-    const struct api_request *rq = read->rq;
-    struct polls *polls = api_state(rq->worker, &api_consume_feature);
-    read->share =
-        tt_share_take(polls->shares, tt_str((const char *)&rq->account, sizeof rq->account));
-    return read->share != NULL && (tt_share_count(read->share) <= ACCOUNT_POLLS_MAX ||
-                                   rq->account == TT_CPU_EXEMPT)
-               ? TT_OK
-               : TT_FAIL(err, TT_EBUSY,
-                         "too many long polls: this account already has %d open; try again later, "
-                         "or omit waitSeconds",
-                         ACCOUNT_POLLS_MAX);
 }
 
 /* Suspends the request until `stream` or its row changes. Returns false after the deadline. */
@@ -281,8 +254,8 @@ static int handle_read(struct api_request *rq, struct tt_err *err)
                           .deadline_ms = api_now_ms(rq->worker) + 1000 * wait_s};
     tt_list_init(&read->link);
     rq->op = read;
-    rq->cleanup = end_read;
-    int r = wait_s > 0 ? take_share(read, err) : TT_OK;
+    rq->cleanup = stop_waiting;
+    int r = wait_s > 0 ? api_throttle_poll(rq, err) : TT_OK;
     if (r != TT_OK) {
         return r;
     }
@@ -295,18 +268,8 @@ static int open_state(struct tt_api_worker *worker, void **ret_state, struct tt_
     struct polls *polls = TT_NEW(struct polls);
     (void)worker, (void)err;
     tt_list_init(&polls->waiting);
-    polls->shares = tt_share_pool_new(POLLS_MAX);
     *ret_state = polls;
     return TT_OK;
-}
-
-static void free_state(void *state)
-{
-    struct polls *polls = state;
-    if (polls != NULL) {
-        tt_share_pool_free(polls->shares);
-        tt_free(polls);
-    }
 }
 
 static void drain(void *state)
@@ -323,4 +286,4 @@ const struct api_feature api_consume_feature = {.name = "consume",
                                                 .open = open_state,
                                                 .publish = wake,
                                                 .drain = drain,
-                                                .free = free_state};
+                                                .free = tt_free};

@@ -31,12 +31,12 @@ struct watches {
     bool working;                       /* `work` is active */
 };
 
-static int sink_write(void *ctx, const struct tt_http_part *part, bool last)
+static int sink_write(void *ctx, const struct tt_http_part *part, enum tt_watch_line_type type)
 {
     struct api_request *rq = ctx;
     /* A server that catches up applies a revocation and the later rotation of a Secret together,
      * before the next tick can end the watch (ADR 0862). */
-    if (!last && tt_kind_is_sealed(rq->kind) && !api_stream_is_allowed(rq)) {
+    if (type == TT_WATCH_LINE_EVENT && tt_kind_is_sealed(rq->kind) && !api_stream_is_allowed(rq)) {
         return TT_EFORBIDDEN;
     }
     int r = tt_http_stream_write(rq->ex, part, 1);

@@ -1,8 +1,8 @@
-/* Keeps the first items in order by insertion. Times in RFC 3339 and UTC compare as text. */
+/* Keeps the items in order by insertion. Times in RFC 3339 and UTC compare as text. */
 #include "model/view/workflow/inbox.h"
 
 enum { TITLE_SIZE_MAX = 256 };
-enum { CREATED, DEADLINE }; /* indexes of `fields` */
+enum { CREATED, DEADLINE, NAMESPACE }; /* indexes of `fields` */
 
 static const char *const fields[TT_INBOX_FIELD_COUNT][2] = {
     {"created", "metadata.creationTimestamp"},
@@ -24,10 +24,54 @@ static bool is_before(const struct tt_inbox_item *a, const struct tt_inbox_item 
     return tt_str_cmp(a->fields[CREATED], b->fields[CREATED]) < 0;
 }
 
+/* Adds `delta` to the ns_count of the items in the namespace and part of `item`, and returns their
+ * number. */
+static size_t adjust_counts(struct tt_inbox *inbox, const struct tt_inbox_item *item, int delta)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < inbox->count; i++) {
+        struct tt_inbox_item *other = &inbox->items[i];
+        if (other->is_mine == item->is_mine &&
+            tt_str_eq(other->fields[NAMESPACE], item->fields[NAMESPACE])) {
+            other->ns_count += delta;
+            count++;
+        }
+    }
+    return count;
+}
+
+/* Reports whether a full inbox drops `a` rather than `b`. Within each part, the namespace with the
+ * most items loses its last one, so that a tenant cannot displace the others. */
+static bool is_dropped_first(const struct tt_inbox_item *a, const struct tt_inbox_item *b)
+{
+    if (a->is_mine == b->is_mine && a->ns_count != b->ns_count) {
+        return a->ns_count > b->ns_count;
+    }
+    return !is_before(a, b);
+}
+
+/* Drops an item from a full inbox. Returns false if that is `item`, which is not in it yet. */
+static bool make_room(struct tt_inbox *inbox, struct tt_inbox_item *item)
+{
+    struct tt_inbox_item *dropped = &inbox->items[0];
+    for (size_t i = 1; i < inbox->count; i++) {
+        dropped = is_dropped_first(&inbox->items[i], dropped) ? &inbox->items[i] : dropped;
+    }
+    if (is_dropped_first(item, dropped)) {
+        (void)adjust_counts(inbox, item, -1);
+        return false;
+    }
+    const struct tt_inbox_item copy = *dropped;
+    inbox->count--;
+    memmove(dropped, dropped + 1, (size_t)(&inbox->items[inbox->count] - dropped) * sizeof *item);
+    (void)adjust_counts(inbox, &copy, -1);
+    item->ns_count = (int)adjust_counts(inbox, item, 0) + 1;
+    return true;
+}
+
 int tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine, struct tt_err *err)
 {
     struct tt_inbox_item item = {.is_mine = is_mine};
-    size_t at = inbox->count;
     if (tt_json_get_str(approval, "status.decision").len > 0) {
         return TT_OK;
     }
@@ -41,14 +85,15 @@ int tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine, str
     }
     inbox->pending_count++;
     inbox->mine_count += is_mine;
-    while (at > 0 && is_before(&item, &inbox->items[at - 1])) {
-        at--;
+    item.ns_count = (int)adjust_counts(inbox, &item, 1) + 1;
+    if (inbox->count == TT_INBOX_ITEMS_MAX && !make_room(inbox, &item)) {
+        return TT_OK;
     }
-    if (at < TT_INBOX_ITEMS_MAX) {
-        inbox->count += inbox->count < TT_INBOX_ITEMS_MAX;
-        memmove(&inbox->items[at + 1], &inbox->items[at], (inbox->count - at - 1) * sizeof item);
-        inbox->items[at] = item;
+    size_t at = inbox->count++;
+    for (; at > 0 && is_before(&item, &inbox->items[at - 1]); at--) {
+        inbox->items[at] = inbox->items[at - 1];
     }
+    inbox->items[at] = item;
     return TT_OK;
 }
 

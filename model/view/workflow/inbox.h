@@ -18,14 +18,15 @@ struct tt_inbox {
     struct tt_inbox_item {
         struct tt_str fields[TT_INBOX_FIELD_COUNT];
         bool is_mine;
+        int ns_count;            /* the items with its namespace and is_mine, including itself */
     } items[TT_INBOX_ITEMS_MAX]; /* in order */
     size_t count;
     size_t pending_count, mine_count;
     struct tt_str partial_ns; /* the first namespace that was not read completely, or "" */
 };
-/* Counts an Approval and inserts it in order, unless it has been decided. Keeps only the first
- * TT_INBOX_ITEMS_MAX items, and 256 bytes of each field. `is_mine` means that the user may decide
- * it. */
+/* Counts an Approval and inserts it in order, unless it has been decided. Keeps only
+ * TT_INBOX_ITEMS_MAX items, divided evenly among the namespaces, and 256 bytes of each field.
+ * `is_mine` means that the user may decide it. */
 int tt_inbox_add(struct tt_inbox *inbox, yyjson_val *approval, bool is_mine,
                  struct tt_err *err) TT_MUST_USE;
 /* Appends an ApprovalInbox to `out`. Its items omit spec.input, which may be large. */

@@ -154,8 +154,7 @@ static int create_records(struct pool *pool, int64_t excluded, struct tt_err *er
     return create(pool, "dns.tutti.dev", "dnsrecordsets", doc, root, err);
 }
 
-/* Updates the addresses, but never removes the last address: a server that may recover is better than
- * none. */
+/* Updates the addresses, but keeps the last one: a server that may recover is better than none. */
 static int update_records(struct pool *pool, int64_t excluded, struct tt_err *err)
 {
     struct tt_object object;

@@ -1,5 +1,5 @@
 /* Copies the fields that apply in place from a pool's spec to its Servers, Software and records.
- * Admission checks all but those of Software, and no other step depends on the result (ADR 0900). */
+ * Admission checks all but Software, and no other step depends on the result (ADR 0900). */
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/infrastructure/pool/pool.h"

@@ -45,10 +45,10 @@ static uint64_t bench_wall(void *ctx)
     return ((struct bench *)ctx)->now_ms;
 }
 
-static int client_write(void *ctx, const struct tt_http_part *part, bool last)
+static int client_write(void *ctx, const struct tt_http_part *part, enum tt_watch_line_type type)
 {
     struct client *client = ctx;
-    if (client->full && !last) {
+    if (client->full && type != TT_WATCH_LINE_LAST) {
         return TT_EBUSY;
     }
     if (client->clock_ns != NULL) {

@@ -18,9 +18,9 @@ static uint64_t read_clock(void *ctx)
     return 1000000000;
 }
 
-static int write_busy(void *ctx, const struct tt_http_part *part, bool last)
+static int write_busy(void *ctx, const struct tt_http_part *part, enum tt_watch_line_type type)
 {
-    (void)part, (void)last;
+    (void)part, (void)type;
     ++*(size_t *)ctx;
     return TT_EBUSY;
 }
