@@ -339,15 +339,17 @@ int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, stru
 
 int api_throttle_poll(struct api_request *rq, struct tt_err *err)
 {
-    TT_ASSERT(rq->poll_share == NULL);
-    if (rq->account == TT_CPU_EXEMPT) {
+    if (rq->account == TT_CPU_EXEMPT || rq->poll_share != NULL) {
         return TT_OK;
     }
     rq->poll_share =
         tt_share_take(rq->worker->polls, tt_str((const char *)&rq->account, sizeof rq->account));
-    return rq->poll_share != NULL && tt_share_count(rq->poll_share) <= ACCOUNT_POLLS_MAX
-               ? TT_OK
-               : TT_FAIL(err, TT_EBUSY,
-                         "too many long polls: this account already has %d open; try again later",
-                         ACCOUNT_POLLS_MAX);
+    if (rq->poll_share != NULL && tt_share_count(rq->poll_share) <= ACCOUNT_POLLS_MAX) {
+        return TT_OK;
+    }
+    tt_share_release(TT_TAKE(rq->poll_share));
+    return TT_FAIL(err, TT_EBUSY,
+                   "too many long polls: this account already has %d requests that wait; try "
+                   "again later",
+                   ACCOUNT_POLLS_MAX);
 }

@@ -48,7 +48,7 @@ int api_throttle_resume(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
  * Each round of N competing writes admits all of them again, so their cost is quadratic. */
 int api_throttle_retry(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Counts the request as a long poll of its account until it ends, or returns TT_EBUSY at the limit.
- * Call it once, before the request has any effect. */
+ * Call it before a request that may use api_wait has any effect. Further calls return TT_OK. */
 int api_throttle_poll(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
 /* Charges the puts of `txn`, which must not be shortened to edits yet, to the write rate of the
  * request's account in the namespace of its first operation (ADR 0568). Returns TT_EBUSY instead if

@@ -3,6 +3,7 @@
  * operation is known also arrive here and are returned in the same format. */
 #include "api/stepfunctions/call.h"
 #include "api/auth/signature.h"
+#include "api/serve/throttle.h"
 #include "api/stepfunctions/request.h"
 #include "api/stepfunctions/states.h"
 #include "api/stepfunctions/work.h"
@@ -85,6 +86,17 @@ void states_forward_error(struct states_call *call)
         return;
     }
     fail(call, 400, "ValidationException", message);
+}
+
+bool states_may_wait(struct states_call *call, const char *type)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    int r = api_throttle_poll(call->rq, &err);
+    if (r != TT_OK) {
+        fail(call, 400, type, tt_str_c(tt_err_cause(&err)));
+    }
+    return r == TT_OK;
 }
 
 void states_respond_deleted(struct states_call *call)

@@ -144,9 +144,12 @@ struct tt_str states_object_name(const struct states_call *call, struct tt_str t
  * is invalid, the read fails or there is no such execution (ExecutionDoesNotExist). */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
+/* Counts the call as a long poll of its account (api_throttle_poll). At the limit, responds with the
+ * error `type` and returns false. */
+bool states_may_wait(struct states_call *call, const char *type);
 /* Waits asynchronously, for up to 5 minutes, for the execution call->name to end, then calls
  * `found` with call->object set. On timeout (ServiceUnavailable) or a failed read, responds with an
- * error instead. */
+ * error instead. Call states_may_wait before the execution is created. */
 void states_await_end(struct states_call *call, void (*found)(struct states_call *call));
 /* Publishes a version of the state machine call->machine with this description, or reuses the
  * latest version if it has the same generation. Then calls `found`, asynchronously, with the state
@@ -168,7 +171,8 @@ bool states_is_owned(const struct states_call *call, yyjson_val *version);
 /* Suspends the call and returns true if call->out, the version or alias just read, belongs to an
  * earlier state machine than call->object. Calls `retry` later, when the object has been removed or
  * 10 s in total have passed. Returns false, without responding, if the read failed, the object
- * belongs to call->object, or the wait has already timed out. */
+ * belongs to call->object, or the wait has already timed out. Also returns true after
+ * states_may_wait has responded. */
 bool states_await_removal(struct states_call *call, void (*retry)(struct states_call *call));
 /* Sends an internal GET request for the alias call->alias of call->machine or, if that is "", for
  * its version call->version, with the URL suffix `suffix` (may be NULL). `next` handles the

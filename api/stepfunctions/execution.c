@@ -464,7 +464,9 @@ void states_await_end(struct states_call *call, void (*found)(struct states_call
 static void start_sync(struct states_call *call)
 {
     call->is_sync = true;
-    start(call);
+    if (states_may_wait(call, "ThrottlingException")) {
+        start(call);
+    }
 }
 
 /* ---- stop ---- */

@@ -4,7 +4,6 @@
  * token, so knowing the name is not enough.
  * Activities and Tasks are read from the local version, because a write that is based on a stale
  * Task conflicts. A conflict or a rejection is followed by a linearizable read. */
-#include "api/serve/throttle.h"
 #include "api/stepfunctions/call.h"
 #include "api/stepfunctions/work.h"
 
@@ -133,12 +132,8 @@ static void get_task(struct states_call *call)
 
 static void begin_poll(struct states_call *call)
 {
-    struct tt_err err;
-    tt_err_init(&err);
-    if (api_throttle_poll(call->rq, &err) == TT_OK) {
+    if (states_may_wait(call, "ActivityWorkerLimitExceeded")) {
         get_task(call);
-    } else {
-        states_fail(call, "ActivityWorkerLimitExceeded", "%s", tt_err_cause(&err));
     }
 }
 

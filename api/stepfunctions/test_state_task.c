@@ -72,6 +72,9 @@ static void on_create(struct states_call *call)
 void test_state_run_task(struct test_state *test, void (*done)(struct test_state *test))
 {
     struct states_call *call = test->call;
+    if (!states_may_wait(call, "ThrottlingException")) {
+        return;
+    }
     yyjson_mut_val *variables = test_state_object_arg(call, "variables");
     struct tt_str resource = tt_json_mut_get_str(test->state, "Resource");
     yyjson_doc *input = NULL;

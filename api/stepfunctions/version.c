@@ -64,6 +64,9 @@ bool states_await_removal(struct states_call *call, void (*retry)(struct states_
         now_ms >= call->deadline_ms) {
         return false;
     }
+    if (!states_may_wait(call, "ThrottlingException")) {
+        return true;
+    }
     (void)tt_str_to_u64(tt_json_get_str(call->out, "metadata.resourceVersion"), &revision);
     call->next = retry;
     api_wait(call->rq, revision, call->deadline_ms - now_ms, on_store_change);

@@ -7,6 +7,7 @@
  * lease expires. */
 #include <inttypes.h>
 
+#include "api/serve/throttle.h"
 #include "api/vault/call.h"
 #include "base/intmath.h"
 #include "model/object/condition.h"
@@ -37,6 +38,12 @@ static void send_lease(struct vault_call *call, enum tt_http_method method, yyjs
 /* Sets call->state. Returns false after responding with an error. */
 static bool lease_new(struct vault_call *call, struct tt_str source, struct tt_str name)
 {
+    struct tt_err err;
+    tt_err_init(&err);
+    if (api_throttle_poll(call->rq, &err) != TT_OK) {
+        vault_fail(call, 429, "%s", tt_err_cause(&err));
+        return false;
+    }
     struct lease *lease = tt_arena_alloc(call->arena, sizeof *lease);
     if (lease == NULL) {
         vault_respond_json(call, 413, NULL);

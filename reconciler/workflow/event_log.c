@@ -9,6 +9,8 @@
  *
  * Changes that exceed the buffer or their namespace's share, fail to be written or may have been
  * missed are counted. The common file reports the total since this server started. */
+#include <stdio.h>
+
 #include "api/admission/capacity.h"
 #include "base/intmath.h"
 #include "base/line_file.h"
@@ -28,8 +30,9 @@ enum {
     LINES_SIZE_MAX = 8 << 20,     /* bytes per change; a row has at most 256 KiB */
     SCRATCH_CHUNK = 64 << 10,
     SCRATCH_MAX = 64 << 20,
-    /* For SHARED_MS after a namespace has logged, every other one can log SHARE_SIZE bytes per
-     * PERIOD_MS. It then cannot rotate lines away before a collector has read them. */
+    /* A namespace with tenants can log SHARE_SIZE bytes per PERIOD_MS, because the lines are
+     * formatted while no pass can run. For SHARED_MS after a namespace has logged, so can every
+     * other one. It then cannot rotate lines away before a collector has read them. */
     SHARE_SIZE = 8 << 20,
     PERIOD_MS = 4000,
     SHARED_MS = 60000,
@@ -62,6 +65,7 @@ struct batch {
     const struct tt_view *view;   /* the Execution */
     struct tt_str arn;
     int64_t after, last; /* event ids in (after, last] */
+    size_t parsed_size;  /* bytes of the expanded rows */
     struct tt_buf lines;
 };
 
@@ -72,9 +76,10 @@ static struct event_log *log_of(struct tt_controller *base)
 
 /* ---- log levels ---- */
 
+static const char *const ends[] = {"Failed", "TimedOut", "Aborted"};
+
 static bool matches_level(struct tt_str level, struct tt_str type)
 {
-    static const char *const ends[] = {"Failed", "TimedOut", "Aborted"};
     bool is_error = tt_str_eq_c(type, "FailStateEntered");
     for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++) {
         is_error = is_error || tt_str_ends(type, tt_str_c(ends[i]));
@@ -83,6 +88,22 @@ static bool matches_level(struct tt_str level, struct tt_str type)
            (is_error &&
             (tt_str_eq_c(level, "Error") ||
              (tt_str_eq_c(level, "Fatal") && tt_str_starts(type, TT_STR("Execution")))));
+}
+
+/* Returns false if no event in the text of a history row matches the level. */
+static bool may_match_level(struct tt_str level, struct tt_str row)
+{
+    bool is_fatal = tt_str_eq_c(level, "Fatal");
+    if (!is_fatal && !tt_str_eq_c(level, "Error")) {
+        return tt_str_eq_c(level, "All");
+    }
+    bool is_found = !is_fatal && tt_str_find_str(row, TT_STR("FailStateEntered")) >= 0;
+    for (size_t i = 0; !is_found && i < sizeof ends / sizeof ends[0]; i++) {
+        char text[32];
+        (void)snprintf(text, sizeof text, "%s%s", is_fatal ? "Execution" : "", ends[i]);
+        is_found = tt_str_find_str(row, tt_str_c(text)) >= 0;
+    }
+    return is_found;
 }
 
 /* ---- lines ---- */
@@ -123,12 +144,14 @@ static bool write_line(struct batch *batch, yyjson_val *event)
     return line != NULL && tt_buf_ok(&batch->lines);
 }
 
-/* Logs the events of one history row that belong to this change. The version may already contain
- * later events, which their own changes log. */
+/* Logs the events of one history row that belong to this change. */
 static bool write_row(struct batch *batch, const struct tt_item *row)
 {
     struct tt_arena *scratch = batch->log->scratch;
     struct tt_str level = tt_view_str(batch->view, "spec.logging.level");
+    if (!may_match_level(level, row->value.bytes)) {
+        return true;
+    }
     TT_AUTO_BUF struct tt_buf text;
     yyjson_doc *doc = NULL;
     size_t i, count;
@@ -138,6 +161,7 @@ static bool write_row(struct batch *batch, const struct tt_item *row)
     bool ok =
         tt_journal_expand(&text, row->value.bytes, batch->view->root, NULL, scratch, NULL) == TT_OK;
     tt_buf_char(&text, ']');
+    batch->parsed_size += tt_buf_ok(&text) ? text.len : LINES_SIZE_MAX;
     ok = ok && tt_buf_ok(&text) && tt_json_read(scratch, tt_buf_view(&text), &doc, NULL) == TT_OK;
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, count, event)
     {
@@ -151,7 +175,7 @@ static bool write_row(struct batch *batch, const struct tt_item *row)
 }
 
 /* Logs the history rows of this change. A row's key holds its first event id, and no step spans two
- * rows. */
+ * rows. The version may already contain later rows, which their own changes log. */
 static bool write_rows(struct batch *batch)
 {
     TT_AUTO(tt_scan) scan = NULL;
@@ -162,7 +186,7 @@ static bool write_rows(struct batch *batch)
     tt_buf_init(&from, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_init(&to, TT_OBJECT_KEY_SIZE_MAX);
     tt_buf_printf(&from, "t/" TT_HISTORY_TABLE "/%.*s.", TT_STR_ARG(uid));
-    tt_key_prefix_end(tt_buf_view(&from), &to);
+    tt_buf_printf(&to, "%.*s%012lld", TT_STR_ARG(tt_buf_view(&from)), (long long)batch->last + 1);
     tt_buf_printf(&from, "%012lld", (long long)batch->after + 1);
     if (tt_scan_new(batch->observer->version, tt_buf_view(&from), tt_buf_view(&to), 0, &scan,
                     NULL) != TT_OK) {
@@ -207,13 +231,14 @@ static struct tt_str arn_of(const struct event_log *log, const struct tt_observe
 
 /* Returns the counter of the bytes that `ns` has logged in the current period, or NULL if it is not
  * limited. */
-static size_t *logged_size(struct event_log *log, struct tt_str ns, uint64_t now_ms)
+static size_t *logged_size(struct event_log *log, struct tt_str ns, bool has_tenants,
+                           uint64_t now_ms)
 {
     uint64_t hash = tt_keyed_hash(ns);
     log->other_ms = hash != log->last_ns ? log->last_ms : log->other_ms;
     log->last_ns = hash;
     log->last_ms = now_ms;
-    if (log->other_ms == 0 || now_ms - log->other_ms >= SHARED_MS) {
+    if (!has_tenants && (log->other_ms == 0 || now_ms - log->other_ms >= SHARED_MS)) {
         return NULL;
     }
     if (log->sizes == NULL || log->period != now_ms / PERIOD_MS) {
@@ -244,7 +269,8 @@ static void report_losses(struct event_log *log)
 static void log_change(struct event_log *log, struct tt_observer *observer,
                        const struct tt_view *view, int64_t after)
 {
-    size_t *size = logged_size(log, view->ref.ns, observer->now_ms);
+    bool has_tenants = tt_capacity_has_tenants(observer->version, view->ref.ns);
+    size_t *size = logged_size(log, view->ref.ns, has_tenants, observer->now_ms);
     if (size != NULL && *size >= SHARE_SIZE) {
         log->lost++;
         return;
@@ -267,12 +293,14 @@ static void log_change(struct event_log *log, struct tt_observer *observer,
     tt_buf_init(&batch.lines, LINES_SIZE_MAX);
     bool ok = write_rows(&batch);
     if (ok && batch.lines.len > 0) {
-        ok = tt_capacity_has_tenants(observer->version, view->ref.ns)
+        ok = has_tenants
                  ? tt_line_file_add_to(log->tenants, view->ref.ns, tt_buf_view(&batch.lines))
                  : tt_line_file_add(log->file, tt_buf_view(&batch.lines));
     }
     if (size != NULL) {
-        *size += batch.lines.len;
+        /* Events that the level omits, and lines that did not fit, have taken time too. */
+        *size += tt_size_max(batch.parsed_size,
+                             tt_buf_ok(&batch.lines) ? batch.lines.len : LINES_SIZE_MAX);
     }
     log->lost += !ok;
     tt_buf_fini(&batch.lines);

@@ -167,6 +167,8 @@ class CpuShare(unittest.TestCase):
             wait_for("the limit", is_rejected)
             self.assertEqual(self.signer.error("GetActivityTask", activityArn=arn),
                              "ActivityWorkerLimitExceeded")  # fmt: skip
+            sync = self.signer.call("StartSyncExecution", stateMachineArn="absent")[1]
+            self.assertEqual(sync["__type"], "ThrottlingException")
         wait_for("the release of the polls", lambda: poll_topic().code == 200)
 
     def test_a_streamed_list_that_yields_is_complete(self):

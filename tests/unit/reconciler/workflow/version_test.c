@@ -115,12 +115,12 @@ static void another_workflow_may_start_an_alias(void **state)
 
 /* ---- the log ---- */
 
-static size_t count_lines(const char *dir, const char *word)
+static size_t count_lines_of(const char *dir, const char *file, const char *word)
 {
     char path[100];
     TT_AUTO_BUF struct tt_buf text = {0};
     size_t count = 0;
-    (void)snprintf(path, sizeof path, "%s/executions.log", dir);
+    (void)snprintf(path, sizeof path, "%s/%s", dir, file);
     if (!tt_path_exists(path)) {
         return 0;
     }
@@ -130,6 +130,11 @@ static size_t count_lines(const char *dir, const char *word)
         count += tt_str_find_str(line, tt_str_c(word)) >= 0;
     }
     return count;
+}
+
+static size_t count_lines(const char *dir, const char *word)
+{
+    return count_lines_of(dir, "executions.log", word);
 }
 
 static void create_logged(struct world *world, const char *level)
@@ -289,6 +294,30 @@ static void a_tenant_has_its_own_log(void **state)
     assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
 }
 
+/* Each execution has large events, which the log omits. */
+static void a_tenant_is_limited_while_no_other_namespace_logs(void **state)
+{
+    char dir[] = "/tmp/tutti-events-XXXXXX";
+    struct world *world = *state;
+    assert_non_null(mkdtemp(dir));
+    world_add(world, tt_event_log_controller_new(dir));
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"shop\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    world_create(world, API, "StateMachine", "shop",
+                 OBJECT("m", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"Fatal\"}"));
+    log_much(world, "shop", 0, 90);
+    world->now_ms += 4000;
+    log_much(world, "shop", 90, 1);
+    world_free(world);
+    *state = NULL;
+    assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e0\""), 1);
+    assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e89\""), 0);
+    assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e90\""), 1);
+    assert_int_equal(count_lines(dir, "LinesLost"), 1);
+    assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest cases[] = {
@@ -302,6 +331,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(another_workflow_may_start_an_alias, setup, teardown),
         cmocka_unit_test_setup_teardown(each_level_logs_its_events_once, setup, teardown_if_needed),
         cmocka_unit_test_setup_teardown(a_namespace_cannot_flood_a_shared_log, setup,
+                                        teardown_if_needed),
+        cmocka_unit_test_setup_teardown(a_tenant_is_limited_while_no_other_namespace_logs, setup,
                                         teardown_if_needed),
         cmocka_unit_test_setup_teardown(log_omits_invalid_titles, setup, teardown_if_needed),
     };
