@@ -144,8 +144,8 @@ struct tt_str states_object_name(const struct states_call *call, struct tt_str t
  * is invalid, the read fails or there is no such execution (ExecutionDoesNotExist). */
 void states_find_execution(struct states_call *call, const char *member,
                            void (*found)(struct states_call *call));
-/* Counts the call as a long poll of its account (api_throttle_poll). At the limit, responds with the
- * error `type` and returns false. */
+/* Counts the call as a long poll of its account (api_throttle_poll). At the limit, responds with
+ * the error `type` and returns false. */
 bool states_may_wait(struct states_call *call, const char *type);
 /* Waits asynchronously, for up to 5 minutes, for the execution call->name to end, then calls
  * `found` with call->object set. On timeout (ServiceUnavailable) or a failed read, responds with an
