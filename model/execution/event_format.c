@@ -6,7 +6,7 @@
 
 #define VARIABLES "assignedVariables"
 
-static bool is_payload(struct tt_str name)
+bool tt_journal_is_data(struct tt_str name)
 {
     return tt_str_eq_c(name, VARIABLES) || tt_str_eq_c(name, "input") ||
            tt_str_eq_c(name, "output") || tt_str_eq_c(name, "parameters");
@@ -67,7 +67,7 @@ yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event,
     yyjson_obj_foreach(yyjson_obj_get(event, "details"), i, count, key, value)
     {
         struct tt_str name = tt_json_str_of(key);
-        if (!is_payload(name)) {
+        if (!tt_journal_is_data(name)) {
             ok = ok && tt_json_put(doc, details, name, yyjson_val_mut_copy(doc, value));
         } else if (has_data) {
             ok = ok && add_payload(doc, details, name, value);

@@ -149,7 +149,7 @@ static struct tt_str key_of(struct tt_str type, char out[KEY_SIZE_MAX])
 }
 
 static void expand_details(struct tt_json_writer *w, yyjson_val *event, struct tt_str type,
-                           yyjson_val *input)
+                           yyjson_val *input, bool has_data)
 {
     yyjson_val *details = yyjson_obj_get(event, "details"), *key, *value;
     uint64_t id = (uint64_t)tt_json_get_i64(event, "id", 0);
@@ -159,10 +159,12 @@ static void expand_details(struct tt_json_writer *w, yyjson_val *event, struct t
     tt_json_object(w, "details");
     yyjson_obj_foreach(details, i, count, key, value)
     {
-        tt_json_raw(w, yyjson_get_str(key), TT_STR(""));
-        tt_json_write(w->buf, value);
+        if (has_data || !tt_journal_is_data(tt_json_str_of(key))) {
+            tt_json_raw(w, yyjson_get_str(key), TT_STR(""));
+            tt_json_write(w->buf, value);
+        }
     }
-    if (is_omitted) {
+    if (is_omitted && has_data) {
         tt_json_raw(w, "input", input == NULL ? TT_STR("{}") : TT_STR(""));
         if (input != NULL) {
             tt_json_write(w->buf, input);
@@ -171,7 +173,8 @@ static void expand_details(struct tt_json_writer *w, yyjson_val *event, struct t
     tt_json_object_end(w);
 }
 
-static void expand_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, yyjson_val *input)
+static void expand_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms, yyjson_val *input,
+                         bool has_data)
 {
     struct tt_json_writer w;
     char key[KEY_SIZE_MAX];
@@ -184,7 +187,7 @@ static void expand_event(struct tt_buf *out, yyjson_val *event, int64_t time_ms,
     tt_json_str(&w, "type", type);
     if (yyjson_obj_get(event, "details") != NULL) {
         tt_json_str(&w, "key", key_of(type, key));
-        expand_details(&w, event, type, input);
+        expand_details(&w, event, type, input, has_data);
     }
     if (yyjson_obj_get(event, "truncated") != NULL) {
         tt_json_bool(&w, "truncated", true);
@@ -235,7 +238,7 @@ int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *executi
             tt_buf_char(out, ',');
         }
         expand_event(out, all[i], tt_json_get_i64(root, "timeMs", 0),
-                     tt_json_get(execution, "spec.input"));
+                     tt_json_get(execution, "spec.input"), page == NULL || !page->omits_data);
     }
     return TT_OK;
 }

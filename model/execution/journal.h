@@ -66,6 +66,7 @@ struct tt_journal_page {
     bool is_reverse;  /* newest event first */
     size_t count_max; /* maximum number of events */
     size_t size_max;  /* soft limit on `out`; one event always fits */
+    bool omits_data;  /* leave out the details for which tt_journal_is_data is true */
     size_t count;     /* events so far */
     uint64_t next;    /* first id of the next page; 0: none */
 };
@@ -77,6 +78,8 @@ int tt_journal_expand(struct tt_buf *out, struct tt_str row, yyjson_val *executi
                       struct tt_journal_page *page, struct tt_arena *scratch,
                       struct tt_err *err) TT_MUST_USE;
 
+/* Reports whether a member of an event's details is an input, an output or variables. */
+bool tt_journal_is_data(struct tt_str name);
 /* Converts the details of an event from tt_journal_expand to the Step Functions format. Omits
  * inputs, outputs and variables unless has_data is set. Returns NULL if out of memory. */
 yyjson_mut_val *tt_journal_event_details(yyjson_mut_doc *doc, yyjson_val *event, bool has_data);

@@ -33,7 +33,7 @@ struct tt_pass *tt_pass_new(struct tt_version *version, struct tt_kinds *kinds,
     pass->version = tt_version_ref(version);
     pass->kinds = tt_kinds_ref(kinds);
     pass->arena = tt_arena_new(ARENA_CHUNK, TT_PASS_ARENA_MAX);
-    pass->now_ms = tt_clock_wall_ms(clock);
+    pass->now_ms = pass->wall_ms = tt_clock_wall_ms(clock);
     pass->monotonic_ms = tt_clock_ms(clock);
     tt_rng_seed(&pass->rng, seed);
     pass->replay = (struct tt_pass_replay_state){.seed = seed, .now_ms = pass->now_ms};

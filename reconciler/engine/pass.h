@@ -55,8 +55,7 @@ struct tt_pass_write {
     struct tt_str user;       /* on whose behalf it is made; in the arena; "": no user */
 };
 
-/* The nondeterministic inputs of a pass. Replaying them makes a reconcile function produce the same
- * objects. */
+/* The nondeterministic inputs of a pass. A pass that replays them produces the same objects. */
 struct tt_pass_replay_state {
     uint64_t seed;      /* for generated names */
     uint64_t now_ms;    /* wall clock */
@@ -78,6 +77,7 @@ struct tt_pass {
     const struct tt_deputy *deputy;     /* borrowed (deputy.h); NULL: acts for no user */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
+    uint64_t wall_ms;                   /* read with monotonic_ms; now_ms may be replayed instead */
     uint64_t active_since_ms;           /* wall time at which the last downtime ended; 0: none */
     struct tt_rng rng;                  /* for names */
     struct tt_rng uids;                 /* for uids; seeded on first use */

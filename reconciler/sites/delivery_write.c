@@ -5,8 +5,6 @@
 #include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/strategy.h"
-#include "reconciler/engine/admission/reviewed.h"
-#include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/waves.h"
@@ -15,7 +13,7 @@
 #define REPLICAS    "spec.object.spec.replicas"
 #define WHEN_SCALED "spec.object.spec.persistentVolumeClaimRetentionPolicy.whenScaled"
 
-enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20, DENIED_RETRY_MS = 5000 };
+enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
 /* Reports whether the Delivery has the scope `own`, with any entries for pruning after it. */
 static bool has_scope(yyjson_val *delivery, struct tt_str own)
@@ -111,21 +109,14 @@ static bool set_moved(const struct placement_binding *binding, struct tt_object 
            tt_json_set(delivery->doc, delivery->root, "spec.moved", yyjson_mut_true(delivery->doc));
 }
 
-/* Reports whether the Delivery has the desired object and the binding's spec.local. */
-static bool has_content(const struct tt_view *view, const struct placement_binding *binding,
-                        yyjson_mut_val *desired)
-{
-    yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
-    return (local == sent || tt_json_iequal(local, sent)) &&
-           placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
-}
-
 bool delivery_is_current(const struct tt_view *view, const struct placement_binding *binding,
                          yyjson_mut_val *desired)
 {
+    yyjson_val *local = binding->local, *sent = tt_json_get(view->root, "spec.local");
     return tt_json_get(view->root, "spec.remove") == NULL &&
+           (local == sent || tt_json_iequal(local, sent)) &&
            yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding) &&
-           has_content(view, binding, desired);
+           placement_is_same_text(tt_json_get(view->root, "spec.object"), desired);
 }
 
 /* Records an Event on the Placement for a failover or failback. */
@@ -147,101 +138,16 @@ static void record_failover(struct placement_pass *run, const struct placement_b
     }
 }
 
-/* Submits an update to admission. Rejects a mutation of the spec, because the Delivery would never
- * match its binding. */
-static int update_admitted(struct tt_pass *pass, const struct tt_view *view,
-                           struct tt_object *object, struct tt_err *err)
-{
-    yyjson_mut_val *requested = tt_json_copy(object->doc, yyjson_mut_obj_get(object->root, "spec"));
-    if (requested == NULL) {
-        return TT_TOO_LARGE(err, "the namespace's placement data");
-    }
-    int r = tt_pass_update_admitted(pass, view, object, err);
-    if (r == TT_OK && !tt_json_equal(requested, yyjson_mut_obj_get(object->root, "spec"))) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "a mutating policy or webhook has changed the spec of the Delivery %.*s; "
-                       "use the Placement's spec.overrides, or mutate the object at the site",
-                       TT_STR_ARG(view->ref.name));
-    }
-    return r;
-}
-
-/* Adds an update that changes what the site receives. Sets *ret_is_denied instead if admission
- * rejects it, or has rejected another one of the Placement in this pass (ADR 0904). */
-static int update_content(struct placement_pass *run, const struct placement_binding *binding,
-                          const struct tt_view *view, struct tt_object *object, bool *ret_is_denied,
-                          struct tt_err *err)
-{
-    struct tally *tally = &run->tallies[binding->placement];
-    /* The update of a Role or RoleBinding may be a revocation, which must not wait for others. */
-    *ret_is_denied = tally->is_denied && !tt_str_eq_c(binding->group, "rbac.authorization.k8s.io");
-    if (*ret_is_denied) {
-        return TT_OK;
-    }
-    if (!tt_reviewed_matches_update(run->pass, view)) {
-        return tt_pass_update(run->pass, view, object, TT_PART_MAIN, err);
-    }
-    const struct tt_pass_savepoint before = tt_pass_save(run->pass);
-    struct tt_err why;
-    tt_err_init(&why);
-    int r = update_admitted(run->pass, view, object, &why);
-    if (r == TT_OK) {
-        return TT_OK;
-    }
-    if (r == TT_ETOOLARGE || (r == TT_EBUSY && run->pass->write_count > 0)) {
-        return TT_FAIL(err, r, "%s", tt_err_cause(&why));
-    }
-    tt_pass_roll_back(run->pass, &before);
-    tt_pass_event(run->pass, &run->rows.placements.views[binding->placement], TT_EVENT_WARNING,
-                  "FailedDelivery", "%s", tt_err_cause(&why));
-    tt_pass_requeue_after(run->pass, DENIED_RETRY_MS);
-    /* The status omits the cause, because one that varies would start endless passes. */
-    tally->rejection = "admission on the hub has rejected the update of a Delivery, so updates "
-                       "have stopped; the Placement's FailedDelivery Event has the cause";
-    *ret_is_denied = tally->is_denied = true;
-    return TT_OK;
-}
-
-/* Updates only spec.moved, which needs no admission. */
-static int update_moved(struct placement_pass *run, const struct placement_binding *binding,
-                        const struct tt_view *view, struct tt_err *err)
-{
-    if (yyjson_is_true(tt_json_get(view->root, "spec.remove")) ||
-        yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding)) {
-        return TT_OK;
-    }
-    struct tt_object object;
-    int r = tt_pass_edit(run->pass, view, &object, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    record_failover(run, binding, view);
-    return set_moved(binding, &object) ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
-                                       : TT_TOO_LARGE(err, "the namespace's placement data");
-}
-
-/* Calls update_content, and updates only spec.moved if that is denied. */
-static int update_or_move(struct placement_pass *run, const struct placement_binding *binding,
-                          const struct tt_view *view, struct tt_object *object, struct tt_err *err)
-{
-    bool is_denied;
-    int r = update_content(run, binding, view, object, &is_denied, err);
-    if (r == TT_OK && !is_denied) {
-        record_failover(run, binding, view);
-    }
-    return r == TT_OK && is_denied ? update_moved(run, binding, view, err) : r;
-}
-
 static int update(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
-    const struct tt_view *view = &delivery->view;
     struct tt_object object;
-    int r = tt_pass_edit(run->pass, view, &object, err);
+    int r = tt_pass_edit(run->pass, &delivery->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
     yyjson_mut_doc *doc = object.doc;
+    record_failover(run, binding, &delivery->view);
     (void)tt_json_remove_path(object.root, "spec.remove"); /* may be absent */
     yyjson_mut_val *copy = tt_json_copy(doc, delivery->object);
     bool ok = copy != NULL && tt_json_set(doc, object.root, "spec.object", copy) &&
@@ -250,15 +156,10 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
                 tt_json_set(doc, object.root, "spec.local", yyjson_val_mut_copy(doc, local)));
-    if (!ok || !set_moved(binding, &object) ||
-        !waves_annotate(run, binding, view->root, doc, object.root)) {
-        return TT_TOO_LARGE(err, "the namespace's placement data");
-    }
-    if (!has_content(view, binding, delivery->object)) {
-        return update_or_move(run, binding, view, &object, err);
-    }
-    record_failover(run, binding, view);
-    return tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err);
+    ok = ok && set_moved(binding, &object) &&
+         waves_annotate(run, binding, delivery->view.root, doc, object.root);
+    return ok ? tt_pass_update(run->pass, &delivery->view, &object, TT_PART_MAIN, err)
+              : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
 /* Reports whether an update would remove a retention setting while the retention controller still
@@ -314,11 +215,10 @@ int delivery_reschedule(struct placement_pass *run, const struct placement_bindi
                         const struct tt_view *view, bool may_scale, struct tt_err *err)
 {
     int64_t replicas = assigned_replicas(binding);
-    if (view->root == NULL || yyjson_is_true(tt_json_get(view->root, "spec.remove"))) {
+    bool scales = may_scale && needs_scaling(view, replicas);
+    if (view->root == NULL || yyjson_is_true(tt_json_get(view->root, "spec.remove")) ||
+        (!scales && yyjson_is_true(tt_json_get(view->root, "spec.moved")) == is_moved(binding))) {
         return TT_OK;
-    }
-    if (!may_scale || !needs_scaling(view, replicas)) {
-        return update_moved(run, binding, view, err);
     }
     struct tt_object object;
     int r = tt_pass_edit(run->pass, view, &object, err);
@@ -326,10 +226,12 @@ int delivery_reschedule(struct placement_pass *run, const struct placement_bindi
         return r;
     }
     yyjson_mut_doc *doc = object.doc;
-    bool ok = set_moved(binding, &object) &&
-              tt_json_set(doc, object.root, REPLICAS, yyjson_mut_sint(doc, replicas)) &&
-              indirect_set_origin(binding, doc, object.root);
-    return ok ? update_or_move(run, binding, view, &object, err)
+    record_failover(run, binding, view);
+    bool ok =
+        set_moved(binding, &object) &&
+        (!scales || (tt_json_set(doc, object.root, REPLICAS, yyjson_mut_sint(doc, replicas)) &&
+                     indirect_set_origin(binding, doc, object.root)));
+    return ok ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 

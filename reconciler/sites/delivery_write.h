@@ -28,8 +28,7 @@ bool delivery_is_annotated(const struct placement_pass *run,
 bool delivery_is_current(const struct tt_view *view, const struct placement_binding *binding,
                          yyjson_mut_val *desired);
 /* Creates or updates the Delivery with delivery->object. Postpones an update that would remove a
- * retention setting while the object has the retention finalizer. If admission rejects an update,
- * sets is_denied in the Placement's tally, and updates only spec.moved. */
+ * retention setting while the object has the retention finalizer. */
 int delivery_write(struct placement_pass *run, const struct placement_binding *binding,
                    const struct delivery *delivery, struct tt_err *err) TT_MUST_USE;
 /* Updates only spec.moved and, if `may_scale`, the replicas of a workload's Delivery. Does nothing

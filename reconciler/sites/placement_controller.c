@@ -211,11 +211,11 @@ static int reconcile_namespace(struct tt_controller *base, struct tt_pass *pass,
 {
     struct placement_controller *self = TT_CONTAINER_OF(base, struct placement_controller, base);
     struct placement_cache *cache = &self->cache;
-    int64_t offset_ms = (int64_t)pass->now_ms - (int64_t)pass->monotonic_ms;
+    int64_t offset_ms = (int64_t)pass->wall_ms - (int64_t)pass->monotonic_ms;
     int64_t step_ms = offset_ms - self->clock_offset_ms;
     if (cache->since_ms == 0 || pass->term != self->term || step_ms > CLOCK_STEP_MS ||
         step_ms < -CLOCK_STEP_MS) {
-        cache->since_ms = pass->now_ms;
+        cache->since_ms = pass->wall_ms;
     }
     self->term = pass->term;
     self->clock_offset_ms = offset_ms;

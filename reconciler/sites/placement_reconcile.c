@@ -717,7 +717,7 @@ int placement_reconcile(struct placement_cache *cache, struct tt_pass *pass, str
     struct placement_pass run = {.pass = pass,
                                  .ns = key,
                                  .has_tenants = tt_pass_has_tenants(pass, key),
-                                 .clock = {pass->now_ms, since_ms},
+                                 .clock = {pass->wall_ms, since_ms},
                                  .settled = cache->settled,
                                  .rbac = &cache->rbac,
                                  .cursor = settled_cursor(cache->settled, key)};

@@ -1,7 +1,6 @@
 /* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
 #include "model/kinds/site/retention.h"
 #include "model/object/strategy.h"
-#include "reconciler/engine/admission/reviewed.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
@@ -36,16 +35,15 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
         replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
 }
 
-/* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave
- * or be denied, because the delivered version may still use them. */
+/* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave,
+ * because the delivered version may still use them. */
 static void keep_dependencies(struct placement_pass *run, const struct placement_binding *binding,
                               const struct tt_view *view)
 {
     struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    hold->keeps_dependencies |=
-        view->item != NULL && binding->object != NULL &&
-        (binding->wave > 0 || tt_reviewed_matches_update(run->pass, view)) &&
-        run->tallies[binding->placement].paused == NULL;
+    hold->keeps_dependencies |= view->item != NULL && binding->object != NULL &&
+                                binding->wave > 0 &&
+                                run->tallies[binding->placement].paused == NULL;
 }
 
 /* Reports whether a change of the Delivery can affect objects that the namespace's tenants may not

@@ -19,7 +19,7 @@ struct tally {
     const char *paused;                /* which permission its identity lacks */
     const char *blocked;               /* an update that another, paused Placement withholds */
     const char *missing;               /* the first required dependency that the hub lacks */
-    const char *rejection;             /* the first object that a site rejected, or is_denied */
+    const char *rejection;             /* the first object that a site rejected */
     const char *lagging;               /* an object that is not up to date yet */
     size_t lagging_order;              /* its position in the rollout */
     const char *halted;                /* a lost site that blocks the rollout */
@@ -28,7 +28,6 @@ struct tally {
     const char *stranded;              /* a lost site without a substitute */
     const char *dynamic;               /* dependencies that are known only at run time */
     const char *unknown;               /* a name in spec.siteNames without a Site */
-    bool is_denied;                    /* admission has rejected the update of a Delivery */
     bool tolerates_hold;               /* a held withdrawal leaves it Ready */
     bool has_waiting_sites;            /* a change waits for its wave */
     bool has_no_site;                  /* it selects objects, but no site */

@@ -65,6 +65,7 @@ struct batch {
     const struct tt_view *view;   /* the Execution */
     struct tt_str arn;
     int64_t after, last; /* event ids in (after, last] */
+    bool has_data;       /* spec.logging.includeExecutionData */
     size_t parsed_size;  /* bytes of the expanded rows */
     struct tt_buf lines;
 };
@@ -119,12 +120,11 @@ static bool write_line(struct batch *batch, yyjson_val *event)
     const struct tt_view *view = batch->view;
     yyjson_mut_doc *doc = tt_json_new(batch->log->scratch);
     yyjson_val *groups = tt_json_get(view->root, "spec.logging.destinations");
-    bool has_data = yyjson_is_true(tt_json_get(view->root, "spec.logging.includeExecutionData"));
     if (doc == NULL) {
         return false;
     }
-    yyjson_mut_val *details = tt_journal_event_details(doc, event, has_data);
-    if (!has_data) { /* a cause may contain response data */
+    yyjson_mut_val *details = tt_journal_event_details(doc, event, batch->has_data);
+    if (!batch->has_data) { /* a cause may contain response data */
         (void)tt_json_remove(details, TT_STR("cause"));
     }
     yyjson_mut_val *line = TT_JSON_BUILD(
@@ -158,8 +158,10 @@ static bool write_row(struct batch *batch, const struct tt_item *row)
     yyjson_val *event;
     tt_buf_init(&text, LINES_SIZE_MAX);
     tt_buf_char(&text, '[');
+    struct tt_journal_page all = {
+        .count_max = SIZE_MAX, .size_max = SIZE_MAX, .omits_data = !batch->has_data};
     bool ok =
-        tt_journal_expand(&text, row->value.bytes, batch->view->root, NULL, scratch, NULL) == TT_OK;
+        tt_journal_expand(&text, row->value.bytes, batch->view->root, &all, scratch, NULL) == TT_OK;
     tt_buf_char(&text, ']');
     batch->parsed_size += tt_buf_ok(&text) ? text.len : LINES_SIZE_MAX;
     ok = ok && tt_buf_ok(&text) && tt_json_read(scratch, tt_buf_view(&text), &doc, NULL) == TT_OK;
@@ -282,6 +284,7 @@ static void log_change(struct event_log *log, struct tt_observer *observer,
         .arn = arn_of(log, observer, view),
         .after = after,
         .last = tt_view_i64(view, "status.eventCount", 0),
+        .has_data = yyjson_is_true(tt_json_get(view->root, "spec.logging.includeExecutionData")),
     };
     if (log->file == NULL) {
         TT_AUTO_FREE char *path = tt_xasprintf("%s/executions.log", log->dir);

@@ -556,6 +556,12 @@ class Deputies(Base):
         reject("stacks", "object.spec.parameters.a + ' is ' + object.spec.parameters.b")
         status = self.create(self.stacks, "quoted", 422, spec=spec)
         self.assertIn("<(sensitive value) is weak>", status["message"])
+        reject("deliveries", "object.spec.object.data.a")
+        secret = {"apiVersion": "v1", "kind": "Secret", "data": {"a": "aHVudGVyMjI="},
+                  "metadata": {"name": "s", "namespace": self.ns}}  # fmt: skip
+        status = self.create(f"/apis/site.tutti.dev/v1/namespaces/{self.ns}/deliveries", "quoted",
+                             422, spec={"resource": "secrets", "object": secret})  # fmt: skip
+        self.assertIn("<(sensitive value)>", status["message"])
 
     def test_redaction_has_a_cost_limit(self):
         self.validating("echo", rule("secrets"), "false", matchConditions=[

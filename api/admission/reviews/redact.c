@@ -108,6 +108,17 @@ static void add_parameters(struct values *values, yyjson_mut_val *stack)
     tt_json_members_fini(&parameters);
 }
 
+static void add_delivered(struct values *values, yyjson_mut_val *delivery)
+{
+    yyjson_mut_val *object = tt_json_mut_get(delivery, "spec.object");
+    struct tt_str kind = tt_json_mut_get_str(object, "kind");
+    if (tt_str_eq_c(kind, "Secret")) {
+        add_secret(values, object);
+    } else if (tt_str_eq_c(kind, "Stack")) {
+        add_parameters(values, object);
+    }
+}
+
 static bool is_kind(const struct tt_kind *kind, const char *group, const char *plural)
 {
     return tt_str_eq_c(kind->group, group) && tt_str_eq_c(kind->plural, plural);
@@ -116,8 +127,15 @@ static bool is_kind(const struct tt_kind *kind, const char *group, const char *p
 struct tt_str admission_redact(const struct tt_admission *admission, const struct tt_review *review,
                                struct tt_str message)
 {
-    bool is_secret = is_kind(review->kind, "", "secrets");
-    if (message.len == 0 || (!is_secret && !is_kind(review->kind, "infra.tutti.dev", "stacks"))) {
+    void (*add)(struct values *, yyjson_mut_val *) = NULL;
+    if (is_kind(review->kind, "", "secrets")) {
+        add = add_secret;
+    } else if (is_kind(review->kind, "infra.tutti.dev", "stacks")) {
+        add = add_parameters;
+    } else if (is_kind(review->kind, "site.tutti.dev", "deliveries")) {
+        add = add_delivered;
+    }
+    if (message.len == 0 || add == NULL) {
         return message;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
@@ -126,7 +144,6 @@ struct tt_str admission_redact(const struct tt_admission *admission, const struc
         .arena = scratch, .doc = tt_json_new(scratch), .message_size = message.len};
     values.list = yyjson_mut_arr(values.doc);
     values.is_complete = values.list != NULL;
-    void (*add)(struct values *, yyjson_mut_val *) = is_secret ? add_secret : add_parameters;
     add(&values, review->object);
     add(&values, review->old);
     if (!is_affordable(&values)) {

@@ -10,7 +10,8 @@
 #include "api/admission/review.h"
 
 /* Returns `message`, or a copy in the admission's arena with "(sensitive value)" in place of the
- * values of a Secret or of a Stack's sensitive parameters, in the new and the old object. */
+ * values of a Secret or of a Stack's sensitive parameters, in the new and the old object. That
+ * includes a Secret or Stack in a Delivery. */
 struct tt_str admission_redact(const struct tt_admission *admission, const struct tt_review *review,
                                struct tt_str message);
 

@@ -120,11 +120,6 @@ static bool needs_review(const struct tt_pass *pass, const struct tt_view *view,
            (operation == TT_REVIEW_UPDATE && policies_match(pass, &webhooks->mutating, &review));
 }
 
-bool tt_reviewed_matches_update(const struct tt_pass *pass, const struct tt_view *view)
-{
-    return needs_review(pass, view, TT_REVIEW_UPDATE);
-}
-
 int tt_reviewed_create(struct tt_pass *pass, const struct tt_view *owner,
                        const struct tt_kind *kind, yyjson_mut_doc *doc, tt_created_check_fn *check,
                        struct tt_err *err)

@@ -14,11 +14,8 @@
 
 #include "reconciler/engine/admission/round.h"
 
-/* Returns false if no policy or webhook can apply to an update of the object. Needs no round. */
-bool tt_reviewed_matches_update(const struct tt_pass *pass, const struct tt_view *view);
-
-/* Creates a controller like tt_controller_new, whose passes have pass->round. The functions
- * below require that. The declaration must set reconcile_object, and no finalizer. */
+/* Creates a controller like tt_controller_new, whose passes have pass->round. The other functions
+ * of this file require that. The declaration must set reconcile_object, and no finalizer. */
 struct tt_controller *tt_reviewed_controller_new(const struct tt_controller *declaration);
 
 /* Fails if `owner` would not recognize `admitted`, its new object in the form to be stored. The

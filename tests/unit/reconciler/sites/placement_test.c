@@ -694,9 +694,9 @@ static void objects_of_a_placed_stack_are_not_delivered(void **state)
           "{\"name\":\"made\",\"namespace\":\"shop\"}");
 }
 
-static void clock_step_restarts_the_failover_delay(void **state)
+/* Adds the site "south" and enables failover. Returns the site's reference. */
+static struct tt_object_ref prepare_failover(struct world *world)
 {
-    struct world *world = *state;
     const struct tt_object_ref south = world_ref("site.tutti.dev", "sites", "", "south");
     world_create(world, SITES, "Site", "",
                  "{\"metadata\":{\"name\":\"south\",\"labels\":{\"kind\":\"shop\"}}}");
@@ -705,6 +705,32 @@ static void clock_step_restarts_the_failover_delay(void **state)
     settle(world);
     world_edit(world, world_ref("site.tutti.dev", "placements", "shop", "all"), divide_and_move);
     settle(world);
+    return south;
+}
+
+static void replayed_pass_does_not_restart_the_failover_delay(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref south = prepare_failover(world);
+    struct tt_pass *first = world_pass(world);
+    const struct tt_pass_replay_state replay = first->replay;
+    tt_pass_free(first);
+    world->now_ms += 30000; /* the webhook calls of another namespace */
+    struct tt_pass *pass = world_pass(world);
+    tt_pass_replay(pass, &replay);
+    assert_int_equal(tt_controller_reconcile(world->controllers[1], pass, TT_STR("other/"), NULL),
+                     0);
+    tt_pass_free(pass);
+    world->now_ms += 31000;
+    world_edit(world, south, next_heartbeat);
+    settle(world);
+    check(world, delivery("shop.deployments.web"), "spec.moved", "true");
+}
+
+static void clock_step_restarts_the_failover_delay(void **state)
+{
+    struct world *world = *state;
+    const struct tt_object_ref south = prepare_failover(world);
     for (int64_t years = 1; years >= 0; years--) {
         world_edit(world, south, next_heartbeat);
         world_set_clock(world, years * WORLD_YEAR_MS);
@@ -721,6 +747,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(clock_step_restarts_the_failover_delay),
+        TEST(replayed_pass_does_not_restart_the_failover_delay),
         TEST(site_receives_its_deliveries),
         TEST(missing_dependency_causes_no_removal),
         TEST(missing_function_does_not_remove_its_secret),

@@ -294,7 +294,12 @@ static void a_tenant_has_its_own_log(void **state)
     assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
 }
 
-/* Each execution has large events, which the log omits. */
+static void exclude_data(struct tt_object *machine)
+{
+    assert_true(tt_json_remove_path(machine->root, "spec.logging.includeExecutionData"));
+}
+
+/* The level omits the large events, but they count unless their data is excluded. */
 static void a_tenant_is_limited_while_no_other_namespace_logs(void **state)
 {
     char dir[] = "/tmp/tutti-events-XXXXXX";
@@ -305,15 +310,19 @@ static void a_tenant_is_limited_while_no_other_namespace_logs(void **state)
         world, "v1", "Namespace", "",
         "{\"metadata\":{\"name\":\"shop\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
     world_create(world, API, "StateMachine", "shop",
-                 OBJECT("m", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"Fatal\"}"));
+                 OBJECT("m", "\"definition\":\"" FAIL "\",\"logging\":{\"level\":\"Fatal\","
+                             "\"includeExecutionData\":true}"));
     log_much(world, "shop", 0, 90);
     world->now_ms += 4000;
     log_much(world, "shop", 90, 1);
+    world_edit(world, world_ref(GROUP, "statemachines", "shop", "m"), exclude_data);
+    log_much(world, "shop", 100, 90);
     world_free(world);
     *state = NULL;
     assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e0\""), 1);
     assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e89\""), 0);
     assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e90\""), 1);
+    assert_int_equal(count_lines_of(dir, "execution-logs/shop.log", ":execution:m:e189\""), 1);
     assert_int_equal(count_lines(dir, "LinesLost"), 1);
     assert_int_equal(tt_dir_remove_tree(dir, NULL), TT_OK);
 }
