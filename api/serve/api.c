@@ -255,6 +255,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     tt_list_init(&worker->free_batches);
     tt_list_init(&worker->free_proposals);
     tt_list_init(&worker->corked);
+    worker->windows = api_windows_new();
     tt_list_init(&worker->guards.requests);
     tt_list_init(&worker->reviews);
     tt_list_init(&worker->tunnels.requests);
@@ -349,6 +350,7 @@ void tt_api_worker_free(struct tt_api_worker *worker)
     api_rbac_release_previous(worker);
     tt_rbac_unref(worker->rbac);
     api_pools_free(worker);
+    api_windows_free(worker->windows);
     tt_free(worker->names);
     tt_cpu_share_free(worker->cpu);
     tt_share_pool_free(worker->polls);

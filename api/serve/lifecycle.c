@@ -159,6 +159,7 @@ void api_propose(struct api_request *rq, struct tt_bytes *command, api_result_fn
     proposal->op.reply = tt_loop_mailbox(worker->loop);
     proposal->op.ctx = proposal;
     proposal->rq = rq;
+    proposal->account = rq->account;
     rq->result = result;
     if (tt_list_empty(&worker->corked)) {
         (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */

@@ -526,15 +526,24 @@ static void deliver_outcome(struct api_request *rq)
     tt_cpu_share_end(cpu, step);
 }
 
+/* Returns a proposal to the pool. Those that it has held back are submitted before the loop
+ * blocks. */
+static void end_proposal(struct api_proposal *proposal)
+{
+    struct tt_api_worker *worker = proposal->worker;
+    worker->ops_in_flight--;
+    proposal->rq = NULL;
+    api_window_leave(worker->windows, proposal, &worker->corked);
+    tt_list_push_back(&worker->free_proposals, &proposal->link);
+}
+
 static void proposal_done(struct tt_propose_op *op)
 {
     struct api_proposal *proposal = op->ctx;
     struct tt_api_worker *worker = proposal->worker;
     struct api_request *rq = proposal->rq;
-    worker->ops_in_flight--;
     tt_loop_mark(worker->loop, "api writes");
-    proposal->rq = NULL;
-    tt_list_push_back(&worker->free_proposals, &proposal->link);
+    end_proposal(proposal);
     if (!rq) {
         return; /* the client disconnected; the write stands */
     }
@@ -552,14 +561,11 @@ static void proposal_done(struct tt_propose_op *op)
     }
 }
 
-/* Fails a proposal that the proposer rejected. The proposer has consumed the command. */
+/* Fails a proposal that was rejected. Its command has been consumed. */
 static void reject_proposal(struct api_proposal *proposal, int code)
 {
-    struct tt_api_worker *worker = proposal->worker;
     struct api_request *rq = proposal->rq;
-    worker->ops_in_flight--;
-    proposal->rq = NULL;
-    tt_list_push_back(&worker->free_proposals, &proposal->link);
+    end_proposal(proposal);
     if (!rq) {
         return;
     }
@@ -582,8 +588,14 @@ void api_writes_submit(struct tt_api_worker *worker)
     while ((node = tt_list_pop_front(&worker->corked))) {
         struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
         proposal->op.done = proposal_done;
-        int r = proposer->propose(proposer, &proposal->op);
-        if (r) {
+        int r = api_window_enter(worker->windows, proposal);
+        if (r == TT_OK) {
+            r = proposer->propose(proposer, &proposal->op);
+        } else if (r != TT_EPENDING) {
+            worker->metrics.throttled++;
+            tt_bytes_unref(proposal->op.command);
+        }
+        if (r != TT_OK && r != TT_EPENDING) {
             reject_proposal(proposal, r);
         }
     }

@@ -9,6 +9,7 @@
 
 #include "api/serve/bearer.h"
 #include "api/serve/metrics.h"
+#include "api/serve/proposals.h"
 #include "api/serve/rbac_cache.h"
 #include "api/serve/request.h"
 #include "api/serve/reviews.h"
@@ -47,14 +48,6 @@ struct api_batch {
     struct tt_list requests;      /* api_request in state BARRIER; empty when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
     uint64_t started_ms;          /* monotonic */
-};
-/* A proposal in flight. rq is NULL after its client disconnects. */
-struct api_proposal {
-    struct tt_propose_op op;      /* ctx is this struct */
-    struct tt_list link;          /* in corked, unlinked, then in free_proposals */
-    struct api_request *rq;       /* in state WRITING; NULL when pooled */
-    struct tt_api_worker *worker; /* owner of the pool */
-    bool is_bookkeeping;          /* it changes no object; see api_request.has_written */
 };
 /* Streams that can lose their permission while open (guard.c). Both lists link struct api_request
  * by guard. */
@@ -109,6 +102,7 @@ struct tt_api_worker {
     struct tt_list free_batches;             /* owned pool of struct api_batch */
     struct tt_list free_proposals;           /* owned pool of struct api_proposal */
     struct tt_list corked;                   /* proposals to submit at the end of the iteration */
+    struct api_windows *windows;             /* owned; limit the large proposals of each account */
     uv_idle_t uncork;                        /* keeps the loop awake while corked is not empty */
     uint32_t ops_in_flight;                  /* asynchronous operations in flight */
     struct tt_arena *scratch;                /* for one object; reset by its user and each turn */

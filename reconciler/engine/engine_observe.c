@@ -287,7 +287,8 @@ static void poll_controllers(struct tt_engine *engine, uint64_t now)
     for (size_t i = 0; i < engine->config.controller_count; i++) {
         struct tt_controller *controller = engine->lanes[i].controller;
         if (controller->poll != NULL && !engine->lanes[i].quarantined.is_paused) {
-            struct tt_observer observer = {.queue = engine->lanes[i].queue, .now_ms = now};
+            struct tt_observer observer = {
+                .queue = engine->lanes[i].queue, .fanouts = engine->fanouts, .now_ms = now};
             enter_controller(engine, controller);
             controller->poll(controller, engine->seen, &observer);
             tt_crash_leave();

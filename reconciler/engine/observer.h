@@ -35,7 +35,7 @@ struct tt_observer {
     uint64_t now_ms;              /* monotonic */
     uint64_t wall_ms;             /* Unix time at now_ms */
     struct tt_key_queue *fanouts; /* see fanout.h; NULL: they run immediately */
-    struct tt_str ns;             /* of the changed object */
+    struct tt_str ns;             /* of the changed object; a poll sets it for a fan-out */
     bool overflow;                /* the queue rejected a key */
 };
 

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/engine.h"
+#include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/events/delivery.h"
@@ -321,6 +322,8 @@ static void poll_rows(const struct subscription_controller *self, struct tt_vers
     }
 }
 
+enum { VISITED_MAX = 1000 }; /* Subscriptions of one Topic, in a poll */
+
 struct stream_poll {
     const struct subscription_controller *self;
     const struct tt_version *version;
@@ -338,9 +341,20 @@ static void enqueue_if_behind(void *ctx, struct tt_str key)
     }
 }
 
+static void enqueue(void *observer, struct tt_str key)
+{
+    tt_observe_add(observer, key, 0);
+}
+
 static void poll_stream(void *ctx, struct tt_str stream)
 {
     struct stream_poll *poll = ctx;
+    /* Polling is not charged, unlike a queued fan-out. A stream's name begins with its namespace. */
+    if (tt_index_count(poll->self->by_stream, stream) > VISITED_MAX) {
+        poll->observer->ns = tt_str_head(stream, (size_t)tt_str_find(stream, ':'));
+        tt_observe_each(poll->observer, poll->self->by_stream, stream, enqueue, 0);
+        return;
+    }
     poll->next = tt_stream_info(poll->version, stream).next;
     tt_index_each(poll->self->by_stream, stream, enqueue_if_behind, poll);
 }

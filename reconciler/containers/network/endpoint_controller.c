@@ -28,6 +28,8 @@ enum {
     ENDPOINTS_MAX = 1000, /* per Service; the limit of one slice */
     GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
     TERM_MAX = 1024,
+    LABELS_MAX =
+        8, /* of one pod that lead to Services; beyond, all of its namespace are enqueued */
     NAME_MAX_SIZE = 254,
     SUFFIX_SIZE = 6, /* of a slice name: five characters of the uid, and the group */
     NAME_KEPT = 200  /* prefix of the Service name in a slice name */
@@ -37,8 +39,9 @@ enum {
 #define MANAGER       "endpointslice-controller.k8s.io"
 
 struct endpoint_controller {
-    struct tt_controller base; /* first member */
-    struct tt_index *services; /* owned; namespace and label pair to Services */
+    struct tt_controller base;     /* first member */
+    struct tt_index *services;     /* owned; namespace and label pair to Services */
+    struct tt_index *by_namespace; /* owned; namespace to the same Services */
 };
 struct group {
     int64_t ports[TT_SERVICE_PORTS_MAX]; /* number of each Service port; 0: these pods lack it */
@@ -488,8 +491,10 @@ static void observe_service(struct endpoint_controller *self, const struct tt_it
     struct tt_str found = term_of(service.ref.ns, pair, term);
     if (exists) {
         tt_index_add(self->services, found, item->key);
+        tt_index_add(self->by_namespace, service.ref.ns, item->key);
     } else {
         tt_index_remove(self->services, found, item->key);
+        tt_index_remove(self->by_namespace, service.ref.ns, item->key);
     }
 }
 
@@ -507,13 +512,19 @@ static void observe_pod(struct endpoint_controller *self, const struct tt_item *
     struct tt_view pod;
     char term[TERM_MAX];
     yyjson_val *pair;
-    if (tt_index_empty(self->services) || !tt_observe_view(observer, item, &pod)) {
+    if (tt_index_empty(self->services) || !tt_observe_view(observer, item, &pod) ||
+        tt_index_count(self->by_namespace, pod.ref.ns) == 0) {
         return;
     }
     yyjson_obj_iter iter = yyjson_obj_iter_with(tt_json_get(pod.root, "metadata.labels"));
-    while ((pair = yyjson_obj_iter_next(&iter)) != NULL) {
-        tt_observe_each(observer, self->services, term_of(pod.ref.ns, pair, term), enqueue_service,
-                        0);
+    for (size_t count = 0; (pair = yyjson_obj_iter_next(&iter)) != NULL;) {
+        struct tt_str label = term_of(pod.ref.ns, pair, term);
+        count += tt_index_count(self->services, label) > 0;
+        if (count > LABELS_MAX) { /* observing is not charged, unlike a queued fan-out */
+            tt_observe_each(observer, self->by_namespace, pod.ref.ns, enqueue_service, 0);
+            return;
+        }
+        tt_observe_each(observer, self->services, label, enqueue_service, 0);
     }
 }
 
@@ -540,13 +551,16 @@ static void reset_endpoints(struct tt_controller *base)
 {
     struct endpoint_controller *self = TT_CONTAINER_OF(base, struct endpoint_controller, base);
     tt_index_free(self->services);
+    tt_index_free(self->by_namespace);
     self->services = tt_index_new("services by selector", SERVICES_MAX);
+    self->by_namespace = tt_index_new("services by namespace", SERVICES_MAX);
 }
 
 static void free_endpoints(struct tt_controller *base)
 {
     struct endpoint_controller *self = TT_CONTAINER_OF(base, struct endpoint_controller, base);
     tt_index_free(self->services);
+    tt_index_free(self->by_namespace);
     tt_free(self);
 }
 

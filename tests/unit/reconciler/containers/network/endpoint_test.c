@@ -361,6 +361,30 @@ static void invalid_stored_app_protocol_is_not_copied(void **state)
     assert_only_valid_protocol(world, "discovery.k8s.io", "endpointslices", "m-mirror0");
 }
 
+/* Each label selects a Service of its own. */
+static void pod_with_many_labels_reaches_all_its_services(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = 12 };
+    TT_AUTO_BUF struct tt_buf pod;
+    tt_buf_init(&pod, 4096);
+    tt_buf_c(&pod, "{\"metadata\":{\"name\":\"p\",\"labels\":{");
+    for (int i = 0; i < COUNT; i++) {
+        TT_AUTO_FREE char *service =
+            tt_xasprintf("{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"selector\":{\"k%d\":\"v\"},"
+                         "\"ports\":[{\"port\":80}]}}",
+                         i, i);
+        world_create(world, "v1", "Service", "default", service);
+        tt_buf_printf(&pod, "%s\"k%d\":\"v\"", i > 0 ? "," : "", i);
+    }
+    tt_buf_c(&pod, "}},\"spec\":{\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}");
+    tt_buf_char(&pod, '\0');
+    world_settle(world);
+    world_create(world, "v1", "Pod", "default", pod.ptr);
+    world_observe(world);
+    assert_true(tt_key_queue_has(world->queues[0], TT_STR("default/s11")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -375,6 +399,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(manual_endpoints_apply_until_a_selector_is_set, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(empty_selector_value_does_not_match_a_missing_label, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pod_with_many_labels_reaches_all_its_services, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(slices_are_deleted_with_the_selector, setup, teardown),
         cmocka_unit_test_setup_teardown(applied_endpoints_replace_a_removed_selector, setup,
