@@ -126,6 +126,8 @@ static void on_tick(uv_timer_t *handle)
     struct tt_version *version = tt_store_version(worker->api->config.store);
     api_features_tick(worker, version);
     api_waiting_resume(worker, version, true);
+    api_windows_expire(worker->windows, api_now_ms(worker), &worker->corked);
+    api_writes_schedule(worker);
     api_rbac_refresh(worker->api); /* retries if the pool was full */
     api_rbac_resume(worker);
     api_revocations_refresh(worker, version);
@@ -300,6 +302,7 @@ static void on_http_closed(void *ctx)
         return;
     }
     worker->http_closed = true;
+    api_windows_expire(worker->windows, UINT64_MAX, &worker->corked);
     api_writes_submit(worker); /* of clients that have disconnected */
     uv_close((uv_handle_t *)&worker->turn, on_handle_closed);
     uv_close((uv_handle_t *)&worker->tick, on_handle_closed);

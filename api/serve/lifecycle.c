@@ -139,6 +139,13 @@ static void on_uncork(uv_idle_t *idle)
     (void)idle; /* an active idle handle keeps the loop from blocking */
 }
 
+void api_writes_schedule(struct tt_api_worker *worker)
+{
+    if (!tt_list_empty(&worker->corked)) {
+        (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
+    }
+}
+
 uint64_t api_commit_deadline_ms(const struct api_request *rq)
 {
     uint64_t start_ms = rq->start_ns / 1000000, wait_ms = API_WRITE_WAIT_MS;
@@ -159,12 +166,13 @@ void api_propose(struct api_request *rq, struct tt_bytes *command, api_result_fn
     proposal->op.reply = tt_loop_mailbox(worker->loop);
     proposal->op.ctx = proposal;
     proposal->rq = rq;
-    proposal->account = rq->account;
+    /* Each namespace has its own window, or a tenant could fill that of a shared client. */
+    proposal->account = rq->account != TT_CPU_EXEMPT
+                            ? (rq->account + 2 * tt_cpu_account(rq->path.ns)) | 1
+                            : TT_CPU_EXEMPT;
     rq->result = result;
-    if (tt_list_empty(&worker->corked)) {
-        (void)uv_idle_start(&worker->uncork, on_uncork); /* fails only without a callback */
-    }
     tt_list_push_back(&worker->corked, &proposal->link);
+    api_writes_schedule(worker);
     worker->ops_in_flight++;
     rq->proposal = proposal;
     proposal->is_bookkeeping = false;

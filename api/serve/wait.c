@@ -526,14 +526,14 @@ static void deliver_outcome(struct api_request *rq)
     tt_cpu_share_end(cpu, step);
 }
 
-/* Returns a proposal to the pool. Those that it has held back are submitted before the loop
- * blocks. */
+/* Returns a proposal to the pool, and schedules those that it has held back. */
 static void end_proposal(struct api_proposal *proposal)
 {
     struct tt_api_worker *worker = proposal->worker;
     worker->ops_in_flight--;
     proposal->rq = NULL;
     api_window_leave(worker->windows, proposal, &worker->corked);
+    api_writes_schedule(worker);
     tt_list_push_back(&worker->free_proposals, &proposal->link);
 }
 
@@ -561,7 +561,7 @@ static void proposal_done(struct tt_propose_op *op)
     }
 }
 
-/* Fails a proposal that was rejected. Its command has been consumed. */
+/* Fails a proposal that the proposer rejected. The proposer has consumed the command. */
 static void reject_proposal(struct api_proposal *proposal, int code)
 {
     struct api_request *rq = proposal->rq;
@@ -584,18 +584,18 @@ static void reject_proposal(struct api_proposal *proposal, int code)
 void api_writes_submit(struct tt_api_worker *worker)
 {
     struct tt_proposer *proposer = worker->api->config.proposer;
+    uint64_t now_ms = api_now_ms(worker);
     struct tt_list *node;
     while ((node = tt_list_pop_front(&worker->corked))) {
         struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
         proposal->op.done = proposal_done;
-        int r = api_window_enter(worker->windows, proposal);
-        if (r == TT_OK) {
-            r = proposer->propose(proposer, &proposal->op);
-        } else if (r != TT_EPENDING) {
+        int r = api_window_enter(worker->windows, proposal, now_ms);
+        if (r == TT_EBUSY) { /* the outcome that a full log has too */
             worker->metrics.throttled++;
             tt_bytes_unref(proposal->op.command);
-        }
-        if (r != TT_OK && r != TT_EPENDING) {
+            proposal->op.code = r;
+            proposal_done(&proposal->op);
+        } else if (r == TT_OK && (r = proposer->propose(proposer, &proposal->op)) != TT_OK) {
             reject_proposal(proposal, r);
         }
     }

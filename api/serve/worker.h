@@ -9,11 +9,11 @@
 
 #include "api/serve/bearer.h"
 #include "api/serve/metrics.h"
-#include "api/serve/proposals.h"
 #include "api/serve/rbac_cache.h"
 #include "api/serve/request.h"
 #include "api/serve/reviews.h"
 #include "api/serve/revocations.h"
+#include "api/serve/writes/proposals.h"
 #include "base/cpu_share.h"
 #include "base/loop.h"
 #include "base/poke.h"
@@ -102,7 +102,7 @@ struct tt_api_worker {
     struct tt_list free_batches;             /* owned pool of struct api_batch */
     struct tt_list free_proposals;           /* owned pool of struct api_proposal */
     struct tt_list corked;                   /* proposals to submit at the end of the iteration */
-    struct api_windows *windows;             /* owned; limit the large proposals of each account */
+    struct api_windows *windows;             /* owned; limit the proposals of each account */
     uv_idle_t uncork;                        /* keeps the loop awake while corked is not empty */
     uint32_t ops_in_flight;                  /* asynchronous operations in flight */
     struct tt_arena *scratch;                /* for one object; reset by its user and each turn */
@@ -173,6 +173,8 @@ void api_reads_submit(struct tt_api_worker *worker);
 bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume);
 /* Returns the monotonic deadline of a commit. Only the client's timeout includes webhook calls. */
 uint64_t api_commit_deadline_ms(const struct api_request *rq);
+/* Keeps the loop from blocking until worker->corked, if it is not empty, has been submitted. */
+void api_writes_schedule(struct tt_api_worker *worker);
 /* Submits to the cluster the write proposals that were batched during this loop iteration
  * (worker->corked). */
 void api_writes_submit(struct tt_api_worker *worker);

@@ -349,7 +349,7 @@ static void enqueue(void *observer, struct tt_str key)
 static void poll_stream(void *ctx, struct tt_str stream)
 {
     struct stream_poll *poll = ctx;
-    /* Polling is not charged, unlike a queued fan-out. A stream's name begins with its namespace. */
+    /* Polling is not charged, unlike a queued fan-out. A stream begins with its namespace. */
     if (tt_index_count(poll->self->by_stream, stream) > VISITED_MAX) {
         poll->observer->ns = tt_str_head(stream, (size_t)tt_str_find(stream, ':'));
         tt_observe_each(poll->observer, poll->self->by_stream, stream, enqueue, 0);

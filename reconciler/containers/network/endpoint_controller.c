@@ -28,8 +28,8 @@ enum {
     ENDPOINTS_MAX = 1000, /* per Service; the limit of one slice */
     GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
     TERM_MAX = 1024,
-    LABELS_MAX =
-        8, /* of one pod that lead to Services; beyond, all of its namespace are enqueued */
+    /* A pod with more labels that Services select enqueues all Services of its namespace. */
+    LABELS_MAX = 8,
     NAME_MAX_SIZE = 254,
     SUFFIX_SIZE = 6, /* of a slice name: five characters of the uid, and the group */
     NAME_KEPT = 200  /* prefix of the Service name in a slice name */
