@@ -404,11 +404,11 @@ static int arbitrate(struct arbitration *rec, struct tt_err *err)
         return TT_OK;
     }
     rec->range = tt_scaling_resolve(rec->bounds, rec->count);
+    rec->pass->is_essential = rec->range.max == 0; /* a full namespace must not prevent a stop */
     int r = TT_OK;
     if (strcmp(rec->kind->kind, "Stack") != 0) {
         find_phase(rec);
-        /* A full namespace must not prevent a stop. The record is no larger than its bounds. */
-        rec->pass->is_essential = rec->pass->is_bounded = rec->range.max == 0;
+        rec->pass->is_bounded = rec->range.max == 0; /* the record is no larger than its bounds */
     } else if ((r = arbiter_stack(rec, err)) != TT_OK) {
         return r;
     }

@@ -403,6 +403,7 @@ static int reconcile_budget(struct tt_controller *base, struct tt_pass *pass,
     if (!tt_money_of(yyjson_obj_get(rec.spec, "amount"), &rec.amount)) {
         return TT_FAIL(err, TT_EINVALID, "spec.amount is not an amount of money");
     }
+    pass->is_essential = true; /* a tenant must not evade its Budget by filling its namespace */
     int r = measure(&rec, err);
     if (r != TT_OK) {
         return r;

@@ -539,6 +539,7 @@ static int reconcile(struct tt_controller *controller, struct tt_pass *pass, str
         return sweep(pass, now.earliest_ms, err);
     }
     const struct tt_object_ref ref = ledger_key_parse(key);
+    pass->is_essential = true; /* a pod can start in a full namespace, and must be charged */
     return reconcile_object(self, pass, &ref, err);
 }
 

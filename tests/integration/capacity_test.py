@@ -224,6 +224,38 @@ class Capacity(unittest.TestCase):
             items = self.cluster.call("GET", f"{flow}/executions")["items"]
             self.assertLess(len(items), 100)
 
+    def test_full_namespace_is_still_charged_and_stopped(self):
+        with Cluster(count=1) as self.cluster:
+            default, call = f"{NAMESPACES}/default", self.cluster.call
+            cost = "/apis/cost.tutti.dev/v1"
+            sets = "/apis/apps/v1/namespaces/default/deployments"
+            self.create(f"{default}/pods", "p", spec={"schedulerName": "none", "containers": [
+                {"name": "c", "image": "i", "resources": {"requests": {"cpu": "1"}}}]})
+            call("PATCH", f"{default}/pods/p/status", {"status": {"phase": "Running"}}, MERGE)
+            member = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"},
+                      "spec": replica_set(1, "")}
+            self.create("/apis/infra.tutti.dev/v1/namespaces/default/stacks", "s",
+                        spec={"resources": [{"name": "d", "object": member}]})
+            wait_for("the member", lambda: call("GET", sets)["items"])
+            self.create(f"{cost}/namespaces/default/budgets", "b", spec={"amount": 1})
+            for i in range(4):
+                self.create(f"{default}/configmaps", f"m{i}", data={"a": "x" * 900_000})
+            self.assertEqual(self.annotate("default", "1Mi").code, 200)
+
+            self.create(f"{cost}/pricebooks", "p", spec={"prices": [
+                {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 3600},
+                {"provider": "cluster", "sku": "memory", "unit": "GiBHour", "price": 1}]})
+            self.create(f"{cost}/namespaces/default/scalingbounds", "stop", spec={
+                "targetRef": {"kind": "Stack", "name": "s"}, "max": 0, "source": "Safety"})
+            wait_for("the stop", lambda: "scaling" in call("GET", f"{sets}/d")["status"])
+
+            def is_exceeded():
+                touch = {"metadata": {"labels": {"a": str(time.monotonic_ns())}}}
+                call("PATCH", f"{cost}/namespaces/default/budgets/b", touch, MERGE)
+                return "Exceeded" in str(call("GET", f"{cost}/namespaces/default/budgets/b"))
+
+            wait_for("the Budget is exceeded", is_exceeded, step_s=0.5)
+
     def test_workflow_cannot_pose_as_a_teardown(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             default = f"{NAMESPACES}/default"
