@@ -179,6 +179,7 @@ static bool is_restriction(struct tt_str key)
 {
     static const char *const prefixes[] = {"o/core/resourcequotas/",
                                            "o/core/limitranges/",
+                                           "o/cost.tutti.dev/budgets/",
                                            "o/cost.tutti.dev/scalingbounds/",
                                            "o/networking.k8s.io/networkpolicies/",
                                            "o/rbac.authorization.k8s.io/roles/",

@@ -552,7 +552,8 @@ static void proposal_done(struct tt_propose_op *op)
     }
     rq->proposal = NULL;
     rq->outcome = (struct api_outcome){op->code, op->revision_first};
-    rq->has_written |= !proposal->is_bookkeeping && op->code != TT_ECONFLICT;
+    rq->has_written |=
+        !proposal->is_bookkeeping && op->code != TT_ECONFLICT && op->code != TT_EBUSY;
     rq->is_recorded |= rq->carries_record && op->code == TT_OK;
     rq->carries_record = false;
     tt_sm_move(&rq->sm, API_RUNNING);

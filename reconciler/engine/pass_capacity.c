@@ -20,6 +20,13 @@ static struct tt_txn_op op_of(const struct tt_pass_write *write)
                               .value = {.codec = TT_CODEC_JSON, .bytes = write->json}};
 }
 
+/* Reports whether the key is of a kind through which a controller restricts a namespace. */
+static bool is_enforcement(struct tt_str key)
+{
+    return tt_str_starts(key, TT_STR("o/network.tutti.dev/networkisolations/")) ||
+           tt_str_starts(key, TT_STR("o/core/resourcequotas/"));
+}
+
 int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content, struct tt_err *err)
 {
     struct tt_pass_write *write = &pass->writes[pass->write_count - 1];
@@ -40,7 +47,7 @@ int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content, struct 
         tt_pass_truncate(pass, pass->write_count - 1);
         return r;
     }
-    if (request.growth <= 0) {
+    if (request.growth <= 0 || (pass->is_bounded && !is_user_content && is_enforcement(op.key))) {
         return TT_OK;
     }
     write->growth = request.growth;

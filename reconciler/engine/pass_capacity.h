@@ -23,8 +23,9 @@
 
 /* Checks that the pass's last write, which admission has accepted, fits within the store's limits
  * together with the writes checked before it. If not, discards it and returns TT_EFORBIDDEN. A
- * write that adds no bytes always fits. Also discards a pod that tt_capacity_check_pod rejects,
- * and with `is_user_content` an object that tt_capacity_check_object rejects. */
+ * write that adds no bytes always fits, and so does a NetworkIsolation or ResourceQuota of a pass
+ * that sets is_bounded. Also discards a pod that tt_capacity_check_pod rejects, and with
+ * `is_user_content` an object that tt_capacity_check_object rejects. */
 int pass_capacity_check_last(struct tt_pass *pass, bool is_user_content,
                              struct tt_err *err) TT_MUST_USE;
 /* Checks the `count` puts and deletes of the pass's transaction against the store's limits, and

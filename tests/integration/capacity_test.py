@@ -237,11 +237,11 @@ class Capacity(unittest.TestCase):
             self.create("/apis/infra.tutti.dev/v1/namespaces/default/stacks", "s",
                         spec={"resources": [{"name": "d", "object": member}]})
             wait_for("the member", lambda: call("GET", sets)["items"])
-            self.create(f"{cost}/namespaces/default/budgets", "b", spec={"amount": 1})
             for i in range(4):
                 self.create(f"{default}/configmaps", f"m{i}", data={"a": "x" * 900_000})
             self.assertEqual(self.annotate("default", "1Mi").code, 200)
 
+            self.create(f"{cost}/namespaces/default/budgets", "b", spec={"amount": 1})
             self.create(f"{cost}/pricebooks", "p", spec={"prices": [
                 {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 3600},
                 {"provider": "cluster", "sku": "memory", "unit": "GiBHour", "price": 1}]})
@@ -255,6 +255,25 @@ class Capacity(unittest.TestCase):
                 return "Exceeded" in str(call("GET", f"{cost}/namespaces/default/budgets/b"))
 
             wait_for("the Budget is exceeded", is_exceeded, step_s=0.5)
+
+    def test_full_namespace_is_still_isolated_and_gets_the_default_quota(self):
+        with Cluster(count=1) as self.cluster:
+            default, call = f"{NAMESPACES}/default", self.cluster.call
+            for i in range(7):  # beyond all reserves
+                self.create(f"{default}/configmaps", f"m{i}", data={"a": "x" * 900_000})
+            self.assertEqual(self.annotate("default", "1Mi").code, 200)
+            self.create("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", "deny",
+                        spec={"podSelector": {}})
+            wait_for("the isolation", lambda: call(
+                "GET", "/apis/network.tutti.dev/v1/namespaces/default/networkisolations")["items"])
+            amounts = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+            self.create("/api/v1/nodes", "n")
+            call("PATCH", "/api/v1/nodes/n/status", {"status": {
+                "capacity": amounts, "allocatable": amounts,
+                "conditions": [{"type": "Ready", "status": "True"}]}}, MERGE)
+            call("PATCH", default, {"metadata": {"annotations": {"tutti.dev/tenants": "true"}}},
+                 MERGE)
+            wait_for("the quota", lambda: call("GET", f"{default}/resourcequotas")["items"])
 
     def test_workflow_cannot_pose_as_a_teardown(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
