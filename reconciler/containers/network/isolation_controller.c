@@ -244,7 +244,7 @@ static void report_truncation(struct tt_pass *pass, const struct tt_item *first_
         tt_pass_event(
             pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
             "The NetworkPolicies of this namespace exceed the size limit for nodes, or have "
-            "an invalid selector: some connections that they allow are refused");
+            "an invalid selector or port: some connections that they allow are refused");
     }
 }
 
@@ -279,14 +279,14 @@ static int enforce_policies(struct isolation_pass *rec, const struct tt_object_r
     const struct tt_item *first_policy = rec->first->item; /* outlives the arena's contents */
     int r = rec->text_size > TEXT_MAX ? TT_ETOOLARGE : write_isolation(rec, ref, false, err);
     r = tt_pass_check_memory(rec->pass, r, err);
-    bool is_too_large = r == TT_ETOOLARGE || r == TT_EBADREQUEST; /* the latter: a selector */
-    if (is_too_large) {
+    bool has_failed = r != TT_OK && r != TT_EBUSY;
+    if (has_failed) {
         tt_pass_discard(rec->pass);
         rec->pool.arena = rec->pass->arena;
         tt_err_init(err);
         r = write_isolation(rec, ref, true, err);
     }
-    if (r == TT_OK && (is_too_large || rec->pool.is_truncated || rec->writer.is_truncated)) {
+    if (r == TT_OK && (has_failed || rec->pool.is_truncated || rec->writer.is_truncated)) {
         report_truncation(rec->pass, first_policy);
     }
     return r;

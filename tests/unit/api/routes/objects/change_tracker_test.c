@@ -107,10 +107,10 @@ static void a_snapshot_installation_counts_as_a_change(void **state)
     assert_false(is_unchanged(bench, MAPS "a/", revision));
 }
 
-static int client_write(void *ctx, const struct tt_http_part *part, bool last)
+static int client_write(void *ctx, const struct tt_http_part *part, enum tt_watch_line_type type)
 {
     struct bench *bench = ctx;
-    assert_false(last);
+    assert_int_not_equal(type, TT_WATCH_LINE_LAST);
     if (bench->events == bench->events_max) {
         return TT_EBUSY;
     }

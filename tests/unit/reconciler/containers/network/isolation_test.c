@@ -422,6 +422,27 @@ static void omitted_rule_is_reported_although_nothing_is_written(void **state)
     assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
 }
 
+static void clear_protocol(struct tt_object *policy)
+{
+    yyjson_mut_val *rules = TT_JSON_BUILD(policy->doc, "[{ports: [{protocol: %}]}]", TT_IN(""));
+    assert_true(tt_json_set(policy->doc, policy->root, "spec.ingress", rules));
+}
+
+/* An earlier version accepted the empty protocol, which a new NetworkIsolation must not have. */
+static void invalid_first_policy_fails_closed(void **state)
+{
+    struct world *world = *state;
+    add(world, "{\"name\":\"db\",\"ip\":\"10.244.0.2\",\"labels\":{\"app\":\"db\"}}");
+    create_open_policy(world, "p", 1);
+    world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "default", "p"),
+               clear_protocol);
+    world_run(world);
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_non_null(tt_version_get(
+        pass->version, TT_STR("o/network.tutti.dev/networkisolations/default/policies")));
+}
+
 static void add_many_ports(struct tt_object *pod)
 {
     yyjson_mut_val *container =
@@ -500,6 +521,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(rule_that_expands_too_much_fails_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_that_costs_too_much_fails_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_that_exhaust_memory_fail_closed, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_first_policy_fails_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(omitted_rule_is_reported_although_nothing_is_written, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(policies_whose_names_exceed_the_object_fail_closed, setup,
