@@ -8,6 +8,7 @@
  * beyond a limit therefore fails closed, and a starting pod waits for its rules. The change of a
  * pod that has an IP enqueues its own namespace and the namespaces that have cross-namespace
  * policies. Their passes read other namespaces' pods only through a cache (ADR 0902). */
+#include "base/log.h"
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
 #include "reconciler/containers/network/derived.h"
@@ -18,6 +19,7 @@
 #include "reconciler/engine/pass_capacity.h"
 
 enum {
+    RETRY_MS = 5000,
     POLICIES_MAX = 1 << 20,
     TEXT_MAX = 2 << 20,       /* total size of a namespace's policies */
     RANGES_MAX = 1 << 20,     /* address ranges before merging */
@@ -271,6 +273,17 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
     return write_derived(rec->pass, ref, root, members, err);
 }
 
+/* Logs an error that the policies' size or selectors do not explain, and retries after it. */
+static void retry_if_unexpected(const struct isolation_pass *rec, int code,
+                                const struct tt_err *err)
+{
+    if (code != TT_ETOOLARGE && code != TT_EBADREQUEST && !rec->pass->ns_is_terminating) {
+        TT_LOG(TT_LOG_WARN, "reconciler", "cannot resolve NetworkPolicies; isolating all pods",
+               TT_F_STR("namespace", rec->ns), TT_F_ERR(err));
+        tt_pass_requeue_after(rec->pass, RETRY_MS);
+    }
+}
+
 /* Writes the NetworkIsolation of a namespace that has policies. Isolates all pods if the policies
  * cannot be resolved, because a failed pass would leave the previous rules, or none, in effect. */
 static int enforce_policies(struct isolation_pass *rec, const struct tt_object_ref *ref,
@@ -282,6 +295,7 @@ static int enforce_policies(struct isolation_pass *rec, const struct tt_object_r
     bool has_failed = r != TT_OK && r != TT_EBUSY;
     if (has_failed) {
         tt_pass_discard(rec->pass);
+        retry_if_unexpected(rec, r, err);
         rec->pool.arena = rec->pass->arena;
         tt_err_init(err);
         r = write_isolation(rec, ref, true, err);
