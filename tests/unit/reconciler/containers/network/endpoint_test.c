@@ -361,8 +361,8 @@ static void invalid_stored_app_protocol_is_not_copied(void **state)
     assert_only_valid_protocol(world, "discovery.k8s.io", "endpointslices", "m-mirror0");
 }
 
-/* Each label selects a Service of its own. */
-static void pod_with_many_labels_reaches_all_its_services(void **state)
+/* Each label matches one Service, and the Service "other" does not select the pod. */
+static void pod_with_many_labels_enqueues_the_whole_namespace(void **state)
 {
     struct world *world = *state;
     enum { COUNT = 12 };
@@ -379,10 +379,14 @@ static void pod_with_many_labels_reaches_all_its_services(void **state)
     }
     tt_buf_c(&pod, "}},\"spec\":{\"containers\":[{\"name\":\"main\",\"image\":\"i\"}]}}");
     tt_buf_char(&pod, '\0');
+    world_create(world, "v1", "Service", "default",
+                 "{\"metadata\":{\"name\":\"other\"},\"spec\":{\"selector\":{\"a\":\"b\"},"
+                 "\"ports\":[{\"port\":80}]}}");
     world_settle(world);
     world_create(world, "v1", "Pod", "default", pod.ptr);
     world_observe(world);
     assert_true(tt_key_queue_has(world->queues[0], TT_STR("default/s11")));
+    assert_true(tt_key_queue_has(world->queues[0], TT_STR("default/other")));
 }
 
 int main(void)
@@ -400,7 +404,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(empty_selector_value_does_not_match_a_missing_label, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(pod_with_many_labels_reaches_all_its_services, setup,
+        cmocka_unit_test_setup_teardown(pod_with_many_labels_enqueues_the_whole_namespace, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(slices_are_deleted_with_the_selector, setup, teardown),
         cmocka_unit_test_setup_teardown(applied_endpoints_replace_a_removed_selector, setup,
