@@ -38,7 +38,7 @@ void api_subrequest(struct api_request *rq, const struct tt_http_request *http);
 /* Suspends the request and returns. Later calls `resume` with the current store version, once the
  * store is past `revision` or at the first worker tick after `wait_ms` has elapsed. A timeout is
  * not an error. `resume` is not called if the client disconnects, is throttled or loses its
- * permission. Unless it waits only for its own I/O, call api_throttle_poll first. */
+ * permission. If commits can wake the request, call api_throttle_poll first. */
 void api_wait(struct api_request *rq, uint64_t revision, uint64_t wait_ms, api_resume_fn *resume);
 /* Sends the final response to the dialect's client, with a new x-amzn-requestid header, and ends
  * the request. Unlike the api_respond functions, it does not go through on_response. */

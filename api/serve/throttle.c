@@ -349,7 +349,7 @@ int api_throttle_poll(struct api_request *rq, struct tt_err *err)
     }
     tt_share_release(TT_TAKE(rq->poll_share));
     return TT_FAIL(err, TT_EBUSY,
-                   "too many long polls: this account already has %d requests that wait; try "
+                   "too many long polls: this account already has %d waiting requests; try "
                    "again later",
                    ACCOUNT_POLLS_MAX);
 }

@@ -77,7 +77,7 @@ struct tt_pass {
     const struct tt_deputy *deputy;     /* borrowed (deputy.h); NULL: acts for no user */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
-    uint64_t wall_ms;                   /* read with monotonic_ms; now_ms may be replayed instead */
+    uint64_t wall_ms;                   /* like now_ms, but current even in a replayed pass */
     uint64_t active_since_ms;           /* wall time at which the last downtime ended; 0: none */
     struct tt_rng rng;                  /* for names */
     struct tt_rng uids;                 /* for uids; seeded on first use */

@@ -322,7 +322,7 @@ static void poll_rows(const struct subscription_controller *self, struct tt_vers
     }
 }
 
-enum { VISITED_MAX = 1000 }; /* Subscriptions of one Topic, in a poll */
+enum { VISITED_MAX = 1000 }; /* Subscriptions of one Topic that a poll checks directly */
 
 struct stream_poll {
     const struct subscription_controller *self;
@@ -349,7 +349,8 @@ static void enqueue(void *observer, struct tt_str key)
 static void poll_stream(void *ctx, struct tt_str stream)
 {
     struct stream_poll *poll = ctx;
-    /* Polling is not charged, unlike a queued fan-out. A stream begins with its namespace. */
+    /* A queued fan-out is charged to the namespace, which is the first part of the stream's name.
+     * The poll itself is not charged. */
     if (tt_index_count(poll->self->by_stream, stream) > VISITED_MAX) {
         poll->observer->ns = tt_str_head(stream, (size_t)tt_str_find(stream, ':'));
         tt_observe_each(poll->observer, poll->self->by_stream, stream, enqueue, 0);

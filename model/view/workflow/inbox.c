@@ -24,8 +24,8 @@ static bool is_before(const struct tt_inbox_item *a, const struct tt_inbox_item 
     return tt_str_cmp(a->fields[CREATED], b->fields[CREATED]) < 0;
 }
 
-/* Adds `delta` to the ns_count of the items in the namespace and part of `item`, and returns their
- * number. */
+/* Adds `delta` to the ns_count of the items that have the same namespace and is_mine as `item`.
+ * Returns their number. */
 static size_t adjust_counts(struct tt_inbox *inbox, const struct tt_inbox_item *item, int delta)
 {
     size_t count = 0;
@@ -40,8 +40,8 @@ static size_t adjust_counts(struct tt_inbox *inbox, const struct tt_inbox_item *
     return count;
 }
 
-/* Reports whether a full inbox drops `a` rather than `b`. Within each part, the namespace with the
- * most items loses its last one, so that a tenant cannot displace the others. */
+/* Reports whether a full inbox drops `a` rather than `b`. Among items with the same is_mine, the
+ * namespace with the most items loses its last one, so that a tenant cannot displace others. */
 static bool is_dropped_first(const struct tt_inbox_item *a, const struct tt_inbox_item *b)
 {
     if (a->is_mine == b->is_mine && a->ns_count != b->ns_count) {

@@ -28,7 +28,8 @@ enum {
     ENDPOINTS_MAX = 1000, /* per Service; the limit of one slice */
     GROUPS_MAX = 4,       /* sets of port numbers; pods of further sets are omitted */
     TERM_MAX = 1024,
-    /* A pod with more labels that Services select enqueues all Services of its namespace. */
+    /* If Services select more of a pod's labels than this, all Services of its namespace are
+     * enqueued instead. */
     LABELS_MAX = 8,
     NAME_MAX_SIZE = 254,
     SUFFIX_SIZE = 6, /* of a slice name: five characters of the uid, and the group */

@@ -269,7 +269,8 @@ static int write_isolation(struct isolation_pass *rec, const struct tt_object_re
     }
     yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}, pods: %, policies: %}",
                                          TT_IN(ref->name), TT_IN(rec->pods), TT_IN(policies));
-    rec->pass->is_bounded = true; /* no limit may reject it: without it, nodes allow all traffic */
+    /* Store limits must not reject the NetworkIsolation: nodes allow all traffic without one. */
+    rec->pass->is_bounded = true;
     return write_derived(rec->pass, ref, root, members, err);
 }
 
