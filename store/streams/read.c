@@ -41,8 +41,8 @@ struct tt_stream_info store_stream_head(const struct store_tree *tree, struct tt
     return (struct tt_stream_info){tt_le64_get(at), tt_le64_get(at + 8), tt_le64_get(at + 16)};
 }
 
-bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_t offset,
-                      struct store_batch *ret_batch)
+bool store_batch_locate(const struct store_tree *tree, struct tt_str name, uint64_t offset,
+                        struct store_batch *ret_batch)
 {
     struct store_stream_key key;
     struct store_tree_cursor cursor;
@@ -56,15 +56,24 @@ bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_
         !tt_str_starts(item->item.key, tt_str_head(from, from.len - 8))) {
         return false;
     }
-    struct tt_str value = item->item.value.bytes;
-    *ret_batch = (struct store_batch){.item = item,
-                                      .first = tt_le64_get(bytes_of(value)),
-                                      .time_ms = tt_le64_get(bytes_of(value) + 8),
-                                      .records = tt_str_skip(value, STORE_BATCH_HEADER_SIZE)};
+    *ret_batch = (struct store_batch){
+        .item = item, .records = tt_str_skip(item->item.value.bytes, STORE_BATCH_HEADER_SIZE)};
     ret_batch->size = ret_batch->records.len + TT_STREAM_BATCH_OVERHEAD;
     for (size_t i = from.len - 8; i < from.len; i++) {
         ret_batch->end = ret_batch->end << 8 | bytes_of(item->item.key)[i];
     }
+    return true;
+}
+
+bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_t offset,
+                      struct store_batch *ret_batch)
+{
+    if (!store_batch_locate(tree, name, offset, ret_batch)) {
+        return false;
+    }
+    const uint8_t *header = bytes_of(ret_batch->item->item.value.bytes);
+    ret_batch->first = tt_le64_get(header);
+    ret_batch->time_ms = tt_le64_get(header + 8);
     return true;
 }
 
@@ -165,7 +174,7 @@ struct tt_stream_info tt_stream_plan_trim(const struct tt_version *version, stru
     struct tt_stream_info info = tt_stream_info(version, name);
     struct store_batch batch;
     for (size_t i = 0; i < TT_STREAM_TRIM_BATCHES_MAX && info.size > size; i++) {
-        if (!store_batch_find(&version->state.streams, name, info.first, &batch) ||
+        if (!store_batch_locate(&version->state.streams, name, info.first, &batch) ||
             batch.end > offset_max) {
             break;
         }

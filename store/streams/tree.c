@@ -114,7 +114,7 @@ static void apply_trim(struct tt_store *store, const struct tt_txn_op *op)
     struct tt_stream_info head = store_stream_head(&store->state.streams, key);
     struct store_batch batch;
     for (size_t i = 0; i < TT_STREAM_TRIM_BATCHES_MAX; i++) {
-        if (!store_batch_find(&store->state.streams, op->key, head.first, &batch) ||
+        if (!store_batch_locate(&store->state.streams, op->key, head.first, &batch) ||
             batch.end > offset) {
             break;
         }

@@ -38,6 +38,10 @@ struct store_batch {
  * it borrows from the tree and may begin before `offset`. Returns false if there is none. */
 bool store_batch_find(const struct store_tree *tree, struct tt_str name, uint64_t offset,
                       struct store_batch *ret_batch);
+/* Finds a batch like store_batch_find, but leaves `first` and `time_ms` 0. Reading them can fault
+ * in a page of cold storage from disk, which a trim of thousands of batches must avoid. */
+bool store_batch_locate(const struct store_tree *tree, struct tt_str name, uint64_t offset,
+                        struct store_batch *ret_batch);
 /* Removes the first record from *records and stores its ID and bytes in *ret_record. Returns false,
  * changing nothing, if *records is empty or the record is truncated. */
 bool store_record_take(struct tt_str *records, struct tt_stream_record *ret_record);

@@ -2,7 +2,10 @@
 #include "store/stream.h"
 
 #include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
+#include "base/cold.h"
 #include "store/apply.h"
 #include "store/scan.h"
 #include "store/streams/changes.h"
@@ -88,6 +91,40 @@ static void restart(struct fixture *f)
     assert_int_equal(tt_store_hash(copy), tt_store_hash(f->store));
     tt_store_free(f->store);
     f->store = copy;
+}
+
+static void reclaim_here(struct tt_store_reclaimer *reclaimer, struct tt_version *dead)
+{
+    (void)reclaimer;
+    tt_version_reclaim(dead, NULL);
+}
+
+static void a_trim_does_not_read_cold_batches(void **state)
+{
+    (void)state;
+    struct tt_pool *pool = tt_pool_new(1, 0, 64);
+    const struct tt_cold_config config = {.dir = "unused", .pool = pool}; /* no extent fills */
+    struct tt_store_reclaimer reclaimer = {.offload = reclaim_here, .cold = tt_cold_new(&config)};
+    struct fixture f = {.store = tt_store_new()};
+    tt_store_reclaim_with(f.store, &reclaimer);
+    test_raise(f.store, &f.index);
+    append(&f, NAME, 10, 3, 1000);
+    append(&f, NAME, 20, 2, 2000);
+    struct tt_version *version = tt_store_version(f.store);
+    struct store_batch batch;
+    assert_true(store_batch_find(&version->state.streams, NAME, 0, &batch));
+    assert_true(batch.item->is_cold);
+    size_t page_size = (size_t)sysconf(_SC_PAGESIZE);
+    void *page = (void *)((uintptr_t)batch.records.ptr / page_size * page_size);
+    assert_int_equal(mprotect(page, page_size, PROT_NONE), 0);
+    assert_int_equal(tt_stream_plan_trim(version, NAME, 5, 0).first, 5);
+    trim(&f, NAME, 5);
+    assert_int_equal(info(&f).size, 0);
+    assert_int_equal(mprotect(page, page_size, PROT_READ | PROT_WRITE), 0);
+    tt_version_unref(version);
+    tt_store_free(f.store);
+    tt_pool_free(pool);
+    tt_cold_free(reclaimer.cold);
 }
 
 static void appends_are_read_by_offset_and_trimmed_by_batch(void **state)
@@ -282,6 +319,7 @@ int main(void)
         cmocka_unit_test(duplicates_are_dropped_within_the_window),
         cmocka_unit_test(only_changed_streams_are_visited),
         cmocka_unit_test(trims_expire_a_scan),
+        cmocka_unit_test(a_trim_does_not_read_cold_batches),
         cmocka_unit_test(a_trim_releases_the_cached_ids),
         cmocka_unit_test(a_member_that_restarts_keeps_the_same_hash),
         cmocka_unit_test(an_append_needs_its_compares_and_the_feature_level),
