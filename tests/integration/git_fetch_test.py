@@ -5,6 +5,7 @@ tests/support/git_fetch.c runs the fetcher in a sandbox, without a cluster.
 import contextlib
 import glob
 import hashlib
+import hashlib
 import json
 import os
 import pwd
@@ -287,6 +288,23 @@ class Cache(Case):
         for key in "abc":
             self.fetch(key=key, remove=True)
         self.assertEqual(self.caches(), [])
+
+    def test_evicts_the_least_recently_used_repository_after_a_restart(self):
+        for key in "aba":
+            self.fetch(key=key)
+        self.start(cache_size_max=150 << 10)
+        self.fetch(key="c")
+        self.assertEqual(sorted(self.caches()), sorted(map(self.cache_of, "ac")))
+
+    def test_does_not_inspect_other_repositories_for_each_fetch(self):
+        for key in "abc":
+            self.fetch(key=key)
+        os.unlink(self.cache_of("a") + "/url")  # a scan would remove this repository
+        self.fetch(key="d")
+        self.assertEqual(len(self.caches()), 4)
+
+    def cache_of(self, key):
+        return f"{self.dir}/cache/{hashlib.sha256(key.encode()).hexdigest()}"
 
     def test_recovers_from_a_crash_and_forgets_another_url(self):
         self.fetch()

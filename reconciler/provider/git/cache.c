@@ -1,6 +1,7 @@
 /* A repository's directory is named after the SHA-256 hash of its key. It has the file "url" only
  * while it is idle and intact, so the lock files and partial packs of an interrupted fetch are
- * never reused. Git stores every download as one pack, which makes the size easy to measure. */
+ * never reused. Git stores every download as one pack, which makes the size easy to measure.
+ * An index of the idle repositories keeps the cost of a fetch independent of their number. */
 #include "reconciler/provider/git/cache.h"
 
 #include <dirent.h>
@@ -13,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/queue.h"
 
@@ -22,16 +24,21 @@ enum {
     EMPTY_SIZE = 64 << 10, /* the disk usage of a repository without packs */
     PACK_FILES_MAX = 128,  /* a fetch adds up to four */
     IDLE_S_MAX = 7 * 24 * 3600,
+    SCAN_INTERVAL_MS = 3600 * 1000, /* a scan retries the removals that failed */
 };
 
 struct git_cache {
     char *dir;
     uint64_t size_max, repository_size_max;
-    struct tt_list reserved; /* struct repository */
+    struct tt_list reserved;     /* struct repository */
+    struct tt_list idle;         /* struct repository; the least recently used one is first */
+    struct tt_map *idle_by_name; /* owns the entries of `idle`; eviction bounds their number */
+    uint64_t idle_size;
+    uint64_t next_scan_ms; /* monotonic; when to rebuild the index from the directory */
 };
 
 struct repository {
-    struct tt_list link; /* if reserved */
+    struct tt_list link; /* in `reserved` or `idle` */
     char name[NAME_SIZE];
     uint64_t size;   /* for eviction */
     int64_t used_ms; /* for eviction; Unix time */
@@ -44,12 +51,15 @@ struct git_cache *git_cache_new(const char *dir, uint64_t size_max, uint64_t rep
     cache->size_max = size_max;
     cache->repository_size_max = repository_size_max;
     tt_list_init(&cache->reserved);
+    tt_list_init(&cache->idle);
+    cache->idle_by_name = tt_map_new(UINT32_MAX, tt_free);
     return cache;
 }
 
 void git_cache_free(struct git_cache *cache)
 {
     TT_ASSERT(tt_list_empty(&cache->reserved));
+    tt_map_free(cache->idle_by_name);
     tt_free(cache->dir);
     tt_free(cache);
 }
@@ -72,10 +82,22 @@ static struct repository *find_reserved(struct git_cache *cache, const char *nam
     return NULL;
 }
 
-static void remove_repository(const struct git_cache *cache, const char *name)
+/* Removes a repository from the index of the idle ones. `name` may belong to its entry. */
+static void unindex(struct git_cache *cache, const char *name)
+{
+    struct repository *repository = tt_map_get(cache->idle_by_name, tt_str_c(name));
+    if (repository != NULL) {
+        cache->idle_size -= repository->size;
+        tt_list_remove(&repository->link);
+        (void)tt_map_remove(cache->idle_by_name, tt_str_c(name));
+    }
+}
+
+static void remove_repository(struct git_cache *cache, const char *name)
 {
     TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", cache->dir, name);
     TT_IGNORE(tt_dir_remove_tree(path, NULL)); /* see the header */
+    unindex(cache, name);
 }
 
 /* Returns the disk usage of a repository, and stores the number of its pack files in *ret_count. */
@@ -158,6 +180,7 @@ int git_cache_acquire(struct git_cache *cache, struct tt_str key, struct tt_str 
         return TT_FAIL(err, TT_EIO, "cannot create the Git cache in the server's data directory");
     }
     TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", real, repository->name);
+    unindex(cache, repository->name);
     int r = claim(path, url) ? TT_OK : create(path, err);
     if (r != TT_OK) {
         return r;
@@ -167,55 +190,85 @@ int git_cache_acquire(struct git_cache *cache, struct tt_str key, struct tt_str 
     return TT_OK;
 }
 
-/* Appends a struct repository to `list` for each repository that is not reserved. */
-static void list_idle(struct git_cache *cache, struct tt_buf *list)
+/* Measures an idle repository. Its `used_ms` is 0 if it must not be reused. */
+static struct repository inspect(const struct git_cache *cache, const char *name)
+{
+    TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", cache->dir, name);
+    TT_AUTO_FREE char *marker = tt_xasprintf("%s/url", path);
+    size_t count;
+    struct stat info;
+    struct repository idle = {.size = measure(path, &count)};
+    memcpy(idle.name, name, NAME_SIZE);
+    if (stat(marker, &info) == 0 && count <= PACK_FILES_MAX &&
+        idle.size <= cache->repository_size_max) {
+        idle.used_ms = info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
+    }
+    return idle;
+}
+
+/* Indexes a repository as the most recently used one, or removes it if it must not be reused. */
+static void keep(struct git_cache *cache, const struct repository *idle)
+{
+    if (idle->used_ms == 0) {
+        remove_repository(cache, idle->name);
+        return;
+    }
+    unindex(cache, idle->name);
+    struct repository *copy = TT_NEW(struct repository);
+    *copy = *idle;
+    int r = tt_map_set(cache->idle_by_name, tt_str_c(copy->name), copy, NULL);
+    TT_ASSERT(r == TT_OK); /* eviction keeps the map far below its limit */
+    tt_list_push_back(&cache->idle, &copy->link);
+    cache->idle_size += copy->size;
+}
+
+static int oldest_first(const void *a, const void *b)
+{
+    const struct repository *left = a, *right = b;
+    return (left->used_ms > right->used_ms) - (left->used_ms < right->used_ms);
+}
+
+/* Indexes every repository in the directory that is not reserved. */
+static void scan(struct git_cache *cache)
 {
     DIR *dir = opendir(cache->dir);
     if (dir == NULL) {
         return;
     }
+    TT_AUTO_BUF struct tt_buf list = {.ptr = NULL};
+    tt_buf_init(&list, 2 * (cache->size_max / EMPTY_SIZE + 1024) * sizeof(struct repository));
     for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
-        if (strlen(entry->d_name) != NAME_SIZE - 1 || find_reserved(cache, entry->d_name) != NULL) {
-            continue;
+        if (strlen(entry->d_name) == NAME_SIZE - 1 && find_reserved(cache, entry->d_name) == NULL) {
+            struct repository idle = inspect(cache, entry->d_name);
+            tt_buf_append(&list, &idle, sizeof idle);
         }
-        TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", cache->dir, entry->d_name);
-        TT_AUTO_FREE char *marker = tt_xasprintf("%s/url", path);
-        size_t count;
-        struct stat info;
-        struct repository idle = {.size = measure(path, &count)};
-        memcpy(idle.name, entry->d_name, NAME_SIZE);
-        if (stat(marker, &info) == 0 && count <= PACK_FILES_MAX &&
-            idle.size <= cache->repository_size_max) { /* otherwise it counts as expired */
-            idle.used_ms = info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
-        }
-        tt_buf_append(list, &idle, sizeof idle);
     }
     (void)closedir(dir);
-}
-
-static int newest_first(const void *a, const void *b)
-{
-    const struct repository *left = a, *right = b;
-    return (left->used_ms < right->used_ms) - (left->used_ms > right->used_ms);
+    struct repository *idle = (struct repository *)(void *)list.ptr;
+    size_t count = list.len / sizeof *idle;
+    if (count > 0) {
+        qsort(idle, count, sizeof *idle, oldest_first);
+    }
+    for (size_t i = 0; i < count; i++) {
+        keep(cache, &idle[i]);
+    }
 }
 
 static void evict(struct git_cache *cache)
 {
-    TT_AUTO_BUF struct tt_buf list = {.ptr = NULL};
-    tt_buf_init(&list, 2 * (cache->size_max / EMPTY_SIZE + 1024) * sizeof(struct repository));
-    list_idle(cache, &list);
-    struct repository *idle = (struct repository *)(void *)list.ptr;
-    size_t count = list.len / sizeof *idle;
-    int64_t expired_ms = (int64_t)tt_clock_wall_ms(tt_clock_real()) - INT64_C(1000) * IDLE_S_MAX;
-    uint64_t total_size = 0;
-    if (count > 0) {
-        qsort(idle, count, sizeof *idle, newest_first);
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    if (now_ms >= cache->next_scan_ms) {
+        cache->next_scan_ms = now_ms + SCAN_INTERVAL_MS;
+        scan(cache);
     }
-    for (size_t i = 0; i < count; i++) {
-        total_size += idle[i].size;
-        if (total_size > cache->size_max || idle[i].used_ms < expired_ms) {
-            remove_repository(cache, idle[i].name);
+    int64_t expired_ms = (int64_t)tt_clock_wall_ms(tt_clock_real()) - INT64_C(1000) * IDLE_S_MAX;
+    while (!tt_list_empty(&cache->idle)) {
+        const struct repository *oldest =
+            TT_CONTAINER_OF(cache->idle.next, struct repository, link);
+        if (cache->idle_size <= cache->size_max && oldest->used_ms >= expired_ms) {
+            return;
         }
+        remove_repository(cache, oldest->name);
     }
 }
 
@@ -230,6 +283,9 @@ void git_cache_release(struct git_cache *cache, struct tt_str key, struct tt_str
     TT_AUTO_FREE char *path = tt_xasprintf("%s/%s", cache->dir, name);
     if (url.len == 0 || write_file(path, "url", url, NULL) != TT_OK) {
         remove_repository(cache, name);
+    } else {
+        struct repository idle = inspect(cache, name);
+        keep(cache, &idle);
     }
     evict(cache);
 }

@@ -4,7 +4,7 @@
  *
  * Ownership: the cache owns its directory; arguments are borrowed.
  * Thread: one at a time; all functions but new and free block.
- * Errors: removal is best effort, and the next eviction retries it. */
+ * Errors: removal is best effort, and an eviction retries it an hour later. */
 #ifndef RECONCILER_PROVIDER_GIT_CACHE_H
 #define RECONCILER_PROVIDER_GIT_CACHE_H
 
