@@ -207,7 +207,7 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
         return TT_FAIL(err, r, "propose: %s", tt_err_name(r));
     }
     engine->idle_sync_count = 0;
-    run->append_size = backpressure_charge(engine, key, pass);
+    run->append_size = backpressure_charge(lane, key, pass);
     if (pass->event_count > 0) {
         run->event_pass = TT_TAKE(*pass_ref); /* done runs later, on this loop */
         tt_pass_keep_events(run->event_pass);

@@ -238,15 +238,22 @@ static int resolve(struct isolation_pass *rec, yyjson_mut_val *policies, struct 
 }
 
 /* Records the Event even if the pass writes nothing, because a rule that is added and omitted
- * leaves the object unchanged. */
-static void report_truncation(struct tt_pass *pass, const struct tt_item *first_policy)
+ * leaves the object unchanged. `code` is the result of resolving the policies. */
+static void report_denials(struct tt_pass *pass, const struct tt_item *first_policy, int code)
 {
     struct tt_view policy;
-    if (tt_pass_peek(pass, first_policy, &policy, NULL) == TT_OK) {
+    if (tt_pass_peek(pass, first_policy, &policy, NULL) != TT_OK) {
+        return;
+    }
+    if (code == TT_OK || code == TT_ETOOLARGE) {
+        tt_pass_event(pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
+                      "The NetworkPolicies of this namespace exceed the size limit for nodes: some "
+                      "connections that they allow are refused");
+    } else {
         tt_pass_event(
-            pass, &policy, TT_EVENT_WARNING, "TooManyAddresses",
-            "The NetworkPolicies of this namespace exceed the size limit for nodes, or have "
-            "an invalid selector or port: some connections that they allow are refused");
+            pass, &policy, TT_EVENT_WARNING, "FailedResolve",
+            "The NetworkPolicies of this namespace cannot be resolved, so all of its pods "
+            "are isolated: check their selectors and ports, and the leader's log");
     }
 }
 
@@ -293,6 +300,7 @@ static int enforce_policies(struct isolation_pass *rec, const struct tt_object_r
     const struct tt_item *first_policy = rec->first->item; /* outlives the arena's contents */
     int r = rec->text_size > TEXT_MAX ? TT_ETOOLARGE : write_isolation(rec, ref, false, err);
     r = tt_pass_check_memory(rec->pass, r, err);
+    const int resolved = r;
     bool has_failed = r != TT_OK && r != TT_EBUSY;
     if (has_failed) {
         tt_pass_discard(rec->pass);
@@ -302,7 +310,7 @@ static int enforce_policies(struct isolation_pass *rec, const struct tt_object_r
         r = write_isolation(rec, ref, true, err);
     }
     if (r == TT_OK && (has_failed || rec->pool.is_truncated || rec->writer.is_truncated)) {
-        report_truncation(rec->pass, first_policy);
+        report_denials(rec->pass, first_policy, resolved);
     }
     return r;
 }
@@ -474,6 +482,7 @@ static const struct tt_controller declaration = {
     .observe = observe_isolation,
     .reconcile = reconcile_isolation,
     .skips_webhooks = true,
+    .has_own_write_rate = true,
     .reset = reset_isolation,
     .free = free_isolation,
 };

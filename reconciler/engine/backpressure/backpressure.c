@@ -21,41 +21,52 @@ uint64_t backpressure_shared_account(struct tt_str ns)
     return tt_cpu_account(ns) + 2; /* stays odd, and so distinct from the clients' accounts */
 }
 
+/* Returns the write rate account in `ns` for a controller that sets has_own_write_rate. */
+static uint64_t own_account(const struct tt_controller *controller, struct tt_str ns)
+{
+    return tt_cpu_account(ns) + 2 * tt_cpu_account(tt_str_c(controller->name));
+}
+
 /* Charges a put to the namespace that stores the row, whichever key the pass has. */
-static void charge_put(const struct tt_pass *pass, struct tt_str key, size_t size, uint64_t at_ms)
+static void charge_put(const struct lane *lane, const struct tt_pass *pass, struct tt_str key,
+                       size_t size)
 {
     const struct tt_value value = {.codec = TT_CODEC_JSON, .key_id = pass->ns};
     struct tt_str ns = tt_usage_namespace_of(key, &value);
     struct tt_write_charge charge = {.bytes_per_second = tt_capacity_write_rate(pass->version, ns),
-                                     .now_ms = at_ms};
+                                     .now_ms = now_ms(lane->engine)};
     if (charge.bytes_per_second == 0) {
         return;
     }
     bool is_discounted =
         !tt_str_starts(key, TT_STR("o/")) || tt_str_starts(key, TT_STR("o/workflow.tutti.dev/"));
     charge.account = pass->ns.len > 0 ? tt_cpu_account(ns) : backpressure_shared_account(ns);
+    if (lane->controller->has_own_write_rate) {
+        charge.account = own_account(lane->controller, ns);
+    }
     charge.bytes = is_discounted ? size / WORKFLOW_DIVISOR : size;
     tt_write_rate_charge(pass->version, charge);
 }
 
-static void charge_puts(const struct tt_pass *pass, uint64_t at_ms)
+static void charge_puts(const struct lane *lane, const struct tt_pass *pass)
 {
     for (size_t i = 0; i < pass->write_count; i++) {
         if (pass->writes[i].kind == TT_OP_PUT) {
-            charge_put(pass, pass->writes[i].key, pass->writes[i].json.len, at_ms);
+            charge_put(lane, pass, pass->writes[i].key, pass->writes[i].json.len);
         }
     }
     for (size_t i = 0; i < pass->side_write_count; i++) {
         const struct tt_txn_op *op = &pass->side_writes[i];
         if (op->kind == TT_OP_PUT) {
-            charge_put(pass, op->key, op->value.bytes.len, at_ms);
+            charge_put(lane, pass, op->key, op->value.bytes.len);
         }
     }
 }
 
-size_t backpressure_charge(struct tt_engine *engine, struct tt_str key, const struct tt_pass *pass)
+size_t backpressure_charge(const struct lane *lane, struct tt_str key, const struct tt_pass *pass)
 {
-    charge_puts(pass, now_ms(engine));
+    struct tt_engine *engine = lane->engine;
+    charge_puts(lane, pass);
     struct tt_str ns = tt_key_queue_namespace(key);
     size_t append_size = 0;
     for (size_t i = 0; i < pass->write_count && ns.len > 0; i++) {
@@ -98,6 +109,9 @@ uint64_t backpressure_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
         return APPENDING_WAIT_MS;
     }
     uint64_t account = tt_controller_account(lane->controller, key);
+    uint64_t writer = lane->controller->has_own_write_rate
+                          ? own_account(lane->controller, tt_key_queue_namespace(key))
+                          : account;
     return tt_u64_max(tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms),
-                      engine->seen ? tt_write_rate_wait_ms(engine->seen, account, at_ms) : 0);
+                      engine->seen ? tt_write_rate_wait_ms(engine->seen, writer, at_ms) : 0);
 }

@@ -1,8 +1,11 @@
 /* Tests how NetworkPolicies resolve to addresses: the cases in
  * tests/golden/containers/isolation.json, and updates when pods, labels and policies change. */
+#include "base/cpu_share.h"
 #include "base/file.h"
+#include "base/map.h"
 #include "lib/json/build.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/engine/backpressure/backpressure.h"
 #include "tests/unit/reconciler/settle.h"
 
 static void add_pod(struct world *world, yyjson_val *from)
@@ -437,10 +440,39 @@ static void invalid_first_policy_fails_closed(void **state)
     world_edit(world, world_ref("networking.k8s.io", "networkpolicies", "default", "p"),
                clear_protocol);
     world_run(world);
-    assert_true(world_has_event(world, "NetworkPolicy/p Warning TooManyAddresses"));
+    assert_true(world_has_event(world, "NetworkPolicy/p Warning FailedResolve"));
     TT_AUTO(tt_pass) pass = world_pass(world);
     assert_non_null(tt_version_get(
         pass->version, TT_STR("o/network.tutti.dev/networkisolations/default/policies")));
+}
+
+static void rewrites_wait_for_a_write_rate_of_their_own(void **state)
+{
+    struct world *world = *state;
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    TT_AUTO(tt_version) version = tt_store_version(world->store);
+    struct tt_engine engine = {.config.clock = &world->clock,
+                               .seen = version,
+                               .cpu = tt_cpu_share_new(&world->clock, 0),
+                               .appending = tt_map_new(1, tt_free)};
+    struct tt_controller other = {.name = "other"};
+    struct lane lane = {.engine = &engine, .controller = tt_isolation_controller_new()};
+    struct lane other_lane = {.engine = &engine, .controller = &other};
+    pass->writes[pass->write_count++] =
+        (struct tt_pass_write){.kind = TT_OP_PUT,
+                               .key = TT_STR("o/network.tutti.dev/networkisolations/a/policies"),
+                               .json.len = 1 << 30};
+    uint64_t at_ms = now_ms(&engine);
+    (void)backpressure_charge(&lane, TT_STR("a/"), pass);
+    assert_true(backpressure_wait_ms(&lane, TT_STR("a/"), at_ms) > 0);
+    assert_int_equal(backpressure_wait_ms(&lane, TT_STR("b/"), at_ms), 0);
+    assert_int_equal(backpressure_wait_ms(&other_lane, TT_STR("a/"), at_ms), 0);
+    tt_controller_free(lane.controller);
+    tt_map_free(engine.appending);
+    tt_cpu_share_free(engine.cpu);
 }
 
 static void add_many_ports(struct tt_object *pod)
@@ -522,6 +554,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(pod_that_costs_too_much_fails_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_that_exhaust_memory_fail_closed, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_first_policy_fails_closed, setup, teardown),
+        cmocka_unit_test_setup_teardown(rewrites_wait_for_a_write_rate_of_their_own, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(omitted_rule_is_reported_although_nothing_is_written, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(policies_whose_names_exceed_the_object_fail_closed, setup,
