@@ -111,6 +111,14 @@ class Audit(unittest.TestCase):
         reads = self.records("secret/db", "--user", "ann", "--verb", "get")
         self.assertEqual([r["detail"] for r in reads], ["JSON Patch"] * 2)
 
+    def test_conflict_of_an_apply_is_a_read(self):
+        guess = {"apiVersion": "v1", "kind": "Secret", **named("db", data={"password": "eA=="})}
+        response = self.send("PATCH", f"{self.core}/secrets/db?fieldManager=guess", guess, "ann",
+                             {"Content-Type": "application/apply-patch+yaml"})
+        self.assertEqual((response.code, "FieldManagerConflict" in response.text), (409, True))
+        reads = self.records("secret/db", "--user", "ann", "--verb", "get")
+        self.assertEqual([r["detail"] for r in reads], ["conflict of an apply"])
+
     def test_patch_cannot_hide_its_changes_by_exhausting_memory(self):
         self.call("POST", f"{self.core}/secrets", named("large", data={"a": "x" * 900000}))
         fits, exceeds = 0, 400000

@@ -15,6 +15,7 @@
 #include "api/routes/features.h"
 #include "api/routes/objects/write.h"
 #include "api/routes/schedule.h"
+#include "api/serve/audit/audit.h"
 #include "model/crd/conversion.h"
 #include "model/object/renames.h"
 #include "model/object/warnings.h"
@@ -378,6 +379,9 @@ static int apply_existing(struct api_request *rq, struct api_write *op, struct t
     }
     op->http_status = 200;
     r = tt_managed_apply(&object, config, manager, conflicts, err);
+    if (r == TT_ECONFLICT) { /* a field without a conflict has the value that the client guessed */
+        api_audit_sealed_read(rq, TT_STR("conflict of an apply"));
+    }
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }
 

@@ -276,7 +276,10 @@ static int outcome_error(const struct api_outcome *outcome, struct tt_err *err)
                        "rate of related updates are accepted, and only while 64 MiB are free; "
                        "enlarge or clean up their disks");
     case TT_EBUSY:
-        return TT_FAIL(err, TT_EBUSY, "Too many requests, please try again later.");
+        return TT_FAIL(err, TT_EBUSY,
+                       "Too many requests: the queue of uncommitted writes is full, for this "
+                       "client in this namespace or for the cluster; nothing was written, so try "
+                       "again later or with fewer concurrent writes");
     default:
         return TT_FAIL(err, outcome->code,
                        outcome->code == TT_EUNAVAILABLE

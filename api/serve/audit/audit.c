@@ -228,6 +228,21 @@ void api_audit_before_response(struct api_request *rq, const struct tt_audit_eve
     audit->size += encoded.len;
 }
 
+static void record_read(struct api_request *rq, const struct tt_audit_event *event)
+{
+    api_audit_before_response(rq, event);
+    if (rq->audit != NULL) {
+        rq->audit->has_secret_reads = true;
+    }
+}
+
+void api_audit_sealed_read(struct api_request *rq, struct tt_str detail)
+{
+    if (is_sealed(rq)) {
+        record_read(rq, &(struct tt_audit_event){.verb = TT_STR("get"), .detail = detail});
+    }
+}
+
 void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_str detail)
 {
     const struct tt_str prefix = TT_STR("o/core/secrets/");
@@ -236,10 +251,7 @@ void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_
         const struct tt_audit_event event = {.verb = is_full ? TT_STR("list") : TT_STR("get"),
                                              .key = is_full ? prefix : key,
                                              .detail = detail};
-        api_audit_before_response(rq, &event);
-        if (rq->audit != NULL) {
-            rq->audit->has_secret_reads = true;
-        }
+        record_read(rq, &event);
     }
 }
 

@@ -42,6 +42,8 @@ void api_audit_before_response(struct api_request *rq, const struct tt_audit_eve
  * request has too many events, records one list of all Secrets instead. The record commits with the
  * request's write, if it has one. It also precedes a failure, which can depend on the Secret. */
 void api_audit_secret_read(struct api_request *rq, struct tt_str key, struct tt_str detail);
+/* Records a read of the request's own object in the same way, if its kind is encrypted at rest. */
+void api_audit_sealed_read(struct api_request *rq, struct tt_str detail);
 /* Commits a record of `event`, and then calls `next`, possibly before returning. The commit also
  * serves as a read barrier: api_read_version does not wait for another. The handler must return the
  * result of this function. */
