@@ -79,6 +79,28 @@ static bool is_missing(yyjson_mut_val *val)
            (yyjson_mut_is_arr(val) && yyjson_mut_arr_size(val) == 0);
 }
 
+/* Returns the value at `path` in the stored object, or NULL. */
+static yyjson_mut_val *stored_value(const struct rule_check *ctx, const struct tt_field_path *path)
+{
+    if (path == NULL) {
+        return ctx->old;
+    }
+    yyjson_mut_val *parent = stored_value(ctx, path->parent);
+    return path->name.len > 0 ? tt_json_member(parent, path->name)
+                              : yyjson_mut_arr_get(parent, path->index);
+}
+
+/* Reports whether an enum accepts "" at `path` although it does not list it. The value means unset,
+ * except in a list or a pointer field. An object that was stored with it must stay deletable. */
+static bool accepts_empty(const struct rule_check *ctx, const struct tt_field *field,
+                          const struct tt_field_path *path)
+{
+    if (field->type->kind != TT_TYPE_LIST && (!field->pointer || field->required)) {
+        return true; /* validate_object reports a missing required value */
+    }
+    return !is_full(ctx) && yyjson_mut_equals_str(stored_value(ctx, path), "");
+}
+
 static void check_enum(struct rule_check *ctx, const struct tt_field *field, yyjson_mut_val *val,
                        const struct tt_field_path *path)
 {
@@ -99,8 +121,8 @@ static void check_enum(struct rule_check *ctx, const struct tt_field *field, yyj
         }
         return;
     }
-    if (text.len == 0) {
-        return; /* unset */
+    if (!yyjson_mut_is_str(val) || (text.len == 0 && accepts_empty(ctx, field, path))) {
+        return;
     }
     for (size_t i = 0; i < field->enum_count; i++) {
         if (tt_str_eq(field->enums[i], text)) {

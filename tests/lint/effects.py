@@ -235,7 +235,7 @@ class Effects:
             if not readers:
                 self.missing.append(f"{here}: nothing reads it")
                 continue
-            values = [value for value in field.get("enum", []) if value != warned
+            values = [value for value in field.get("enum", []) if value not in (warned, "")
                       and not any(value in words for words in readers)]  # fmt: skip
             if len(values) > 1:
                 self.missing.append(f"{here}: no code distinguishes {', '.join(values)}")

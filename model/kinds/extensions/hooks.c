@@ -2,6 +2,10 @@
 #include "model/kinds/extensions/hooks.h"
 
 #define NO_AUDIT "has no effect: its values could put a secret in the audit log"
+#define CREATION_ONLY                                                                              \
+    "a Placement's updates of Deliveries (site.tutti.dev) skip admission: to restrict what a "     \
+    "site "                                                                                        \
+    "receives, match the placed objects and their Placements"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
@@ -10,6 +14,17 @@ static const struct tt_field_warning flow_schema_warnings[] = {
 
 static const struct tt_field_warning validating_admission_policy_warnings[] = {
     {"spec.auditAnnotations", NULL, NO_AUDIT},
+    {"spec.matchConstraints.resourceRules.resources", "deliveries", CREATION_ONLY},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning mutating_admission_policy_warnings[] = {
+    {"spec.matchConstraints.resourceRules.resources", "deliveries", CREATION_ONLY},
+    {.path = NULL},
+};
+
+static const struct tt_field_warning webhook_configuration_warnings[] = {
+    {"webhooks.rules.resources", "deliveries", CREATION_ONLY},
     {.path = NULL},
 };
 
@@ -28,7 +43,7 @@ static const struct tt_storage_alias beta_policy = {
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("admissionregistration.k8s.io", "MutatingAdmissionPolicy",
              "mutatingadmissionpolicies"),
-     .storage_alias = &beta_policy},
+     .storage_alias = &beta_policy, .warnings = mutating_admission_policy_warnings},
     {TT_KIND("admissionregistration.k8s.io", "MutatingAdmissionPolicyBinding",
              "mutatingadmissionpolicybindings"),
      .storage_alias = &beta_policy},
@@ -42,6 +57,12 @@ static const struct tt_kind_hooks kinds[] = {
     {TT_KIND("admissionregistration.k8s.io", "ValidatingAdmissionPolicy",
              "validatingadmissionpolicies"),
      .warnings = validating_admission_policy_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "MutatingWebhookConfiguration",
+             "mutatingwebhookconfigurations"),
+     .warnings = webhook_configuration_warnings},
+    {TT_KIND("admissionregistration.k8s.io", "ValidatingWebhookConfiguration",
+             "validatingwebhookconfigurations"),
+     .warnings = webhook_configuration_warnings},
 };
 
 static const struct tt_rule *const validators[] = {kinds_validate_api_service, kinds_validate_crd,

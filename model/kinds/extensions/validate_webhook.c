@@ -258,8 +258,11 @@ static void check_wildcard(struct rule_check *ctx, yyjson_mut_val *rule, const c
                            const char *wildcard, const struct tt_field_path *path)
 {
     yyjson_mut_val *list = yyjson_mut_obj_get(rule, member);
+    bool is_name = strcmp(member, "apiVersions") == 0 || strcmp(member, "resources") == 0;
     if (yyjson_mut_arr_size(list) == 0) {
         rule_cause(ctx, TT_ISSUE_REQUIRED, path, member, "Required value");
+    } else if (is_name && count_of(list, "") > 0) { /* it would match no request */
+        rule_cause(ctx, TT_ISSUE_REQUIRED, path, member, "Required value: an item is empty");
     } else if (count_of(list, wildcard) > 0 && yyjson_mut_arr_size(list) > 1) {
         rule_cause(ctx, TT_ISSUE_INVALID, path, member,
                    "Invalid value: if '%s' is present, must not specify others", wildcard);

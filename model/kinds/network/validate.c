@@ -62,10 +62,6 @@ static void check_range(struct rule_check *ctx, yyjson_mut_val *val,
 static void validate_port(struct rule_check *ctx, yyjson_mut_val *val,
                           const struct tt_field_path *path)
 {
-    if (yyjson_mut_equals_str(yyjson_mut_obj_get(val, "protocol"), "")) { /* not defaulted */
-        rule_cause(ctx, TT_ISSUE_NOT_SUPPORTED, path, "protocol",
-                   "Unsupported value: \"\": supported values: \"SCTP\", \"TCP\", \"UDP\"");
-    }
     yyjson_mut_val *port = yyjson_mut_obj_get(val, "port");
     int64_t number;
     const char *why = NULL;

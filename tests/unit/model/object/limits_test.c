@@ -99,6 +99,42 @@ static void selector_values_are_label_values_unless_stored(void **state)
     assert_int_equal(update(f, object_of(f, &shape, 2, 1), &old), TT_EINVALID);
 }
 
+static void empty_enum_values_are_rejected_unless_stored(void **state)
+{
+    static const char *const cases[][2] = {
+        {"\"ipFamilies\":[\"\"],\"ports\":[", "spec.ipFamilies[0]"},
+        {"\"internalTrafficPolicy\":\"\",\"ports\":[", "spec.internalTrafficPolicy"}};
+    struct fixture *f = *state;
+    const struct shape valid = {"v1", "Service", "\"ports\":[", "{\"port\":", "}", "]"};
+    for (size_t i = 0; i < 2; i++) {
+        struct shape empty = valid;
+        empty.head = cases[i][0];
+        const struct tt_object old = object_of(f, &valid, 1, 1);
+        assert_int_equal(update(f, object_of(f, &empty, 1, 1), &old), TT_EINVALID);
+        const struct tt_object stored = object_of(f, &empty, 1, 1);
+        assert_int_equal(create(f, stored), TT_EINVALID);
+        assert_true(tt_str_eq_c(f->issues.items[0].field, cases[i][1]));
+        assert_int_equal(update(f, object_of(f, &empty, 2, 1), &stored), TT_OK);
+    }
+}
+
+static void admission_rule_rejects_an_empty_resource_or_version(void **state)
+{
+    struct fixture *f = *state;
+    const struct shape shape = {"admissionregistration.k8s.io/v1",
+                                "ValidatingAdmissionPolicy",
+                                "\"validations\":[{\"expression\":\"true\"}],\"matchConstraints\":{"
+                                "\"resourceRules\":[{\"operations\":[\"*\"],\"apiGroups\":[\"\"],"
+                                "\"apiVersions\":[\"\"],\"resources\":[",
+                                "\"r",
+                                "\"",
+                                ",\"\"]}]}"};
+    assert_int_equal(create(f, object_of(f, &shape, 1, 1)), TT_EINVALID);
+    assert_int_equal(f->issues.count, 2);
+    assert_true(
+        tt_str_eq_c(f->issues.items[1].field, "spec.matchConstraints.resourceRules[0].resources"));
+}
+
 static void routed_ports_are_limited(void **state)
 {
     struct fixture *f = *state;
@@ -143,6 +179,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(selector_values_are_label_values_unless_stored, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(excess_finalizers_are_not_compared, setup, teardown),
+        cmocka_unit_test_setup_teardown(empty_enum_values_are_rejected_unless_stored, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(admission_rule_rejects_an_empty_resource_or_version, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(routed_ports_are_limited, setup, teardown),
         cmocka_unit_test(an_object_without_a_root_is_too_large),
     };

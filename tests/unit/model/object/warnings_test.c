@@ -51,6 +51,25 @@ static void ordinary_pod_has_no_warnings(void **state)
     assert_int_equal(text.len, 0);
 }
 
+static void admission_rule_for_deliveries_has_a_warning(void **state)
+{
+    (void)state;
+    static const char *const kinds[] = {"ValidatingAdmissionPolicy", "MutatingAdmissionPolicy",
+                                        "ValidatingWebhookConfiguration",
+                                        "MutatingWebhookConfiguration"};
+    for (size_t i = 0; i < 4; i++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 1 << 16);
+        collect_warnings("admissionregistration.k8s.io/v1", kinds[i],
+                         i < 2 ? "{\"spec\":{\"matchConstraints\":{\"resourceRules\":[{"
+                                 "\"resources\":[\"*\",\"deliveries\"]}]}}}"
+                               : "{\"webhooks\":[{\"rules\":[{"
+                                 "\"resources\":[\"*\",\"deliveries\"]}]}]}",
+                         &text);
+        assert_true(text.len > 0 && strstr(text.ptr, "resources[1]: a Placement's updates"));
+    }
+}
+
 static void each_field_without_effect_is_named(void **state)
 {
     (void)state;
@@ -107,6 +126,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ordinary_pod_has_no_warnings),
+        cmocka_unit_test(admission_rule_for_deliveries_has_a_warning),
         cmocka_unit_test(each_field_without_effect_is_named),
         cmocka_unit_test(storage_limits_do_not_warn),
     };
