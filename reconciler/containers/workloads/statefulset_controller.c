@@ -19,7 +19,7 @@
 #define POD_NAME  "statefulset.kubernetes.io/pod-name"
 #define POD_INDEX "apps.kubernetes.io/pod-index"
 
-enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, RETRY_MS = 5000 };
+enum { REPLICAS_MAX = 10000, CHANGES_MAX = 50, RETRY_MS = 5000, REVISION_RETRY_MS = 60000 };
 
 struct member {
     const struct tt_item *item; /* borrowed from the version; NULL: missing */
@@ -562,6 +562,23 @@ static int read_set(struct statefulset_pass *rec, struct tt_err *err)
                                    &rec->selector, err);
 }
 
+/* Reconciles the revisions. A stopped set needs none, so it keeps the recorded one if, for example,
+ * a quota rejects a new one. */
+static int sync_revisions(struct statefulset_pass *rec, struct tt_err *err)
+{
+    size_t write_count = rec->pass->write_count;
+    int r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);
+    if (r == TT_OK || r == TT_EBUSY || !tt_scaling_is_stopped(rec->set.root)) {
+        return r;
+    }
+    tt_pass_truncate(rec->pass, write_count);
+    tt_pass_requeue_after(rec->pass, REVISION_RETRY_MS);
+    tt_err_init(err);
+    rec->revisions.newest =
+        (struct revision){.name = tt_view_str(&rec->set, "status.updateRevision")};
+    return TT_OK;
+}
+
 static int sync_set(const struct tt_controller *self, struct statefulset_pass *rec,
                     struct tt_err *err)
 {
@@ -573,7 +590,7 @@ static int sync_set(const struct tt_controller *self, struct statefulset_pass *r
                    : TT_FAIL(err, TT_EBUSY, "reconciling continues after the adoption commits");
     }
     if (r == TT_OK) {
-        r = revisions_reconcile(rec->pass, &rec->set, has_pods, rec, &rec->revisions, err);
+        r = sync_revisions(rec, err);
     }
     if (r == TT_OK) {
         r = retention_reconcile(&rec->retention, err);

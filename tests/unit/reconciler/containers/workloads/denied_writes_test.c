@@ -584,6 +584,16 @@ static void unready_pods_do_not_prevent_a_stop(void **state)
     assert_int_equal(pods(*state), 0);
 }
 
+static void denied_revision_does_not_prevent_a_stop(void **state)
+{
+    create_unready_set(*state);
+    enforce(*state, "CREATE", "controllerrevisions", "false");
+    set_field(*state, world_ref("apps", "statefulsets", NS, "x"), "spec.template.spec.hostname",
+              "'changed'");
+    stop(*state, "statefulsets", "Schedule");
+    assert_int_equal(pods(*state), 0);
+}
+
 static void terminating_pod_does_not_delay_a_safety_stop(void **state)
 {
     create_unready_set(*state);
@@ -617,6 +627,7 @@ int main(void)
         TEST(unusable_strategy_does_not_prevent_a_stop),
         TEST(paused_deployment_stops_regardless_of_annotations),
         TEST(unready_pods_do_not_prevent_a_stop),
+        TEST(denied_revision_does_not_prevent_a_stop),
         TEST(terminating_pod_does_not_delay_a_safety_stop),
         TEST(pod_that_leaves_the_selector_is_not_created),
         TEST(pod_that_loses_its_revision_is_not_created),
