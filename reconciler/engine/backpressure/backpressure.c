@@ -109,7 +109,7 @@ uint64_t backpressure_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
         return APPENDING_WAIT_MS;
     }
     uint64_t account = tt_controller_account(lane->controller, key);
-    uint64_t writer = lane->controller->has_own_write_rate
+    uint64_t writer = lane->controller != NULL && lane->controller->has_own_write_rate
                           ? own_account(lane->controller, tt_key_queue_namespace(key))
                           : account;
     return tt_u64_max(tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms),

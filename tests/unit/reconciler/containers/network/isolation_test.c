@@ -470,6 +470,8 @@ static void rewrites_wait_for_a_write_rate_of_their_own(void **state)
     assert_true(backpressure_wait_ms(&lane, TT_STR("a/"), at_ms) > 0);
     assert_int_equal(backpressure_wait_ms(&lane, TT_STR("b/"), at_ms), 0);
     assert_int_equal(backpressure_wait_ms(&other_lane, TT_STR("a/"), at_ms), 0);
+    other_lane.controller = NULL; /* as for fan-outs */
+    assert_int_equal(backpressure_wait_ms(&other_lane, TT_STR("a/"), at_ms), 0);
     tt_controller_free(lane.controller);
     tt_map_free(engine.appending);
     tt_cpu_share_free(engine.cpu);
