@@ -58,7 +58,12 @@ static int validate(struct api_request *rq, const struct tt_object *object,
     if (!causes) {
         return api_no_memory(err);
     }
-    return tt_object_validate_update(object, old, part_of(rq), causes, err);
+    int r = tt_object_validate_update(object, old, part_of(rq), causes, err);
+    if (r == TT_EINVALID && yyjson_mut_is_true(yyjson_mut_obj_get(old->root, "immutable"))) {
+        /* The causes show whether the client has guessed the data. */
+        api_audit_sealed_read(rq, TT_STR("rejected update of an immutable object"));
+    }
+    return r;
 }
 
 /* Updates the field managers. `sent` is the metadata.managedFields that the client sent. */
