@@ -375,6 +375,25 @@ class Stacks(DeputyTest):
         annotations = self.call("GET", self.front)["metadata"]["annotations"]
         self.assertEqual(annotations["tutti.dev/authorized-addresses"], "nodes:80")
 
+    def test_change_of_the_type_approves_only_the_writers_ports(self):
+        http, ssh = {"name": "http", "port": 80}, {"name": "ssh", "port": 22}
+        applied = "kubectl.kubernetes.io/last-applied-configuration"
+
+        def write(user, kind, ports=None, manifest=None):
+            patch = {"spec": {"type": kind} | ({"ports": ports} if ports else {})}
+            if manifest:
+                patch["metadata"] = {"annotations": {applied: json.dumps(service(ports=manifest))}}
+            metadata = self.call("PATCH", self.front, patch, user)["metadata"]
+            return metadata.get("annotations", {}).get("tutti.dev/authorized-addresses")
+
+        wait_for("the tenants", lambda: "tutti.dev/tenants" in self.call(
+            "GET", f"/api/v1/namespaces/{self.ns}")["metadata"].get("annotations", {}))
+        self.call("POST", self.front.rpartition("/")[0], named("front", spec={"ports": [http]}))
+        write("ann", "ClusterIP", [http, ssh], manifest=[http, ssh])
+        self.assertIsNone(write("admin", "LoadBalancer"))
+        write("ann", "ClusterIP")
+        self.assertEqual(write("admin", "LoadBalancer", manifest=[http]), "nodes:80")
+
     def test_rollback_runs_as_earlier_identity(self):
         def set_task(method, path, *task):
             definition = machine("flow", *task)["spec"]["definition"]

@@ -7,9 +7,11 @@
  * The plugin records the authorized claims in TT_CLAIMS_ANNOTATION, and nothing else takes effect.
  * A writer authorizes only what they add, or list in the annotation, so that an administrator's
  * unrelated update does not approve a tenant's claim. A Stack authorizes only the ports in its
- * manifest, because its updates preserve the ports that others have added. */
+ * manifest, because its updates preserve the ports that others have added. For the same reason, a
+ * change of the type does not approve the ports that a tenant may have added before it. */
 #include "model/kinds/network/service_address.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/patch/three_way.h"
@@ -46,11 +48,11 @@ static void list_claims(const struct tt_object *service, struct tt_buf *out)
     }
 }
 
-static struct tt_str annotation_of(const struct tt_object *service)
+static struct tt_str annotation_of(const struct tt_object *service, const char *name)
 {
     yyjson_mut_val *all =
         service != NULL ? tt_json_mut_get(service->root, "metadata.annotations") : NULL;
-    return tt_json_mut_str_of(yyjson_mut_obj_get(all, TT_CLAIMS_ANNOTATION));
+    return tt_json_mut_str_of(yyjson_mut_obj_get(all, name));
 }
 
 /* Reports whether the writer may make the claim. The check is cluster-wide, because a wildcard
@@ -64,34 +66,60 @@ static bool may_claim(struct tt_admission *admission, struct tt_str claim, bool 
     return admission_writer_may(admission, "use", &ref);
 }
 
-/* Reports whether a Stack writes the Service and its manifest lacks the port of `claim`. */
-static bool is_foreign_port(const struct tt_admission *admission, const struct tt_object *service,
-                            struct tt_str claim)
+/* Reports whether the Service `root`, which may be NULL, has the port of `claim`. */
+static bool has_port(yyjson_mut_val *root, struct tt_str claim)
 {
-    yyjson_mut_val *applied = NULL, *item;
+    yyjson_mut_val *item;
     size_t index, count;
     uint64_t port = 0;
-    if (admission->deputy == NULL || admission->deputy->stack_name.len == 0 ||
-        !tt_str_to_u64(tt_str_skip(claim, sizeof TT_NODE_CLAIM_PREFIX - 1), &port)) {
-        return false;
-    }
-    tt_applied_get(admission->arena, service->root, &applied);
-    yyjson_mut_arr_foreach(tt_json_mut_get(applied, "spec.ports"), index, count, item)
+    TT_IGNORE(tt_str_to_u64(tt_str_skip(claim, sizeof TT_NODE_CLAIM_PREFIX - 1), &port));
+    yyjson_mut_arr_foreach(tt_json_mut_get(root, "spec.ports"), index, count, item)
     {
         if (tt_json_mut_get_i64(item, "port", 0) == (int64_t)port) {
-            return false;
+            return true;
         }
     }
-    return true;
+    return false;
 }
 
-/* Reports whether the writer asks for the claim. `is_new`: the stored Service lacks it. */
-static bool is_requested(const struct tt_admission *admission, const struct tt_object *service,
-                         struct tt_str claim, bool is_new)
+/* What a write shows about the intent of its writer. */
+struct intent {
+    struct tt_str listed;     /* the claims in the written annotation */
+    bool is_stack;            /* a Stack writes the Service */
+    yyjson_mut_val *manifest; /* that the writer applies; NULL: unknown */
+    yyjson_mut_val *shared;   /* the stored Service if tenants can write it; otherwise NULL */
+};
+
+static struct intent intent_of(const struct tt_admission *admission,
+                               const struct tt_object *service, const struct tt_object *old)
 {
-    return (is_new || tt_claims_have(annotation_of(service), claim)) &&
-           !(tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX)) &&
-             is_foreign_port(admission, service, claim));
+    struct intent intent = {.listed = annotation_of(service, TT_CLAIMS_ANNOTATION),
+                            .is_stack =
+                                admission->deputy != NULL && admission->deputy->stack_name.len > 0};
+    if (old != NULL && tt_capacity_has_tenants(admission->version, tt_object_namespace(service))) {
+        intent.shared = old->root;
+    }
+    /* A tenant can have forged a recorded manifest that this write leaves unchanged. */
+    if (intent.is_stack ||
+        (intent.shared != NULL && !tt_str_eq(annotation_of(service, TT_LAST_APPLIED),
+                                             annotation_of(old, TT_LAST_APPLIED)))) {
+        tt_applied_get(admission->arena, service->root, &intent.manifest);
+    }
+    return intent;
+}
+
+/* Reports whether the writer asks for the claim. `is_new`: the stored Service did not make it. */
+static bool is_requested(const struct intent *intent, struct tt_str claim, bool is_new)
+{
+    bool is_listed = tt_claims_have(intent->listed, claim);
+    if (!tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX))) {
+        return is_new || is_listed;
+    }
+    if (intent->is_stack) {
+        return (is_new || is_listed) && has_port(intent->manifest, claim);
+    }
+    return is_listed ||
+           (is_new && (!has_port(intent->shared, claim) || has_port(intent->manifest, claim)));
 }
 
 /* Reports whether `service`, which may be NULL, lists the external IP. */
@@ -144,15 +172,16 @@ static int authorize_claims(struct tt_admission *admission, struct tt_object *se
     list_claims(old, &old_claims);
     tt_buf_init(&granted, CLAIMS_SIZE_MAX);
     struct tt_str rest = tt_buf_view(&claims), claim;
+    const struct intent intent =
+        rest.len > 0 ? intent_of(admission, service, old) : (struct intent){.is_stack = false};
     while (rest.len > 0 && tt_str_cut(&rest, ',', &claim)) {
         bool is_port = tt_str_starts(claim, TT_STR(TT_NODE_CLAIM_PREFIX));
         bool is_new = !tt_claims_have(tt_buf_view(&old_claims), claim);
         if (tt_claims_have(tt_buf_view(&granted), claim)) {
             continue;
         }
-        if ((!is_new && tt_claims_have(annotation_of(old), claim)) ||
-            (is_requested(admission, service, claim, is_new) &&
-             may_claim(admission, claim, is_port))) {
+        if ((!is_new && tt_claims_have(annotation_of(old, TT_CLAIMS_ANNOTATION), claim)) ||
+            (is_requested(&intent, claim, is_new) && may_claim(admission, claim, is_port))) {
             tt_buf_printf(&granted, "%s%.*s", granted.len > 0 ? "," : "", TT_STR_ARG(claim));
         }
     }
