@@ -7,11 +7,13 @@
 #include "api/admission/capacity.h"
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
+#include "api/admission/plugins/auth/access_key.h"
 #include "api/admission/plugins/infra/stack_resource.h"
 #include "api/admission/seal.h"
 #include "base/map.h"
 #include "model/crd/crd.h"
 #include "model/object/renames.h"
+#include "model/object/secret.h"
 #include "model/stack/retention.h"
 
 enum { NESTING_MAX = 8, ROW_CHUNK = 4 << 10, ROW_MAX = 4 << 20, NESTED_MAX = 1 << 20 };
@@ -393,12 +395,16 @@ int tt_authorize_nested(struct tt_admission *admission, const struct tt_object_r
 
 /* Reports whether an administrator revokes access or releases the objects of a Stack, which the
  * protection of a tenant's Stack must not prevent. Neither deletes data (ADR 0894). */
-static bool is_containment(struct tt_admission *admission,
+static bool is_containment(struct tt_admission *admission, const struct tt_object *object,
                            const struct tt_protection_target *target, bool orphans)
 {
     const struct tt_object_ref *ref = &target->ref;
     struct tt_str name = target->stack, ns = TT_STR("");
-    bool is_step = is_resource(ref, TT_RBAC_GROUP, "rolebindings") ||
+    struct tt_str type = tt_json_mut_get_str(object->root, "type");
+    bool is_credential =
+        is_resource(ref, "", "secrets") &&
+        (tt_str_eq_c(type, TT_TOKEN_SECRET_TYPE) || tt_str_eq_c(type, TT_ACCESS_KEY_TYPE));
+    bool is_step = is_credential || is_resource(ref, TT_RBAC_GROUP, "rolebindings") ||
                    is_resource(ref, TT_RBAC_GROUP, "roles") ||
                    is_resource(ref, "", "serviceaccounts") ||
                    (orphans && is_resource(ref, TT_STACK_GROUP, TT_STACK_PLURAL));
@@ -417,7 +423,7 @@ int tt_admit_cascade(struct tt_admission *admission, const struct tt_object *obj
         .scanned_size = admission->scanned_size};
     struct tt_err why;
     tt_err_init(&why);
-    int r = is_containment(admission, &target, orphans)
+    int r = is_containment(admission, object, &target, orphans)
                 ? TT_OK
                 : tt_protection_check(admission->version, &target, &why);
     if (r == TT_OK && is_resource(&target.ref, "", "namespaces") && admission->subject != NULL) {

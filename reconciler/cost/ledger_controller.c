@@ -199,7 +199,8 @@ static const struct billable *billable_of(const struct tt_object_ref *ref)
 }
 
 /* Sets is_billed_elsewhere if the account of the object's controller covers it. The pods of a
- * deleted workload that end soon are not worth an account. */
+ * deleted workload that end soon are not worth an account, unless a tenant could run all of its
+ * work in such pods. */
 static int find_cover(struct entry *entry, struct tt_err *err)
 {
     struct tt_object_ref ref;
@@ -211,7 +212,8 @@ static int find_cover(struct entry *entry, struct tt_err *err)
     uint64_t end_ms;
     if (tt_str_eq_c(entry->view.ref.resource, "pods") &&
         tt_time_parse(tt_view_str(&entry->view, "metadata.deletionTimestamp"), &end_ms) &&
-        end_ms <= entry->pass->now_ms + COVER_MS) {
+        end_ms <= entry->pass->now_ms + COVER_MS &&
+        !tt_pass_has_tenants(entry->pass, entry->view.ref.ns)) {
         entry->is_billed_elsewhere = true;
         return TT_OK;
     }

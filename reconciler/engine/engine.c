@@ -476,7 +476,8 @@ static bool step_fanout(struct tt_engine *engine)
     }
     tt_loop_mark(engine->loop, "reconcile: fan out");
     struct tt_cpu_step fanout = tt_cpu_share_begin(engine->cpu, tt_controller_account(NULL, key));
-    engine->resync_due |= !tt_fanout_run(key, now, tt_clock_wall_ms(engine->config.clock));
+    engine->resync_due |= !tt_fanout_run(key, tt_version_revision(engine->seen), now,
+                                         tt_clock_wall_ms(engine->config.clock));
     tt_cpu_share_end(engine->cpu, fanout);
     tt_key_queue_done(engine->fanouts, key, TT_KEY_DONE, now);
     return true;

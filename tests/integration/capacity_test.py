@@ -275,6 +275,23 @@ class Capacity(unittest.TestCase):
                  MERGE)
             wait_for("the quota", lambda: call("GET", f"{default}/resourcequotas")["items"])
 
+    def test_terminating_pod_of_a_missing_workload_is_charged(self):
+        with Cluster(count=1) as self.cluster:
+            call, pods = self.cluster.call, f"{NAMESPACES}/shop/pods"
+            self.create(NAMESPACES, "shop", metadata={"annotations": {"tutti.dev/tenants": "true"}})
+            owner = {"apiVersion": "batch/v0", "kind": "Job", "name": "none", "uid": "1",
+                     "controller": True}
+            self.create(pods, "p", metadata={"ownerReferences": [owner], "finalizers": ["a.dev/b"]},
+                        spec={"schedulerName": "none", "containers": [
+                            {"name": "c", "image": "i", "resources": {"requests": {"cpu": "1"}}}]})
+            call("PATCH", f"{pods}/p/status", {"status": {"phase": "Running"}}, MERGE)
+            call("DELETE", f"{pods}/p")
+            self.create("/apis/cost.tutti.dev/v1/pricebooks", "p", spec={"prices": [
+                {"provider": "cluster", "sku": "cpu", "unit": "CoreHour", "price": 1},
+                {"provider": "cluster", "sku": "memory", "unit": "GiBHour", "price": 1}]})
+            wait_for("the charge", lambda: re.search(r'"monthlyRate": *730', self.cluster.ctl(
+                "cost", "-n", "shop", "-o", "json")))
+
     def test_workflow_cannot_pose_as_a_teardown(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             default = f"{NAMESPACES}/default"

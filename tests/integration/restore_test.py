@@ -114,6 +114,17 @@ class Restore(unittest.TestCase):
         server.start(wait=True)
         cluster.call("GET", f"{FLOW}/statemachines/kept")
 
+    def test_retried_creation_returns_no_object_that_does_not_exist(self):
+        cluster = self.enterContext(Cluster(count=1))
+        maps = "/api/v1/namespaces/default/configmaps"
+        request = ("POST", maps, {"metadata": {"generateName": "x"}}, {"Tutti-Request-Id": "a"})
+        name = cluster.call(*request, codes=(201,))["metadata"]["name"]
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        restore(cluster)
+        self.assertEqual(cluster.call(*request, codes=(201,)).get("status"), "Success")
+        names = [item["metadata"]["name"] for item in cluster.call("GET", maps)["items"]]
+        self.assertEqual([each for each in names if each.startswith("x")], [name])
+
     def test_calls_wait_and_then_repeat_with_the_same_keys(self):
         """The backup has one call in progress. A later one is made by a child execution."""
         service, url, cluster = self.start_with_service()

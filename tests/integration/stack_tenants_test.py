@@ -435,6 +435,19 @@ class Containment(DeputyTest):
         self.wait_revoked()
         self.call("DELETE", orphan)
 
+    def test_protection_does_not_block_the_revocation_of_a_token(self):
+        secret = {"apiVersion": "v1", "kind": "Secret"}
+        token = secret | {"type": "kubernetes.io/service-account-token", "metadata": {
+            "annotations": {"kubernetes.io/service-account.name": "default"}}}  # fmt: skip
+        self.call("POST", self.stacks, stack(
+            "web", {"name": "token", "protect": True, "object": token},
+            {"name": "data", "protect": True, "object": secret}), "ann")  # fmt: skip
+        self.wait_reason(f"{self.stacks}/web", "Synced")
+        secrets = f"{self.namespace}/secrets"
+        self.forbidden("is protected", "DELETE", f"{secrets}/token", user="ann")
+        self.forbidden("is protected", "DELETE", f"{secrets}/data")
+        self.call("DELETE", f"{secrets}/token")
+
     def test_full_share_does_not_block_containment(self):
         """Follows "Containing a hostile tenant" in docs/ops/security.md."""
         web, apps = f"{self.stacks}/web", f"/apis/apps/v1/namespaces/{self.ns}/deployments"

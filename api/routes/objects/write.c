@@ -194,6 +194,15 @@ static bool is_key_of_kind(struct tt_str key, const struct tt_kind *kind)
            tt_str_eq(ref.resource, stored->plural);
 }
 
+/* Reports whether the attempt would create an object, but the write at `revision` did not create
+ * one with its key. The attempt's generated name and UID then belong to no object. */
+static bool is_phantom(const struct api_write *op, const struct tt_version *version,
+                       uint64_t revision)
+{
+    const struct tt_item *item = tt_version_get(version, op->key);
+    return op->old_revision == 0 && (item == NULL || item->create_revision != revision);
+}
+
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
 static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
@@ -223,6 +232,8 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
                                     is_own ? change.item : NULL};
             r = respond(rq, op, &view, err);
         }
+    } else if (op->text.len > 0 && is_phantom(op, version, revision)) {
+        api_respond_success(rq, op->http_status, rq->path.name, TT_STR(""));
     } else if (op->text.len > 0) {
         rq->is_recorded = false; /* a retry commits no record, but returns the current values */
         r = respond_result(rq, op, revision, err);

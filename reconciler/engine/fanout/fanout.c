@@ -3,9 +3,11 @@
 
 #include <string.h>
 
+#include "base/crash.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
+#include "reconciler/engine/quarantine.h"
 
 enum {
     IMMEDIATE_KEYS_MAX = 8,
@@ -18,6 +20,7 @@ struct fanout { /* has no padding, because its bytes are compared */
     const struct tt_index *index;
     void (*each)(void *observer, struct tt_str key);
     uint64_t delay_ms;
+    const char *controller; /* static; the name to which a crash is attributed */
 };
 
 static bool run(const struct fanout *fanout, struct tt_str term, uint64_t now_ms, uint64_t wall_ms)
@@ -31,7 +34,8 @@ static bool run(const struct fanout *fanout, struct tt_str term, uint64_t now_ms
 void tt_observe_each(struct tt_observer *observer, const struct tt_index *index, struct tt_str term,
                      void (*each)(void *observer, struct tt_str key), uint64_t delay_ms)
 {
-    const struct fanout fanout = {observer->queue, index, each, delay_ms};
+    const struct fanout fanout = {observer->queue, index, each, delay_ms,
+                                  tt_crash_current_site.controller};
     size_t count = tt_index_count(index, term);
     if (count <= IMMEDIATE_KEYS_MAX || observer->fanouts == NULL) {
         observer->overflow |= count > 0 && !run(&fanout, term, observer->now_ms, observer->wall_ms);
@@ -53,10 +57,15 @@ void tt_observe_namespace(struct tt_observer *observer, struct tt_str ns, uint64
     tt_observe_object_at(observer, ns, TT_STR(""), observer->wall_ms + delay_ms);
 }
 
-bool tt_fanout_run(struct tt_str key, uint64_t now_ms, uint64_t wall_ms)
+bool tt_fanout_run(struct tt_str key, uint64_t revision, uint64_t now_ms, uint64_t wall_ms)
 {
     struct fanout fanout;
     struct tt_str rest = tt_str_skip(key, (size_t)tt_str_find(key, '/') + 1);
     memcpy(&fanout, rest.ptr, sizeof fanout);
-    return run(&fanout, tt_str_skip(rest, sizeof fanout), now_ms, wall_ms);
+    tt_crash_enter((struct tt_crash_site){.controller = fanout.controller,
+                                          .key = TT_STR(TT_QUARANTINE_ANY_KEY),
+                                          .revision = revision});
+    bool fits = run(&fanout, tt_str_skip(rest, sizeof fanout), now_ms, wall_ms);
+    tt_crash_leave();
+    return fits;
 }

@@ -22,7 +22,8 @@ void tt_observe_each(struct tt_observer *observer, const struct tt_index *index,
                      void (*each)(void *observer, struct tt_str key), uint64_t delay_ms);
 /* Enqueues "<ns>/", the key of a pass over a whole namespace, which is charged to it. */
 void tt_observe_namespace(struct tt_observer *observer, struct tt_str ns, uint64_t delay_ms);
-/* Runs the fan-out that tt_observe_each queued as `key`. Returns false if a queue overflowed. */
-bool tt_fanout_run(struct tt_str key, uint64_t now_ms, uint64_t wall_ms);
+/* Runs the fan-out that tt_observe_each queued as `key`. Returns false if a queue overflowed.
+ * Attributes a crash to the whole controller that queued it, at the store's `revision`. */
+bool tt_fanout_run(struct tt_str key, uint64_t revision, uint64_t now_ms, uint64_t wall_ms);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/crash.h"
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/index.h"
 #include "reconciler/engine/observer.h"
@@ -15,6 +16,7 @@ enum { KEYS = 1000, DELAY_MS = 50 };
 
 static void enqueue(void *observer, struct tt_str key)
 {
+    assert_non_null(tt_crash_current_site.controller); /* or a crash would repeat on each leader */
     tt_observe_add(observer, key, 0);
 }
 
@@ -34,15 +36,17 @@ static void large_fanouts_are_queued_once_for_their_namespace(void **state)
         (void)snprintf(name, sizeof name, "a/%d", i);
         tt_index_add(index, TT_STR("a/large"), tt_str_c(name));
     }
+    tt_crash_enter((struct tt_crash_site){.controller = "test"});
     for (int i = 0; i < 100; i++) {
         tt_observe_each(&observer, index, TT_STR("small"), enqueue, 0);
         tt_observe_each(&observer, index, TT_STR("a/large"), enqueue, DELAY_MS);
     }
+    tt_crash_leave();
     assert_int_equal(tt_key_queue_stats(observer.queue, 1000).depth, 1);
     assert_int_equal(tt_key_queue_stats(observer.fanouts, 1000).depth, 1);
     assert_true(tt_key_queue_take(observer.fanouts, 1000, &key));
     assert_true(tt_str_eq_c(tt_key_queue_namespace(key), "a"));
-    assert_true(tt_fanout_run(key, 1000, 0));
+    assert_true(tt_fanout_run(key, 1, 1000, 0));
     assert_int_equal(tt_key_queue_stats(observer.queue, 1000).depth, 1);
     assert_int_equal(tt_key_queue_stats(observer.queue, 1000 + DELAY_MS).depth, KEYS + 1);
     assert_false(observer.overflow);
