@@ -328,6 +328,7 @@ static struct tt_str first_of(yyjson_val *object, const char *const *names)
     return value.len > 0 ? value : TT_STR("");
 }
 #define FIRST_OF(object, ...) first_of(object, (const char *const[]){__VA_ARGS__, NULL})
+#define SIZE_SETTINGS         "instanceType", "size", "type", "flavor"
 
 static int64_t whole_of(yyjson_val *quantity, bool is_milli)
 {
@@ -351,7 +352,7 @@ struct tt_price_query tt_price_query_of_server(yyjson_val *spec)
     return (struct tt_price_query){
         .provider = aws != NULL ? TT_STR("aws") : tt_json_get_text(spec, "provider"),
         .region = FIRST_OF(settings, "region", "location"),
-        .sku = FIRST_OF(settings, "instanceType", "size", "type", "flavor"),
+        .sku = FIRST_OF(settings, SIZE_SETTINGS),
         .is_spot = tt_str_eq_c(tt_json_get_text(spec, "purchaseOption"), "Spot"),
         .is_machine = true};
 }
@@ -429,9 +430,16 @@ static struct tt_str region_of(yyjson_val *values)
     return region;
 }
 
-/* Prices a resource of a Terraform provider by its instance type or, failing that, by its kind. */
-static bool price_provider_kind(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
-                                int64_t *ret_rate)
+static struct tt_str instance_type_of(yyjson_val *values)
+{
+    return FIRST_OF(values, "instance_type", "instance_class", "machine_type", "size", "vm_size",
+                    "flavor_name", "server_type", "node_type");
+}
+
+/* Prices a resource of a Terraform provider by the instance type in `values` or, failing that, by
+ * its kind. */
+static bool price_values(const struct tt_prices *prices, yyjson_val *object, yyjson_val *values,
+                         uint64_t at_ms, int64_t *ret_rate)
 {
     struct tt_str kind = tt_json_get_text(object, "kind");
     char provider[NAME_SIZE] = "", sku[NAME_SIZE];
@@ -441,13 +449,11 @@ static bool price_provider_kind(const struct tt_prices *prices, yyjson_val *obje
         }
         provider[i] = (char)tolower((unsigned char)kind.ptr[i]);
     }
-    yyjson_val *arguments = tt_json_get(object, "spec.arguments");
-    struct tt_str type = FIRST_OF(arguments, "instance_type", "instance_class", "machine_type",
-                                  "size", "vm_size", "flavor_name", "server_type", "node_type");
+    struct tt_str type = instance_type_of(values);
     snprintf(sku, sizeof sku, "%.*s/%.*s", TT_STR_ARG(type),
-             TT_STR_ARG(FIRST_OF(arguments, "engine")));
+             TT_STR_ARG(FIRST_OF(values, "engine")));
     struct tt_price_query query = {
-        .provider = tt_str_c(provider), .region = region_of(arguments), .sku = tt_str_c(sku)};
+        .provider = tt_str_c(provider), .region = region_of(values), .sku = tt_str_c(sku)};
     if (query.region.len == 0) {
         query.region = region_of(tt_json_get(object, "status.attributes"));
     }
@@ -458,15 +464,34 @@ static bool price_provider_kind(const struct tt_prices *prices, yyjson_val *obje
     return tt_price(prices, &query, at_ms, ret_rate);
 }
 
+static bool price_provider_kind(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
+                                int64_t *ret_rate)
+{
+    return price_values(prices, object, tt_json_get(object, "spec.arguments"), at_ms, ret_rate);
+}
+
+/* Prices a Server or a pool's member. Only the provider knows which of several settings selects the
+ * size, so the highest price applies. */
 static bool price_server(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                          int64_t *ret_rate)
 {
+    static const char *const names[] = {SIZE_SETTINGS};
     yyjson_val *spec = tt_json_get(object, "spec"), *member = tt_json_get(spec, "server");
-    struct tt_price_query query = tt_price_query_of_server(member != NULL ? member : spec);
+    spec = member != NULL ? member : spec;
+    struct tt_price_query query = tt_price_query_of_server(spec);
     struct tt_str resized = tt_json_get_text(object, "status.instanceType");
     query.sku = resized.len > 0 ? resized : query.sku;
-    query.is_spot |= has_spot_label(object);
-    return tt_price(prices, &query, at_ms, ret_rate);
+    bool is_priced = tt_price(prices, &query, at_ms, ret_rate);
+    for (size_t i = 0; resized.len == 0 && i < sizeof names / sizeof names[0]; i++) {
+        int64_t rate;
+        query.sku = FIRST_OF(tt_json_get(spec, "settings"), names[i]);
+        if (query.sku.len > 0 && tt_price(prices, &query, at_ms, &rate) &&
+            (!is_priced || rate > *ret_rate)) {
+            *ret_rate = rate;
+            is_priced = true;
+        }
+    }
+    return is_priced;
 }
 
 static yyjson_val *pod_spec_of(yyjson_val *workload)
@@ -519,4 +544,15 @@ enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *objec
         }
     }
     return TT_NOT_BILLABLE;
+}
+
+enum tt_priced tt_price_existing(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
+                                 int64_t *ret_rate)
+{
+    yyjson_val *state = tt_json_get(object, "status.attributes");
+    return tt_str_eq_c(tt_json_get_text(object, "apiVersion"), "terraform.tutti.dev/v1") &&
+                   instance_type_of(state).len > 0 &&
+                   price_values(prices, object, state, at_ms, ret_rate)
+               ? TT_PRICED
+               : tt_price_object(prices, object, at_ms, ret_rate);
 }

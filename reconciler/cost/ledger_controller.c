@@ -388,7 +388,7 @@ static void set_rate(const struct entry *entry, const struct tt_prices *prices, 
     int64_t total, cpu;
     if (pods->count == 0) {
         state->is_priced =
-            tt_price_object(prices, entry->view.root, at_ms, &state->rate) == TT_PRICED;
+            tt_price_existing(prices, entry->view.root, at_ms, &state->rate) == TT_PRICED;
         return;
     }
     state->is_priced =
