@@ -302,7 +302,16 @@ static int check_stack_inputs(const struct deliver_input *input, yyjson_mut_doc 
     return TT_OK;
 }
 
-/* Requests a takeover if the update restores the hub's spec of an object that runs as its author.
+/* Reports whether the object runs as its author, or names executables (ADR 0906). */
+static bool accepts_takeover(struct tt_str group, yyjson_mut_val *live)
+{
+    struct tt_str kind = tt_json_mut_get_text(live, "kind");
+    return tt_json_mut_get(live, "status.author") != NULL ||
+           (tt_str_eq_c(group, "infra.tutti.dev") &&
+            (tt_str_eq_c(kind, "Software") || tt_str_eq_c(kind, "ServerPool")));
+}
+
+/* Requests a takeover if the update restores the hub's spec of an object that accepts one.
  * With added fields, the update is an ordinary edit, which the server rejects if they would gain
  * permissions. The server does not check a change of the ServiceAccount (ADR 0677). */
 static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
@@ -322,7 +331,7 @@ static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
                        "%.*s: remove them, or set spec.serviceAccountName at the site",
                        TT_STR_ARG(account));
     }
-    if (account.len > 0 || tt_json_mut_get(live, "status.author") == NULL ||
+    if (account.len > 0 || !accepts_takeover(group, live) ||
         has_added_fields(input, desired, merged)) {
         return TT_OK;
     }

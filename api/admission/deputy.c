@@ -201,6 +201,21 @@ static bool sets_annotation(const struct tt_object *object, const struct tt_obje
     return value.len > 0 && !tt_str_eq(value, annotation_of(old, name));
 }
 
+struct tt_str admission_applied_text(const struct tt_admission *admission,
+                                     const struct tt_object *object, const struct tt_object *old)
+{
+    if (admission->applied.len > 0) {
+        return admission->applied;
+    }
+    if (admission->deputy != NULL && admission->deputy->applied.len > 0) {
+        return admission->deputy->applied;
+    }
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    return sets_annotation(object, old, TT_LAST_APPLIED)
+               ? tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_LAST_APPLIED))
+               : TT_STR("");
+}
+
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old)
 {
     return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION);

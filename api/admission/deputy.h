@@ -21,6 +21,7 @@ struct tt_deputy {
     /* Borrowed; may be NULL. Maps a namespace to a size_t, which it owns: the work that admission
      * has spent on the Stack's Roles and RoleBindings there in this pass. */
     struct tt_map *grant_work;
+    struct tt_str applied; /* borrowed; the JSON that a workflow's task applies, or "" */
     bool
         may_take_over; /* the controller replaces the whole spec, so it may send a takeover token */
 };
@@ -55,6 +56,10 @@ int admission_record_author(struct tt_admission *admission, struct tt_object *ob
 /* Acts like admission_record_author for the field `path` of an object that does not run as it. */
 int admission_record_writer(struct tt_admission *admission, struct tt_object *object,
                             const char *path, struct tt_err *err) TT_MUST_USE;
+/* Returns the JSON of the manifest that an update applies, or "" if it is unknown. Ignores a
+ * last-applied-configuration that the update does not change, because any user can forge it. */
+struct tt_str admission_applied_text(const struct tt_admission *admission,
+                                     const struct tt_object *object, const struct tt_object *old);
 /* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
  * empty. */
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old);

@@ -15,6 +15,7 @@
 #include "reconciler/sites/binder.h"
 #include "reconciler/sites/manifest.h"
 
+enum { LISTED_SIZE_MAX = 8 << 10 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 };
 enum { STEPS_MAX = 1 << 26, PAIR_STEPS = 16, LABEL_STEPS_MAX = 16 }; /* in string comparisons */
 
@@ -86,9 +87,10 @@ struct authorizer {
     /* The addresses of the manifests and sources that have passed. The value is a manifest's scope,
      * a string in the pass's arena, if it has one, and otherwise the map. */
     struct tt_map *checked;
-    yyjson_mut_val *last; /* the last manifest of `source` that has passed */
-    char *last_scope;     /* of `last`, or NULL */
-    bool has_tenants;     /* of the namespace */
+    yyjson_mut_val *last;  /* the last manifest of `source` that has passed */
+    char *last_scope;      /* of `last`, or NULL */
+    bool has_tenants;      /* of the namespace */
+    yyjson_val *overrides; /* of the Placement; may be NULL */
 };
 
 static struct tt_str key_of(const uintptr_t *address)
@@ -213,6 +215,22 @@ static bool is_service(const struct placement_binding *binding)
     return strcmp(binding->resource, "services") == 0;
 }
 
+/* Writes a manifest that has only the ports which `overrides` list for the Service `name`. */
+static void write_listed_ports(struct tt_buf *out, yyjson_val *overrides, struct tt_str name)
+{
+    tt_buf_c(out, "{\"spec\":{\"ports\":[{}");
+    yyjson_arr_iter all = yyjson_arr_iter_with(overrides);
+    for (yyjson_val *one; tt_buf_ok(out) && (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        struct tt_str only = tt_json_get_str(one, "name");
+        yyjson_arr_iter ports = yyjson_arr_iter_with(
+            only.len == 0 || tt_str_eq(only, name) ? tt_json_get(one, "spec.ports") : NULL);
+        for (yyjson_val *port; tt_buf_ok(out) && (port = yyjson_arr_iter_next(&ports)) != NULL;) {
+            tt_buf_printf(out, ",{\"port\":%lld}", (long long)tt_json_get_i64(port, "port", 0));
+        }
+    }
+    tt_buf_c(out, "]}}");
+}
+
 /* Records whether the current identity authorizes the privileged ports of a Service that comes from
  * an expanded Stack or an override. A denial does not pause the Placement, because the site may
  * serve the ports on an address of their own. */
@@ -225,6 +243,12 @@ static void check_ports(const struct authorizer *authorizer, struct placement_bi
     }
     struct tt_admission admission = begin_check(authorizer);
     admission.subject = authorizer->identity->is_restricted ? admission.subject : NULL;
+    TT_AUTO_BUF struct tt_buf listed;
+    tt_buf_init(&listed, LISTED_SIZE_MAX);
+    if (binding->stack == NULL) {
+        write_listed_ports(&listed, authorizer->overrides, binding->name);
+        admission.applied = tt_buf_view(&listed); /* if truncated, it is invalid and lists none */
+    }
     binding->ports = tt_delivered_authorizes_ports(&admission, binding->object,
                                                    binding->stack != NULL ? NULL : binding->source)
                          ? PLACEMENT_PORTS_ALLOWED
@@ -374,10 +398,12 @@ void pause_evaluate(struct placement_pass *run)
 {
     for (size_t i = 0; i < run->rows.placements.count; i++) {
         struct tt_identity identity;
-        const struct authorizer authorizer = {.pass = run->pass,
-                                              .rbac = run->rbac,
-                                              .identity = &identity,
-                                              .has_tenants = run->has_tenants};
+        const struct authorizer authorizer = {
+            .pass = run->pass,
+            .rbac = run->rbac,
+            .identity = &identity,
+            .has_tenants = run->has_tenants,
+            .overrides = tt_json_get(run->rows.placements.views[i].root, "spec.overrides")};
         struct tt_err cause;
         tt_err_init(&cause);
         run->tallies[i].paused = authorize_placement(run, authorizer, i, &cause) == TT_OK

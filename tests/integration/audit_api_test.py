@@ -120,8 +120,9 @@ class Audit(unittest.TestCase):
         self.assertEqual([r["detail"] for r in reads], ["conflict of an apply"])
 
     def test_rejected_update_of_an_immutable_secret_is_a_read(self):
-        self.call("POST", f"{self.core}/secrets", named("fixed", immutable=True, data={"a": "eA=="}))
-        guess = named("fixed", immutable=True, data={"a": "eQ=="})
+        secret = named("fixed", immutable=True, data={"a": "eA=="})
+        self.call("POST", f"{self.core}/secrets", secret)
+        guess = secret | {"data": {"a": "eQ=="}}
         self.assertEqual(self.send("PUT", f"{self.core}/secrets/fixed", guess, "ann").code, 422)
         reads = self.records("secret/fixed", "--user", "ann", "--verb", "get")
         self.assertEqual([r["detail"] for r in reads], ["rejected update of an immutable object"])

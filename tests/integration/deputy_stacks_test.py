@@ -48,6 +48,10 @@ class Stacks(DeputyTest):
     def edit(self, path, user="ann", **spec):
         return self.call("PATCH", path, {"spec": spec}, user)
 
+    def wait_tenants(self):
+        wait_for("the tenants", lambda: "tutti.dev/tenants" in self.call(
+            "GET", f"/api/v1/namespaces/{self.ns}")["metadata"].get("annotations", {}))
+
     def take_over(self, **spec):
         self.call("PATCH", self.web, {"spec": spec} | self.takeover(self.web))
 
@@ -186,6 +190,29 @@ class Stacks(DeputyTest):
         self.assertFalse(self.exists(f"{FOREIGN}/planted"))
         self.assertNotIn("parameters", self.call("GET", self.inner)["spec"])
 
+    def test_new_playbook_receives_no_preserved_fields(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
+        path, spec = f"{self.path(INFRA, 'software')}/sw", {"server": "none", "playbook": "join"}
+        manifest = named("sw", apiVersion=f"{INFRA}/v1", kind="Software", spec=spec)
+        self.call("POST", self.machines, machine("install", "object:apply", manifest))
+        self.wait_tenants()
+        planted = spec | {"playbook": "web", "variables": {"command": "id"}}
+        self.call("POST", self.path(INFRA, "software"), named("sw", spec=planted), "ann")
+
+        def apply():
+            with self.cluster.pooled_client() as client:
+                return client.call("PATCH", f"{path}?fieldManager=ci&force=true", manifest,
+                                   {"Content-Type": "application/apply-patch+yaml"}).code
+
+        self.forbidden("a tenant may have set", "PATCH", path, {"spec": spec})
+        self.assertEqual(apply(), 403)
+        self.assertIn("may have set", self.finish(self.start("a", "install", "ann"))["cause"])
+        self.edit(path, variables=None)
+        self.assertEqual(apply(), 200)
+        confirmed = {"spec": {"playbook": "web"}} | self.takeover(path)
+        self.assertNotIn("annotations", self.call("PATCH", path, confirmed, "ann")["metadata"])
+        self.assertEqual(self.finish(self.start("b", "install", "ann"))["phase"], "Succeeded")
+
     def test_repair_drops_playbook_variables(self):
         self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]),
                    rule(INFRA, "serverproviders", "use"))  # fmt: skip
@@ -207,7 +234,7 @@ class Stacks(DeputyTest):
 
             with self.subTest(name):
                 wait_for("the object", lambda path=path: self.exists(path))
-                self.edit(path, **patch)
+                self.call("PATCH", path, {"spec": patch} | self.takeover(path), "ann")
                 self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
 
     def test_new_server_needs_the_grants_of_its_software(self):
@@ -279,7 +306,8 @@ class Stacks(DeputyTest):
             "apiVersion": f"{INFRA}/v1", "kind": "ServerPool", "spec": spec}}))  # fmt: skip
         pool = f"{self.path(INFRA, 'serverpools')}/pool"
         wait_for("the object", lambda: self.exists(pool))
-        self.edit(pool, additionalLocations=[{"provider": "none"}], software={"playbook": "web"})
+        swap = {"additionalLocations": [{"provider": "none"}], "software": {"playbook": "web"}}
+        self.call("PATCH", pool, {"spec": swap} | self.takeover(pool), "ann")
         wait_for("the repair", lambda: "secret" in str(self.call("GET", pool)["spec"]))
         self.assertNotIn("software", self.call("GET", pool)["spec"])
 
@@ -386,8 +414,7 @@ class Stacks(DeputyTest):
             metadata = self.call("PATCH", self.front, patch, user)["metadata"]
             return metadata.get("annotations", {}).get("tutti.dev/authorized-addresses")
 
-        wait_for("the tenants", lambda: "tutti.dev/tenants" in self.call(
-            "GET", f"/api/v1/namespaces/{self.ns}")["metadata"].get("annotations", {}))
+        self.wait_tenants()
         self.call("POST", self.front.rpartition("/")[0], named("front", spec={"ports": [http]}))
         write("ann", "ClusterIP", [http, ssh], manifest=[http, ssh])
         self.assertIsNone(write("admin", "LoadBalancer"))

@@ -145,6 +145,16 @@ class Tenants(PlacementTest):
         self.wait_claims("web", {80, 8080}, 80)
         self.wait_claims("ssh", {22, 80})
 
+    def test_override_of_the_type_authorizes_only_listed_ports(self):
+        self.create_as_tenant(balancer("ssh", 22, type="ClusterIP"),
+                              balancer("web", 80, type="ClusterIP"))  # fmt: skip
+        self.wait_tenants()
+        self.create(placement(kinds=["Service"], overrides=[
+            {"sites": {}, "spec": {"type": "LoadBalancer"}},
+            {"sites": {}, "name": "web", "spec": {"ports": [{"port": 80}]}}]))  # fmt: skip
+        self.wait_claims("web", {80}, 80)
+        self.wait_claims("ssh", {22})
+
     def test_privileged_port_with_a_site_owned_type(self):
         self.create_as_tenant(balancer("web", 8080))
         self.wait_tenants()

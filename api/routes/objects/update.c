@@ -383,6 +383,7 @@ static int apply_existing(struct api_request *rq, struct api_write *op, struct t
         return api_no_memory(err);
     }
     op->http_status = 200;
+    op->admission.applied = op->body;
     r = tt_managed_apply(&object, config, manager, conflicts, err);
     if (r == TT_ECONFLICT) { /* a field without a conflict has the value that the client guessed */
         api_audit_sealed_read(rq, TT_STR("conflict of an apply"));

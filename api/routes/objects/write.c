@@ -194,13 +194,19 @@ static bool is_key_of_kind(struct tt_str key, const struct tt_kind *kind)
            tt_str_eq(ref.resource, stored->plural);
 }
 
-/* Reports whether the attempt would create an object, but the write at `revision` did not create
- * one with its key. The attempt's generated name and UID then belong to no object. */
-static bool is_phantom(const struct api_write *op, const struct tt_version *version,
-                       uint64_t revision)
+/* Responds with the current attempt's result, for a keyed write at `revision` that has left the
+ * history. Omits the object of a creation unless that write created it, because the attempt's
+ * generated name and UID would belong to no object. */
+static int respond_attempt(struct api_request *rq, struct api_write *op,
+                           const struct tt_version *version, uint64_t revision, struct tt_err *err)
 {
     const struct tt_item *item = tt_version_get(version, op->key);
-    return op->old_revision == 0 && (item == NULL || item->create_revision != revision);
+    if (op->old_revision == 0 && (item == NULL || item->create_revision != revision)) {
+        api_respond_success(rq, op->http_status, rq->path.name, TT_STR(""));
+        return TT_OK;
+    }
+    rq->is_recorded = false; /* a retry commits no record, but returns the current values */
+    return respond_result(rq, op, revision, err);
 }
 
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
@@ -232,11 +238,8 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
                                     is_own ? change.item : NULL};
             r = respond(rq, op, &view, err);
         }
-    } else if (op->text.len > 0 && is_phantom(op, version, revision)) {
-        api_respond_success(rq, op->http_status, rq->path.name, TT_STR(""));
     } else if (op->text.len > 0) {
-        rq->is_recorded = false; /* a retry commits no record, but returns the current values */
-        r = respond_result(rq, op, revision, err);
+        r = respond_attempt(rq, op, version, revision, err);
     } else {
         api_respond_success(rq, op->http_status, rq->path.name, op->uid);
     }

@@ -48,11 +48,11 @@ static void list_claims(const struct tt_object *service, struct tt_buf *out)
     }
 }
 
-static struct tt_str annotation_of(const struct tt_object *service, const char *name)
+static struct tt_str annotation_of(const struct tt_object *service)
 {
     yyjson_mut_val *all =
         service != NULL ? tt_json_mut_get(service->root, "metadata.annotations") : NULL;
-    return tt_json_mut_str_of(yyjson_mut_obj_get(all, name));
+    return tt_json_mut_str_of(yyjson_mut_obj_get(all, TT_CLAIMS_ANNOTATION));
 }
 
 /* Reports whether the writer may make the claim. The check is cluster-wide, because a wildcard
@@ -93,17 +93,19 @@ struct intent {
 static struct intent intent_of(const struct tt_admission *admission,
                                const struct tt_object *service, const struct tt_object *old)
 {
-    struct intent intent = {.listed = annotation_of(service, TT_CLAIMS_ANNOTATION),
+    struct intent intent = {.listed = annotation_of(service),
                             .is_stack =
                                 admission->deputy != NULL && admission->deputy->stack_name.len > 0};
     if (old != NULL && tt_capacity_has_tenants(admission->version, tt_object_namespace(service))) {
         intent.shared = old->root;
     }
-    /* A tenant can have forged a recorded manifest that this write leaves unchanged. */
-    if (intent.is_stack ||
-        (intent.shared != NULL && !tt_str_eq(annotation_of(service, TT_LAST_APPLIED),
-                                             annotation_of(old, TT_LAST_APPLIED)))) {
+    yyjson_mut_doc *doc;
+    if (intent.is_stack) {
         tt_applied_get(admission->arena, service->root, &intent.manifest);
+    } else if (intent.shared != NULL &&
+               tt_json_parse(admission->arena, admission_applied_text(admission, service, old),
+                             TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK) {
+        intent.manifest = yyjson_mut_doc_get_root(doc);
     }
     return intent;
 }
@@ -180,7 +182,7 @@ static int authorize_claims(struct tt_admission *admission, struct tt_object *se
         if (tt_claims_have(tt_buf_view(&granted), claim)) {
             continue;
         }
-        if ((!is_new && tt_claims_have(annotation_of(old, TT_CLAIMS_ANNOTATION), claim)) ||
+        if ((!is_new && tt_claims_have(annotation_of(old), claim)) ||
             (is_requested(&intent, claim, is_new) && may_claim(admission, claim, is_port))) {
             tt_buf_printf(&granted, "%s%.*s", granted.len > 0 ? "," : "", TT_STR_ARG(claim));
         }
