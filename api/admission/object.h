@@ -35,7 +35,7 @@ struct tt_admission {
     struct tt_reviews *reviews;       /* borrowed (review.h); NULL skips webhooks */
     const struct tt_sealer *sealer;   /* borrowed (seal.h); NULL: Stacks cannot be read */
     struct tt_auth_grant grant;       /* authorizer's constraints on the body */
-    struct tt_str applied;            /* borrowed; the JSON body of a server-side apply, or "" */
+    struct tt_str applied;            /* borrowed; the manifest in the request's body, or "" */
     uint64_t now_ms;                  /* wall clock, for deletion timestamps */
     struct tt_compare *compares;      /* rows depended on; in the arena, like most keys */
     size_t compare_count;

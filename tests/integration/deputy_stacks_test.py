@@ -213,6 +213,12 @@ class Stacks(DeputyTest):
         self.assertNotIn("annotations", self.call("PATCH", path, confirmed, "ann")["metadata"])
         self.assertEqual(self.finish(self.start("b", "install", "ann"))["phase"], "Succeeded")
 
+        def replace():
+            edited = self.call("GET", path) | {"spec": planted}
+            return self.send("PUT", path, edited, "ann").code == 200
+
+        wait_for("a replacement, as from the console", replace)
+
     def test_repair_drops_playbook_variables(self):
         self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]),
                    rule(INFRA, "serverproviders", "use"))  # fmt: skip

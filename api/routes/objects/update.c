@@ -265,6 +265,8 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
         return update_missing(rq, op, &object, err);
     }
     op->http_status = 200; /* an earlier attempt may have found no object */
+    /* Third-party operators update other kinds without reviewing the fields that they have read. */
+    op->admission.applied = tt_str_eq_c(rq->kind->group, "infra.tutti.dev") ? op->body : TT_STR("");
     r = api_write_load(rq, op, &old, err);
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }

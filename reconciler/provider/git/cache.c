@@ -85,11 +85,12 @@ static struct repository *find_reserved(struct git_cache *cache, const char *nam
 /* Removes a repository from the index of the idle ones. `name` may belong to its entry. */
 static void unindex(struct git_cache *cache, const char *name)
 {
-    struct repository *repository = tt_map_get(cache->idle_by_name, tt_str_c(name));
+    const struct tt_str key = tt_str(name, NAME_SIZE - 1);
+    struct repository *repository = tt_map_get(cache->idle_by_name, key);
     if (repository != NULL) {
         cache->idle_size -= repository->size;
         tt_list_remove(&repository->link);
-        (void)tt_map_remove(cache->idle_by_name, tt_str_c(name));
+        (void)tt_map_remove(cache->idle_by_name, key);
     }
 }
 
