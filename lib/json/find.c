@@ -222,7 +222,7 @@ static unsigned find_members(struct tt_str text, size_t at, const struct tt_str 
 unsigned tt_json_find_members(struct tt_str text, size_t at, const struct tt_str names[],
                               size_t count)
 {
-    size_t value;
+    size_t value = 0;
     TT_ASSERT(count > 0 && count <= 32);
     return find_members(text, at, names, count, &value);
 }
