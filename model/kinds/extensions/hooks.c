@@ -4,8 +4,7 @@
 #define NO_AUDIT "has no effect: its values could put a secret in the audit log"
 #define CREATION_ONLY                                                                              \
     "a Placement's updates of Deliveries (site.tutti.dev) skip admission: to restrict what a "     \
-    "site "                                                                                        \
-    "receives, match the placed objects and their Placements"
+    "site receives, match the placed objects and their Placements"
 
 static const struct tt_field_warning flow_schema_warnings[] = {
     {"spec", NULL, TT_WARN_NO_EFFECT},
