@@ -435,7 +435,7 @@ class Containment(DeputyTest):
         self.wait_revoked()
         self.call("DELETE", orphan)
 
-    def test_protection_does_not_block_the_revocation_of_a_token(self):
+    def test_administrator_revokes_a_protected_token(self):
         secret = {"apiVersion": "v1", "kind": "Secret"}
         token = secret | {"type": "kubernetes.io/service-account-token", "metadata": {
             "annotations": {"kubernetes.io/service-account.name": "default"}}}  # fmt: skip
