@@ -572,6 +572,9 @@ static int sync_revisions(struct statefulset_pass *rec, struct tt_err *err)
         return r;
     }
     tt_pass_truncate(rec->pass, write_count);
+    tt_pass_event(rec->pass, &rec->set, TT_EVENT_WARNING, "FailedCreate",
+                  "Error creating the ControllerRevision, which the next start needs: %s",
+                  tt_err_cause(err));
     tt_pass_requeue_after(rec->pass, REVISION_RETRY_MS);
     tt_err_init(err);
     rec->revisions.newest =

@@ -591,6 +591,7 @@ static void denied_revision_does_not_prevent_a_stop(void **state)
     set_field(*state, world_ref("apps", "statefulsets", NS, "x"), "spec.template.spec.hostname",
               "'changed'");
     stop(*state, "statefulsets", "Schedule");
+    assert_true(count_events(*state, "StatefulSet/x Warning FailedCreate") > 0);
     assert_int_equal(pods(*state), 0);
 }
 
