@@ -198,9 +198,9 @@ static const struct billable *billable_of(const struct tt_object_ref *ref)
     return NULL;
 }
 
-/* Sets is_billed_elsewhere if the account of the object's controller covers it. The pods of a
- * deleted workload that end soon are not worth an account, unless a tenant could run all of its
- * work in such pods. */
+/* Sets is_billed_elsewhere if the account of the object's controller covers it. A pod that
+ * terminates soon gets no account even if its controller is missing, except in a namespace with
+ * tenants, which could run all of their work in such pods. */
 static int find_cover(struct entry *entry, struct tt_err *err)
 {
     struct tt_object_ref ref;

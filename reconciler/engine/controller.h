@@ -131,8 +131,8 @@ struct tt_controller {
     /* Exempts its keys without a namespace from the CPU share (ADR 0498). Set it only if a delay of
      * those passes would endanger the cluster. */
     bool is_cpu_exempt;
-    /* Gives it a write rate account of its own in each namespace. Set it if other namespaces can
-     * cause its writes, and the namespace's other writes must not delay it. */
+    /* Limits its write rate separately from that of the namespace's other controllers, so that
+     * neither delays the other. Set it if changes in other namespaces can cause its writes. */
     bool has_own_write_rate;
 
     /* Clears the controller's own cache before the engine lists all objects. NULL: no cache. */

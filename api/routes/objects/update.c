@@ -265,7 +265,8 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
         return update_missing(rq, op, &object, err);
     }
     op->http_status = 200; /* an earlier attempt may have found no object */
-    /* Third-party operators update other kinds without reviewing the fields that they have read. */
+    /* The body of a PUT counts as a reviewed manifest only for infrastructure kinds (ADR 0906).
+     * Third-party operators send back a Service with whatever ports they have read. */
     op->admission.applied = tt_str_eq_c(rq->kind->group, "infra.tutti.dev") ? op->body : TT_STR("");
     r = api_write_load(rq, op, &old, err);
     return r ? r : admit_changed(rq, op, &object, &old, err);

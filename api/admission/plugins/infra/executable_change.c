@@ -98,7 +98,8 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
     if (admission->subject == NULL && (deputy == NULL || deputy->stack_name.len > 0)) {
         return TT_OK;
     }
-    /* The input of a workflow could supply the token. A stored one would confirm nothing. */
+    /* Only a client may confirm the spec, because a tenant can choose a workflow's input. The token
+     * is valid for one generation, so it is not stored. */
     if (admission->subject != NULL && admission_has_takeover_token(admission, object, old)) {
         return tt_object_annotate(object, TT_STR(TT_REAUTHORIZE_ANNOTATION), TT_STR(""), err);
     }

@@ -82,7 +82,7 @@ static bool has_port(yyjson_mut_val *root, struct tt_str claim)
     return false;
 }
 
-/* What a write shows about the intent of its writer. */
+/* The inputs that decide which claims the writer requests, and which it only preserves. */
 struct intent {
     struct tt_str listed;     /* the claims in the written annotation */
     bool is_stack;            /* a Stack writes the Service */
