@@ -3,9 +3,11 @@
  * Usage: NAME_fuzz [FILE...]. Passes each file to the target, then random mutations of the files
  * (or random bytes if there are none). $TT_SEED selects another sequence of mutations. */
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
@@ -14,6 +16,22 @@
 enum { INPUT_SIZE_MAX = 1 << 20, MUTATION_COUNT = 2000, EDITS_MAX = 4, RANDOM_SIZE_MAX = 256 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static uint64_t read_seed(void)
+{
+    const char *text = getenv("TT_SEED");
+    return text != NULL ? strtoull(text, NULL, 10) : 1;
+}
+
+/* Replaces the C library's function, so that the seed also determines UIDs and hash keys. */
+int getentropy(void *buffer, size_t length)
+{
+    static atomic_uint calls;
+    struct tt_rng rng;
+    tt_rng_seed(&rng, read_seed() << 32 | atomic_fetch_add(&calls, 1));
+    tt_rng_fill(&rng, buffer, length);
+    return 0;
+}
 
 /* Copies the input to a block of its exact size, so that reading past its end is detected. */
 static void run_input(struct tt_str input, struct tt_rng *rng, uint64_t edit_count)
@@ -53,8 +71,7 @@ static int run_file(const char *path, struct tt_rng *rng, int mutation_count)
 
 int main(int argc, char **argv)
 {
-    const char *seed_text = getenv("TT_SEED");
-    uint64_t seed = seed_text != NULL ? strtoull(seed_text, NULL, 10) : 1;
+    uint64_t seed = read_seed();
     struct tt_rng rng;
     tt_rng_seed(&rng, seed);
     fprintf(stderr, "TT_SEED=%" PRIu64 "\n", seed);
