@@ -28,6 +28,9 @@ struct tt_instance_ref tt_instance_ref_read(yyjson_val *value);
 bool tt_instance_ref_eq(const struct tt_instance_ref *a, const struct tt_instance_ref *b);
 /* Reports whether `kind` is TT_INSTANCE_EC2 or TT_INSTANCE_RDS. */
 bool tt_instance_is_aws(struct tt_str kind);
+/* Reports whether `value`, which may be NULL, at the dotted `path` of a Terraform resource is a
+ * known way to stop a machine, such as desired_status TERMINATED. */
+bool tt_instance_is_power_off(const char *path, yyjson_val *value);
 /* Returns the element of the Schedule's spec.targets that selected `entry`, an item of
  * status.instances whose `target` is the index (default 0). Returns NULL if it is out of range. */
 yyjson_val *tt_instance_target(yyjson_val *schedule, yyjson_val *entry);

@@ -546,13 +546,17 @@ enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *objec
     return TT_NOT_BILLABLE;
 }
 
-enum tt_priced tt_price_existing(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
-                                 int64_t *ret_rate)
+enum tt_priced tt_price_existing(const struct tt_prices *prices, yyjson_val *object,
+                                 bool trusts_spec, uint64_t at_ms, int64_t *ret_rate)
 {
     yyjson_val *state = tt_json_get(object, "status.attributes");
-    return tt_str_eq_c(tt_json_get_text(object, "apiVersion"), "terraform.tutti.dev/v1") &&
-                   instance_type_of(state).len > 0 &&
-                   price_values(prices, object, state, at_ms, ret_rate)
-               ? TT_PRICED
-               : tt_price_object(prices, object, at_ms, ret_rate);
+    if (state == NULL ||
+        !tt_str_eq_c(tt_json_get_text(object, "apiVersion"), "terraform.tutti.dev/v1")) {
+        return tt_price_object(prices, object, at_ms, ret_rate);
+    }
+    if ((!trusts_spec || instance_type_of(state).len > 0) &&
+        price_values(prices, object, state, at_ms, ret_rate)) {
+        return TT_PRICED;
+    }
+    return trusts_spec ? tt_price_object(prices, object, at_ms, ret_rate) : TT_UNPRICED;
 }

@@ -91,9 +91,10 @@ enum tt_priced {
 enum tt_priced tt_price_object(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
                                int64_t *ret_rate);
 /* Acts like tt_price_object, but prefers the instance type that a Terraform provider has reported
- * to the one in the spec, which may never be applied. */
-enum tt_priced tt_price_existing(const struct tt_prices *prices, yyjson_val *object, uint64_t at_ms,
-                                 int64_t *ret_rate);
+ * to the one in the spec, which may never be applied. Without `trusts_spec`, uses only the reported
+ * attributes if there are any, because a Secret can replace an argument and hide its attribute. */
+enum tt_priced tt_price_existing(const struct tt_prices *prices, yyjson_val *object,
+                                 bool trusts_spec, uint64_t at_ms, int64_t *ret_rate);
 
 int64_t tt_money_add(int64_t a, int64_t b);
 /* Returns amount * numerator / denominator, rounded to the nearest. `denominator` is positive. */

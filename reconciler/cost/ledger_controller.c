@@ -12,6 +12,7 @@
 #include "base/clock_filter.h"
 #include "base/intmath.h"
 #include "base/map.h"
+#include "model/cost/instances.h"
 #include "model/cost/scaling.h"
 #include "model/kinds/infra/power.h"
 #include "model/patch/three_way.h"
@@ -126,7 +127,10 @@ static void read_provider_kind(struct entry *entry)
     struct tt_scheduled_field field;
     if (entry->state.running > 0 &&
         tt_pass_scheduled_field(entry->pass, &entry->view, &field, NULL) == TT_OK &&
-        field.is_stop) {
+        field.is_stop &&
+        /* A tenant could declare that a tag stops the resource. */
+        (tt_instance_is_power_off(field.path, field.value) ||
+         !tt_pass_has_tenants(entry->pass, entry->view.ref.ns))) {
         entry->state.running = !field.is_reached;
         entry->desired = 1;
         entry->decision = tt_scaling_clamp(field.bounds, 1);
@@ -387,8 +391,9 @@ static void set_rate(const struct entry *entry, const struct tt_prices *prices, 
     const struct ledger_requests *pods = &entry->pods;
     int64_t total, cpu;
     if (pods->count == 0) {
-        state->is_priced =
-            tt_price_existing(prices, entry->view.root, at_ms, &state->rate) == TT_PRICED;
+        bool trusts_spec = !tt_pass_has_tenants(entry->pass, entry->view.ref.ns);
+        state->is_priced = tt_price_existing(prices, entry->view.root, trusts_spec, at_ms,
+                                             &state->rate) == TT_PRICED;
         return;
     }
     state->is_priced =

@@ -23,7 +23,8 @@ static int64_t rate_of(const char *json)
                                  "\"purchaseOption\":\"Spot\"},"
                                  "{\"provider\":\"lab\",\"sku\":\"small\",\"price\":1}]}}"));
     assert_int_equal(tt_json_read(arena, tt_str_c(json), &doc, NULL), TT_OK);
-    assert_int_equal(tt_price_existing(prices, yyjson_doc_get_root(doc), 1, &rate), TT_PRICED);
+    assert_int_equal(tt_price_existing(prices, yyjson_doc_get_root(doc), true, 1, &rate),
+                     TT_PRICED);
     tt_prices_free(prices);
     return rate;
 }
