@@ -151,7 +151,9 @@ static const char spec_text[] =
 static const char connection_text[] =
     "{\"type\": \"object\", \"description\": \"Secret in the same namespace to which attributes "
     "are written. The object owns it.\", \"required\": [\"name\"], \"properties\": {\"name\": "
-    "{\"type\": \"string\", \"minLength\": 1, \"maxLength\": 253, \"description\": \"Name of the "
+    "{\"type\": \"string\", \"minLength\": 1, \"maxLength\": 253, \"pattern\": "
+    "\"^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$\", "
+    "\"description\": \"Name of the "
     "Secret.\"},\"extract\": {\"type\": \"string\", \"minLength\": 1, \"description\": \"Path of "
     "an attribute that is an object, or a JSON object as text. Each member becomes a key of the "
     "Secret.\"},\"keys\": {\"type\": \"object\", \"maxProperties\": 64, \"description\": \"Path of "

@@ -72,6 +72,8 @@ class Syncing:
             self.cluster.call("PATCH", path, patch, MERGE)
             self.wait_problem(path, problem)
             self.assertEqual(self.values("nested"), {"PASSWORD": "null", "crt": "c"})
+        patch = {"spec": {"writeConnectionSecretToRef": {"name": "Not/valid"}}}
+        self.cluster.call("PATCH", path, patch, MERGE, codes=(422,))
 
 
 class SecretsManager(Syncing, PublishedTest):
