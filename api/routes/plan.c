@@ -50,6 +50,7 @@ struct planning {
     struct tt_arena *arena;           /* borrowed; holds this round's plan */
     const struct tt_subject *account; /* the identity of the current Stack; NULL: the user */
     uint64_t scanned_size; /* bytes that the admission of deletions and Stacks has scanned */
+    bool replaces;         /* each object is planned as a PUT, which sets its whole spec */
 };
 
 static int convert(void *ctx, const struct tt_kind *kind, struct tt_arena *arena,
@@ -135,6 +136,39 @@ static int admit_stack(struct planning *planning, struct tt_object *stack,
     return r;
 }
 
+/* Runs the plugins that authorize the playbooks, providers and Secrets of infrastructure. */
+static int admit_grants(struct planning *planning, struct tt_object *object,
+                        const struct tt_object *old, struct tt_err *err)
+{
+    static const struct tt_admission_plugin *const plugins[] = {&admission_infrastructure_plugin,
+                                                                &admission_executable_change_plugin,
+                                                                &admission_server_plugin};
+    struct tt_admission *admission = &planning->admission;
+    TT_AUTO_BUF struct tt_buf manifest;
+    int r = TT_OK;
+    tt_buf_init(&manifest, TT_JSON_SIZE_MAX);
+    for (size_t i = 0; !r && i < sizeof plugins / sizeof plugins[0]; i++) {
+        const struct tt_admission_plugin *plugin = plugins[i];
+        if (!admission_plugin_applies(plugin, object->kind) || (old && !plugin->on_update)) {
+            continue;
+        }
+        if (old && planning->replaces && manifest.len == 0) {
+            tt_json_mut_write(&manifest, object->root);
+        }
+        admission->applied = tt_buf_view(&manifest);
+        admission->scanned_size = &planning->scanned_size;
+        r = is_depleted(planning)
+                ? TT_FAIL(err, TT_ETOOLARGE,
+                          "the objects of the plan are too costly to authorize together: plan "
+                          "fewer at a time")
+            : old ? plugin->on_update(admission, object, old, err)
+                  : plugin->on_create(admission, object, err);
+        admission->scanned_size = NULL;
+        admission->applied = TT_STR("");
+    }
+    return r;
+}
+
 /* Authorizes a planned write, including the extra permissions that roles and stacks require. An
  * unchanged object is shown to users who may create or update it. */
 static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *err)
@@ -153,13 +187,7 @@ static int admit(void *ctx, const struct tt_plan_write *write, struct tt_err *er
     if (!r && admission_plugin_applies(&admission_roles_plugin, kind)) {
         r = admission_roles_plugin.on_create(&planning->admission, &object, err);
     }
-    if (!r && write->is_changing &&
-        admission_plugin_applies(&admission_infrastructure_plugin, kind)) {
-        r = write->old
-                ? admission_infrastructure_plugin.on_update(&planning->admission, &object,
-                                                            write->old, err)
-                : admission_infrastructure_plugin.on_create(&planning->admission, &object, err);
-    }
+    r = r || !write->is_changing ? r : admit_grants(planning, &object, write->old, err);
     return r || !write->edit ? r : admit_stack(planning, &object, write, err);
 }
 
@@ -461,6 +489,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
     TT_AUTO(tt_kinds)
     extended = r ? NULL : plan_kinds_new(rq->kinds, yyjson_obj_get(body, "objects"));
     planning.admission.kinds = extended ? extended : rq->kinds;
+    planning.replaces = yyjson_is_true(yyjson_obj_get(body, "replace"));
     ns = ns.len > 0 ? ns : TT_STR("default");
     TT_AUTO(tt_prices) prices = api_plan_prices_new(rq, version, ns);
     const struct tt_plan_source source = {
@@ -479,7 +508,7 @@ static int plan_and_respond(struct api_request *rq, struct tt_version *version,
         .admit = admit,
         .admit_delete = admit_delete,
         .is_destroy = yyjson_is_true(yyjson_obj_get(body, "destroy")),
-        .replaces = yyjson_is_true(yyjson_obj_get(body, "replace")),
+        .replaces = planning.replaces,
         .preview = yyjson_is_false(yyjson_obj_get(body, "preview")) ? skip_preview : add_preview,
         .ctx = &planning};
     r = r ? r : api_plan_reviewed(rq, &source, doc, &plan, err);

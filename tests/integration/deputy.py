@@ -87,6 +87,18 @@ class DeputyTest(unittest.TestCase):
         self.assertEqual(response.code, 403, response.text)
         self.assertIn(text, response.json["message"])
 
+    def bind_edit(self):
+        binding = named("edit", roleRef={"kind": "ClusterRole", "name": "edit"},
+                        subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
+        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
+
+    def edit(self, path, user="ann", **spec):
+        return self.call("PATCH", path, {"spec": spec}, user)
+
+    def wait_tenants(self):
+        wait_for("the tenants", lambda: "tutti.dev/tenants" in self.call(
+            "GET", f"/api/v1/namespaces/{self.ns}")["metadata"].get("annotations", {}))
+
     def takeover(self, path):
         """Returns the patch that takes over the object in its current state."""
         return takeover_of(self.call("GET", path))

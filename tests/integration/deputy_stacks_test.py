@@ -37,20 +37,11 @@ class Stacks(DeputyTest):
         super().setUp()
         self.web, self.inner = f"{self.stacks}/web", f"{self.stacks}/inner"
         self.front = f"/api/v1/namespaces/{self.ns}/services/front"
-        binding = named("edit", roleRef={"kind": "ClusterRole", "name": "edit"},
-                        subjects=[{"kind": "User", "name": "ann"}])  # fmt: skip
-        self.call("POST", f"{RBAC}/namespaces/{self.ns}/rolebindings", binding)
+        self.bind_edit()
 
     def create(self, *resources, user="admin", **spec):
         self.call("POST", self.stacks, stack("web", *resources, **spec), user)
         self.wait_reason(self.web, "Synced")
-
-    def edit(self, path, user="ann", **spec):
-        return self.call("PATCH", path, {"spec": spec}, user)
-
-    def wait_tenants(self):
-        wait_for("the tenants", lambda: "tutti.dev/tenants" in self.call(
-            "GET", f"/api/v1/namespaces/{self.ns}")["metadata"].get("annotations", {}))
 
     def take_over(self, **spec):
         self.call("PATCH", self.web, {"spec": spec} | self.takeover(self.web))
@@ -189,59 +180,6 @@ class Stacks(DeputyTest):
                  or self.exists(f"{FOREIGN}/planted"))  # fmt: skip
         self.assertFalse(self.exists(f"{FOREIGN}/planted"))
         self.assertNotIn("parameters", self.call("GET", self.inner)["spec"])
-
-    def test_new_playbook_receives_no_preserved_fields(self):
-        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
-        path, spec = f"{self.path(INFRA, 'software')}/sw", {"server": "none", "playbook": "join"}
-        manifest = named("sw", apiVersion=f"{INFRA}/v1", kind="Software", spec=spec)
-        self.call("POST", self.machines, machine("install", "object:apply", manifest))
-        self.wait_tenants()
-        planted = spec | {"playbook": "web", "variables": {"command": "id"}}
-        self.call("POST", self.path(INFRA, "software"), named("sw", spec=planted), "ann")
-
-        def apply():
-            with self.cluster.pooled_client() as client:
-                return client.call("PATCH", f"{path}?fieldManager=ci&force=true", manifest,
-                                   {"Content-Type": "application/apply-patch+yaml"}).code
-
-        self.forbidden("a tenant may have set", "PATCH", path, {"spec": spec})
-        self.assertEqual(apply(), 403)
-        self.assertIn("may have set", self.finish(self.start("a", "install", "ann"))["cause"])
-        self.edit(path, variables=None)
-        self.assertEqual(apply(), 200)
-        confirmed = {"spec": {"playbook": "web"}} | self.takeover(path)
-        self.assertNotIn("annotations", self.call("PATCH", path, confirmed, "ann")["metadata"])
-        self.assertEqual(self.finish(self.start("b", "install", "ann"))["phase"], "Succeeded")
-
-        def replace():
-            edited = self.call("GET", path) | {"spec": planted}
-            return self.send("PUT", path, edited, "ann").code == 200
-
-        wait_for("a replacement, as from the console", replace)
-
-    def test_repair_drops_playbook_variables(self):
-        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]),
-                   rule(INFRA, "serverproviders", "use"))  # fmt: skip
-        software = {"playbook": "secret", "variables": {"a": "1"}}
-        pool = {"replicas": 0, "server": {"provider": "none"}, "software": software}
-        kinds = {"software": ("Software", software | {"server": "none"}),
-                 "serverpools": ("ServerPool", pool)}  # fmt: skip
-        self.call("POST", self.stacks, stack("web", *(
-            {"name": name, "object": {"apiVersion": f"{INFRA}/v1", "kind": kind, "spec": spec}}
-            for name, (kind, spec) in kinds.items())))  # fmt: skip
-        swap = {"playbook": "web", "variables": {"command": "id"}}
-        for name, patch in [("serverpools", {"software": swap}), ("software", swap)]:
-            path = f"{self.path(INFRA, name)}/{name}"
-
-            def repaired(path=path):
-                spec = self.call("GET", path)["spec"]
-                spec = spec.get("software", spec)
-                return spec if spec["playbook"] == "secret" else None
-
-            with self.subTest(name):
-                wait_for("the object", lambda path=path: self.exists(path))
-                self.call("PATCH", path, {"spec": patch} | self.takeover(path), "ann")
-                self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
 
     def test_new_server_needs_the_grants_of_its_software(self):
         self.grant("machines", rule(INFRA, "serverproviders", "use"))

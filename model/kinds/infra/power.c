@@ -12,7 +12,7 @@ bool tt_server_claimed_pool(yyjson_val *root, struct tt_str *ret_name, struct tt
     do {
         owner = yyjson_arr_iter_next(&owners);
     } while (owner != NULL && !yyjson_is_true(yyjson_obj_get(owner, "controller")));
-    struct tt_str name = tt_json_str_of(yyjson_obj_get(labels, "infra.tutti.dev/pool"));
+    struct tt_str name = tt_json_str_of(yyjson_obj_get(labels, TT_POOL_LABEL));
     if (name.len == 0 || !tt_str_eq_c(tt_json_get_str(owner, "kind"), "ServerPool") ||
         !tt_str_eq(tt_json_get_str(owner, "name"), name)) {
         return false;

@@ -8,6 +8,8 @@
 
 #include "model/object/ready.h"
 
+#define TT_POOL_LABEL "infra.tutti.dev/pool" /* on a pool's objects: the pool's name */
+
 /* Finds the ServerPool that both the controller owner reference and the pool label of the Server
  * `root` name. Returns false if there is none. Any client can write both, so the Server is a member
  * only if a pool with that name and uid exists in its namespace. */

@@ -11,7 +11,6 @@
 #include "reconciler/containers/autoscaler/decide.h"
 
 #define NODE_POOL_GROUP "infra.tutti.dev"
-#define NODE_POOL_LABEL "infra.tutti.dev/pool"
 enum { NODE_POOL_SIZE_MAX = 256, NODE_POOL_PERIOD_MS = 2000 };
 
 struct pool_node {

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/infra/power.h"
 #include "model/schema/format.h"
 #include "model/schema/quantity.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
@@ -23,7 +24,7 @@ bool template_add_labels(const struct node_pool *pool, yyjson_val *spec, yyjson_
     const struct {
         const char *key;
         struct tt_str value;
-    } rows[] = {{NODE_POOL_LABEL, pool->view.ref.name},
+    } rows[] = {{TT_POOL_LABEL, pool->view.ref.name},
                 {TT_LABEL_PRICE_PROVIDER, query.provider},
                 {"topology.kubernetes.io/region", query.region},
                 {"node.kubernetes.io/instance-type", query.sku},

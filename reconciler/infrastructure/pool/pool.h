@@ -7,12 +7,12 @@
 #define RECONCILER_INFRASTRUCTURE_POOL_POOL_H
 
 #include "model/cost/price.h"
+#include "model/kinds/infra/power.h"
 #include "reconciler/engine/admission/round.h"
 #include "reconciler/engine/pass.h"
 #include "reconciler/infrastructure/pool/pool_decide.h"
 
 #define POOL_GROUP "infra.tutti.dev"
-#define POOL_LABEL "infra.tutti.dev/pool" /* on a pool's objects: the pool's name */
 enum { POOL_MEMBERS_MAX = 256, POOL_MUTABLE_FIELDS = 2 };
 /* Server and Software fields that a pool updates in place, without replacing the member. */
 extern const char *const pool_mutable_fields[POOL_MUTABLE_FIELDS];

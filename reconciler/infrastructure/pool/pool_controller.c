@@ -417,10 +417,10 @@ static void pool_observe(struct tt_controller *self, const struct tt_change *cha
         return;
     }
     if (!tt_str_eq_c(ref->resource, "serverpools") &&
-        tt_observe_contains(observer, item, "\"" POOL_LABEL "\"") &&
+        tt_observe_contains(observer, item, "\"" TT_POOL_LABEL "\"") &&
         tt_observe_view(observer, item, &view)) {
         yyjson_val *labels = tt_json_get(view.root, "metadata.labels");
-        tt_observe_object(observer, ref->ns, tt_json_str_of(yyjson_obj_get(labels, POOL_LABEL)));
+        tt_observe_object(observer, ref->ns, tt_json_str_of(yyjson_obj_get(labels, TT_POOL_LABEL)));
     }
 }
 

@@ -12,7 +12,7 @@ static yyjson_mut_val *metadata_of(const struct pool *pool, yyjson_mut_doc *doc,
         tt_arena_printf(pool->pass->arena, "%.*s-", TT_STR_ARG(pool->view.ref.name));
     yyjson_mut_val *labels = yyjson_mut_obj(doc);
     if (prefix == NULL || labels == NULL ||
-        !tt_json_put_str(doc, labels, TT_STR(POOL_LABEL), pool->view.ref.name)) {
+        !tt_json_put_str(doc, labels, TT_STR(TT_POOL_LABEL), pool->view.ref.name)) {
         return NULL;
     }
     return TT_JSON_BUILD(

@@ -440,7 +440,7 @@ int pool_load_members(struct pool *pool, struct tt_err *err)
 {
     const struct tt_object_ref servers = {
         .group = TT_STR(POOL_GROUP), .resource = TT_STR("servers"), .ns = pool->view.ref.ns};
-    const char *pair = tt_arena_printf(pool->pass->arena, "\"" POOL_LABEL "\":\"%.*s\"",
+    const char *pair = tt_arena_printf(pool->pass->arena, "\"" TT_POOL_LABEL "\":\"%.*s\"",
                                        TT_STR_ARG(pool->view.ref.name));
     const struct tt_pass_search search = {
         .prefix = &servers, .needle = tt_str_c(pair), .each = load_member, .ctx = pool};

@@ -3,51 +3,20 @@
  * A tenant can replace a playbook with one of its own grants, add variables or an SSH key, and wait
  * for an apply that restores the playbook and preserves the rest. An update that names a new
  * playbook, installer or server provider must therefore set the whole spec, or confirm the stored
- * one. A Stack removes such fields itself (model/stack/ignore.c). See ADR 0906. */
+ * one. A Stack removes such fields itself (model/stack/ignore.c). See ADR 0906.
+ *
+ * A Placement's override can name the executable instead, so the plugin also authorizes the writer
+ * for those overrides, and treats a label that selects one as a new executable (ADR 0907). */
 #include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/infrastructure.h"
+#include "api/admission/plugins/infra/overrides.h"
 #include "model/kinds/infra/takeover.h"
+#include "model/patch/three_way.h"
 
 #define INFRA_GROUP "infra.tutti.dev"
 enum { MEMBERS_MAX = 256 }; /* a larger map is compared as a whole, which takes linear time */
-
-static bool is_changed(yyjson_mut_val *spec, yyjson_mut_val *stored, const char *path)
-{
-    struct tt_str name = tt_json_mut_get_str(spec, path);
-    return name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(stored, path));
-}
-
-/* Reports whether a pool's stored spec has a location with this server provider. */
-static bool has_provider(yyjson_mut_val *stored, struct tt_str name)
-{
-    bool is_found = tt_str_eq(name, tt_json_mut_get_str(stored, "server.provider"));
-    yyjson_mut_arr_iter all =
-        yyjson_mut_arr_iter_with(yyjson_mut_obj_get(stored, "additionalLocations"));
-    for (yyjson_mut_val *one; !is_found && (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
-        is_found = tt_str_eq(name, tt_json_mut_get_str(one, "provider"));
-    }
-    return is_found;
-}
-
-/* Reports whether the spec of Software or a ServerPool names an executable that `stored` does
- * not. */
-static bool names_new_executable(yyjson_mut_val *spec, yyjson_mut_val *stored)
-{
-    static const char *const paths[] = {"playbook", "provider", "software.playbook",
-                                        "software.provider", "server.provider"};
-    bool is_new = false;
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        is_new |= is_changed(spec, stored, paths[i]);
-    }
-    yyjson_mut_arr_iter all =
-        yyjson_mut_arr_iter_with(yyjson_mut_obj_get(spec, "additionalLocations"));
-    for (yyjson_mut_val *one; !is_new && (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
-        struct tt_str name = tt_json_mut_get_str(one, "provider");
-        is_new = name.len > 0 && !has_provider(stored, name);
-    }
-    return is_new;
-}
 
 /* Reports whether `value` may keep a part of `stored` that `applied` does not set. Both may be
  * NULL. The document's depth bounds the recursion. */
@@ -70,12 +39,22 @@ static bool keeps_unlisted(yyjson_mut_val *value, yyjson_mut_val *stored, yyjson
     return false;
 }
 
+static bool is_written_by_stack(const struct tt_admission *admission)
+{
+    return admission->subject == NULL && admission->deputy != NULL &&
+           admission->deputy->stack_name.len > 0;
+}
+
 /* Returns the spec, with defaults, of the manifest that the write applies, or NULL if that is
  * unknown. It has the object's `replicas`, which needs no grant. */
 static yyjson_mut_val *applied_spec(const struct tt_admission *admission,
                                     const struct tt_object *object, const struct tt_object *old)
 {
-    struct tt_str text = admission_applied_text(admission, object, old);
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    /* A Stack always writes this annotation, so it can be trusted even if it is unchanged. */
+    struct tt_str text = is_written_by_stack(admission)
+                             ? tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_LAST_APPLIED))
+                             : admission_applied_text(admission, object, old);
     struct tt_object manifest;
     struct tt_issues issues;
     tt_issues_init(&issues, admission->arena);
@@ -94,9 +73,11 @@ static yyjson_mut_val *applied_spec(const struct tt_admission *admission,
 static int check_change(struct tt_admission *admission, struct tt_object *object,
                         const struct tt_object *old, struct tt_err *err)
 {
-    const struct tt_deputy *deputy = admission->deputy;
-    if (admission->subject == NULL && (deputy == NULL || deputy->stack_name.len > 0)) {
-        return TT_OK;
+    bool has_new_override;
+    int r = admission_authorize_overrides(admission, object, old, &has_new_override, err);
+    if (r != TT_OK || (admission->subject == NULL && admission->deputy == NULL) ||
+        (is_written_by_stack(admission) && !has_new_override)) {
+        return r;
     }
     /* Only a client may confirm the spec, because a tenant can choose a workflow's input. The token
      * is valid for one generation, so it is not stored. */
@@ -106,7 +87,7 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
     yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     yyjson_mut_val *stored = yyjson_mut_obj_get(old->root, "spec");
     if (!tt_capacity_has_tenants(admission->version, tt_object_namespace(object)) ||
-        !names_new_executable(spec, stored) ||
+        !(has_new_override || admission_names_new_executable(spec, stored)) ||
         !keeps_unlisted(spec, stored, applied_spec(admission, object, old))) {
         return TT_OK;
     }
@@ -120,9 +101,18 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
                          admission_title(object, admission->arena), token);
 }
 
+static int check_creation(struct tt_admission *admission, struct tt_object *object,
+                          struct tt_err *err)
+{
+    bool has_override;
+    return admission_authorize_overrides(admission, object, NULL, &has_override, err);
+}
+
 const struct tt_admission_plugin admission_executable_change_plugin = {
     .name = "ExecutableChange",
-    .resources = {ADMISSION_RESOURCE(INFRA_GROUP, "software"),
+    .resources = {ADMISSION_RESOURCE(INFRA_GROUP, "servers"),
+                  ADMISSION_RESOURCE(INFRA_GROUP, "software"),
                   ADMISSION_RESOURCE(INFRA_GROUP, "serverpools")},
+    .on_create = check_creation,
     .on_update = check_change,
 };

@@ -4,6 +4,8 @@
  *
  * Every change of the spec is authorized, because the other fields decide where the credentials go
  * and what the executable does. Scaling a ServerPool is the exception. */
+#include "api/admission/plugins/infra/infrastructure.h"
+
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/infra/finalizer.h"
@@ -139,6 +141,48 @@ static bool is_subset(yyjson_mut_val *spec, yyjson_mut_val *other)
     return true;
 }
 
+bool admission_keeps_infra_spec(const struct tt_object *object, const struct tt_object *old)
+{
+    yyjson_mut_val *after = yyjson_mut_obj_get(object->root, "spec");
+    yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
+    return is_subset(after, before) && is_subset(before, after);
+}
+
+static bool is_changed(yyjson_mut_val *spec, yyjson_mut_val *stored, const char *path)
+{
+    struct tt_str name = tt_json_mut_get_str(spec, path);
+    return name.len > 0 && !tt_str_eq(name, tt_json_mut_get_str(stored, path));
+}
+
+/* Reports whether a pool's stored spec has a location with this server provider. */
+static bool has_provider(yyjson_mut_val *stored, struct tt_str name)
+{
+    bool is_found = tt_str_eq(name, tt_json_mut_get_str(stored, "server.provider"));
+    yyjson_mut_arr_iter all =
+        yyjson_mut_arr_iter_with(yyjson_mut_obj_get(stored, "additionalLocations"));
+    for (yyjson_mut_val *one; !is_found && (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        is_found = tt_str_eq(name, tt_json_mut_get_str(one, "provider"));
+    }
+    return is_found;
+}
+
+bool admission_names_new_executable(yyjson_mut_val *spec, yyjson_mut_val *stored)
+{
+    static const char *const paths[] = {"playbook", "provider", "software.playbook",
+                                        "software.provider", "server.provider"};
+    bool is_new = false;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        is_new |= is_changed(spec, stored, paths[i]);
+    }
+    yyjson_mut_arr_iter all =
+        yyjson_mut_arr_iter_with(yyjson_mut_obj_get(spec, "additionalLocations"));
+    for (yyjson_mut_val *one; !is_new && (one = yyjson_mut_arr_iter_next(&all)) != NULL;) {
+        struct tt_str name = tt_json_mut_get_str(one, "provider");
+        is_new = name.len > 0 && !has_provider(stored, name);
+    }
+    return is_new;
+}
+
 /* Keeps the finalizer of a provider executable's Server unless the writer may update the provider.
  * The machine would keep running on the administrator's account, outside the namespace's quota. */
 static int keep_server_finalizer(struct tt_admission *admission, struct tt_object *object,
@@ -182,8 +226,6 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
     if (!keep_imported_arguments(object, old)) {
         return TT_TOO_LARGE(err, "the request");
     }
-    yyjson_mut_val *after = yyjson_mut_obj_get(object->root, "spec");
-    yyjson_mut_val *before = yyjson_mut_obj_get(old->root, "spec");
     /* A plan request passes its arguments to the provider, like a spec. */
     const struct tt_str name = TT_STR(TT_PLAN_REQUEST);
     yyjson_mut_val *request =
@@ -192,7 +234,7 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
         request != NULL &&
         !tt_json_equal(request,
                        tt_json_member(tt_json_mut_get(old->root, "metadata.annotations"), name));
-    return !is_requested && is_subset(after, before) && is_subset(before, after)
+    return !is_requested && admission_keeps_infra_spec(object, old)
                ? TT_OK
                : infrastructure_create(admission, object, err);
 }

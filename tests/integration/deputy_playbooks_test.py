@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Tests that a playbook or server provider receives no input from a user without its grant, through
+another user's apply, a Stack's repair or a Placement's override.
+
+Usage: deputy_playbooks_test.py [--seed N] [unittest arguments]
+"""
+from cluster import run_tests, wait_for
+from deputy import INFRA, DeputyTest, machine, named, rule, stack
+
+
+class Playbooks(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.web = f"{self.stacks}/web"
+        self.bind_edit()
+
+    def test_new_playbook_receives_no_preserved_fields(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
+        path, spec = f"{self.path(INFRA, 'software')}/sw", {"server": "none", "playbook": "join"}
+        manifest = named("sw", apiVersion=f"{INFRA}/v1", kind="Software", spec=spec)
+        self.call("POST", self.machines, machine("install", "object:apply", manifest))
+        self.wait_tenants()
+        planted = spec | {"playbook": "web", "variables": {"command": "id"}}
+        self.call("POST", self.path(INFRA, "software"), named("sw", spec=planted), "ann")
+
+        def apply():
+            with self.cluster.pooled_client() as client:
+                return client.call("PATCH", f"{path}?fieldManager=ci&force=true", manifest,
+                                   {"Content-Type": "application/apply-patch+yaml"}).code
+
+        def plan(**options):
+            request = {"namespace": self.ns, "objects": [manifest], **options}
+            return self.send("POST", "/tutti/v1/plan", request).text
+
+        self.forbidden("a tenant may have set", "PATCH", path, {"spec": spec})
+        self.assertIn("a tenant may have set", plan())
+        self.assertRegex(plan(replace=True), '"action": ?"update"')
+        self.assertEqual(apply(), 403)
+        self.assertIn("may have set", self.finish(self.start("a", "install", "ann"))["cause"])
+        self.edit(path, variables=None)
+        self.assertRegex(plan(), '"action": ?"update"')
+        self.assertEqual(apply(), 200)
+        confirmed = {"spec": {"playbook": "web"}} | self.takeover(path)
+        self.assertNotIn("annotations", self.call("PATCH", path, confirmed, "ann")["metadata"])
+        self.assertEqual(self.finish(self.start("b", "install", "ann"))["phase"], "Succeeded")
+
+        def replace():
+            edited = self.call("GET", path) | {"spec": planted}
+            return self.send("PUT", path, edited, "ann").code == 200
+
+        wait_for("a replacement, as from the console", replace)
+
+    def test_pool_passes_no_preserved_fields_to_a_new_executable(self):
+        self.wait_tenants()
+        pools = self.path(INFRA, "serverpools")
+        self.call("POST", pools, named("web", spec={
+            "replicas": 0, "server": {"provider": "none", "settings": {"a": "1"}},
+            "software": {"playbook": "web"}}))  # fmt: skip
+        for patch in [{"software": {"playbook": "join"}}, {"server": {"provider": "other"}},
+                      {"additionalLocations": [{"name": "b", "provider": "other"}]}]:  # fmt: skip
+            self.forbidden("a tenant may have set", "PATCH", f"{pools}/web", {"spec": patch})
+        self.call("PATCH", f"{pools}/web", {"spec": {"software": {"variables": {"a": "1"}}}})
+
+    def place(self, kind, override, **selector):
+        self.call("POST", self.path("site.tutti.dev", "placements"), named(kind.lower(), spec={
+            "kinds": [kind], "selector": selector, "sites": {},
+            "overrides": [{"sites": {}, **override}]}))  # fmt: skip
+
+    def test_override_needs_the_grant_of_each_editor(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
+        self.wait_tenants()
+        self.place("Software", {"spec": {"playbook": "join"}}, matchLabels={"edge": "yes"})
+        software, spec = self.path(INFRA, "software"), {"server": "none", "playbook": "web"}
+        label, planted = {"labels": {"edge": "yes"}}, {"variables": {"command": "id"}}
+        manifest = {"apiVersion": f"{INFRA}/v1", "kind": "Software", "spec": spec,
+                    "metadata": {"name": "placed", **label}}  # fmt: skip
+        denial = "the overrides of the Placement software"
+        self.forbidden(denial, "POST", software, manifest, "ann")
+        request = {"namespace": self.ns, "objects": [manifest]}
+        self.assertIn(denial, self.send("POST", "/tutti/v1/plan", request, "ann").text)
+        self.call("POST", software, manifest)
+        for patch in [{"spec": planted}, {"metadata": {"labels": None}}]:
+            self.forbidden(denial, "PATCH", f"{software}/placed", patch, "ann")
+        self.call("PATCH", f"{software}/placed", {"metadata": {"labels": {"a": "b"}}}, "ann")
+
+        self.call("POST", software, named("own", spec=spec | planted), "ann")
+        self.forbidden(denial, "PATCH", f"{software}/own", {"metadata": label}, "ann")
+        self.forbidden("a tenant may have set", "PATCH", f"{software}/own", {"metadata": label})
+        self.grant("join", rule(INFRA, "playbooks", "use", resourceNames=["join"]))
+        self.edit(f"{software}/placed", **planted)
+
+    def test_repair_of_a_label_passes_no_added_fields_to_an_override(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
+        self.wait_tenants()
+        label, path = {"edge": "yes"}, f"{self.path(INFRA, 'software')}/sw"
+        software = {"apiVersion": f"{INFRA}/v1", "kind": "Software", "metadata": {"labels": label},
+                    "spec": {"server": "none", "playbook": "web"}}  # fmt: skip
+        self.call("POST", self.stacks, stack("web", {"name": "sw", "object": software},
+                                             failurePolicy="Keep"))  # fmt: skip
+        wait_for("the object", lambda: self.exists(path))
+        self.place("Software", {"spec": {"playbook": "join"}}, matchLabels=label)
+        # A tenant can reach this state by recreating the object.
+        self.call("PATCH", path, {"metadata": {"labels": None}, "spec": {"variables": {"a": "1"}}})
+
+        def is_labelled():
+            return "labels" in self.call("GET", path)["metadata"]
+
+        wait_for("the Stack reacts",
+                 lambda: is_labelled() or "may have set" in str(self.status(self.web)))
+        self.assertFalse(is_labelled())
+        self.edit(path, variables=None)
+        wait_for("the repair", is_labelled)
+
+    def test_members_of_a_pool_need_the_grants_of_overrides(self):
+        self.grant("lab", rule(INFRA, "serverproviders", "use", resourceNames=["lab"]),
+                   rule(INFRA, "playbooks", "use", resourceNames=["web"]))  # fmt: skip
+        self.place("Software", {"spec": {"provider": "ansible", "variables": {"a": "1"}}})
+        self.place("Server", {"spec": {"provider": "cloud"}},
+                   matchLabels={f"{INFRA}/pool": "edge"})  # fmt: skip
+        pools = self.path(INFRA, "serverpools")
+        spec = {"replicas": 0, "server": {"provider": "lab"}, "software": {"playbook": "web"}}
+        self.forbidden("the Placement server", "POST", pools, named("edge", spec=spec), "ann")
+        self.call("POST", pools, named("other", spec=spec), "ann")
+
+    def test_repair_drops_playbook_variables(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]),
+                   rule(INFRA, "serverproviders", "use"))  # fmt: skip
+        software = {"playbook": "secret", "variables": {"a": "1"}}
+        pool = {"replicas": 0, "server": {"provider": "none"}, "software": software}
+        kinds = {"software": ("Software", software | {"server": "none"}),
+                 "serverpools": ("ServerPool", pool)}  # fmt: skip
+        self.call("POST", self.stacks, stack("web", *(
+            {"name": name, "object": {"apiVersion": f"{INFRA}/v1", "kind": kind, "spec": spec}}
+            for name, (kind, spec) in kinds.items())))  # fmt: skip
+        swap = {"playbook": "web", "variables": {"command": "id"}}
+        for name, patch in [("serverpools", {"software": swap}), ("software", swap)]:
+            path = f"{self.path(INFRA, name)}/{name}"
+
+            def repaired(path=path):
+                spec = self.call("GET", path)["spec"]
+                spec = spec.get("software", spec)
+                return spec if spec["playbook"] == "secret" else None
+
+            with self.subTest(name):
+                wait_for("the object", lambda path=path: self.exists(path))
+                self.call("PATCH", path, {"spec": patch} | self.takeover(path), "ann")
+                self.assertEqual(wait_for("the repair", repaired)["variables"], {"a": "1"})
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
