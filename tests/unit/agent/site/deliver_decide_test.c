@@ -314,6 +314,36 @@ static void changed_spec_is_taken_over(void **state)
         yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "u/7"));
 }
 
+/* Reports whether the repair of Software whose spec at the site is `spec` confirms that spec. */
+static bool confirms_repair(const char *spec)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    TT_AUTO_FREE char *live =
+        tt_xasprintf("{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Software\",\"spec\":%s,"
+                     "\"metadata\":{\"uid\":\"u\",\"generation\":7," MARKED "}}",
+                     spec);
+    yyjson_doc *doc = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    assert_int_equal(tt_json_read(arena, TT_STR("{\"spec\":{\"playbook\":\"join\"}}"), &doc, NULL),
+                     TT_OK);
+    const struct deliver_input input = {.arena = arena,
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_doc_get_root(doc),
+                                        .live = tt_str_c(live)};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    assert_true(yyjson_mut_equals_str(tt_json_mut_get(body, "spec.playbook"), "join"));
+    return yyjson_mut_obj_get(tt_json_mut_get(body, "metadata.annotations"),
+                              "tutti.dev/reauthorize") != NULL;
+}
+
+static void repair_of_a_playbook_confirms_no_added_fields(void **state)
+{
+    (void)state;
+    assert_true(confirms_repair("{\"playbook\":\"web\"}"));
+    assert_false(confirms_repair("{\"playbook\":\"web\",\"variables\":{\"a\":\"1\"}}"));
+}
+
 static void omitted_defaults_cause_no_takeover(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
@@ -447,6 +477,7 @@ int main(void)
         cmocka_unit_test(local_fields_are_limited),
         cmocka_unit_test(node_port_is_omitted_if_the_type_at_the_site_does_not_use_it),
         cmocka_unit_test(changed_spec_is_taken_over),
+        cmocka_unit_test(repair_of_a_playbook_confirms_no_added_fields),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
         cmocka_unit_test(stack_inputs_reach_the_site_as_the_hub_authorized_them),
         cmocka_unit_test(site_inputs_never_reach_the_stack_of_a_tenant),
