@@ -392,11 +392,18 @@ static bool may_need_adoption(const struct sync *sync)
            yyjson_is_true(tt_json_get(sync->view->root, "spec.adopt"));
 }
 
+/* Returns the key of the GitRepository's cache, which the caller frees. */
+static char *cache_key_of(const struct tt_view *view)
+{
+    return tt_xasprintf("%.*s/%.*s", TT_STR_ARG(view->ref.ns), TT_STR_ARG(tt_view_uid(view)));
+}
+
 static void start_fetch(struct sync *sync, struct tt_str requested)
 {
     struct repository *repository = sync->repository;
     const struct tt_view *view = sync->view;
-    struct tt_git_request request = {.cache_key = tt_view_uid(view),
+    TT_AUTO_FREE char *cache_key = cache_key_of(view);
+    struct tt_git_request request = {.cache_key = tt_str_c(cache_key),
                                      .url = tt_view_str(view, "spec.url"),
                                      .ref = gitops_ref(view),
                                      .path = tt_view_str(view, "spec.path"),
@@ -581,7 +588,8 @@ static int reconcile_repository(struct tt_controller *base, struct tt_pass *pass
     }
     if (tt_view_is_deleting(view)) {
         if (self->fetches.fetcher != NULL) {
-            tt_git_fetcher_remove_cache(self->fetches.fetcher, tt_view_uid(view));
+            TT_AUTO_FREE char *cache_key = cache_key_of(view);
+            tt_git_fetcher_remove_cache(self->fetches.fetcher, tt_str_c(cache_key));
         }
         return reconcile_deletion(&sync, err);
     }

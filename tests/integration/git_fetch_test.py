@@ -303,6 +303,15 @@ class Cache(Case):
         self.fetch(key="d")
         self.assertEqual(len(self.caches()), 4)
 
+    def test_a_namespace_beyond_its_share_evicts_its_own_caches(self):
+        self.fetch(key="shop/a")
+        (victim,) = self.caches()
+        self.start(cache_size_max=220 << 10)  # room for three repositories
+        for key in "abcde":
+            self.fetch(key=f"tenant/{key}")
+        self.assertEqual(len(self.caches()), 3)
+        self.assertIn(victim, self.caches())
+
     def cache_of(self, key):
         return f"{self.dir}/cache/{hashlib.sha256(key.encode()).hexdigest()}"
 

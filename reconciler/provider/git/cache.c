@@ -1,5 +1,5 @@
-/* A repository's directory is named after the SHA-256 hash of its key. It has the file "url" only
- * while it is idle and intact, so the lock files and partial packs of an interrupted fetch are
+/* A repository's directory is named after the SHA-256 hashes of its namespace and its key. It has
+ * the file "url" only while it is idle and intact, so the lock files and partial packs of an interrupted fetch are
  * never reused. Git stores every download as one pack, which makes the size easy to measure.
  * An index of the idle repositories keeps the cost of a fetch independent of their number. */
 #include "reconciler/provider/git/cache.h"
@@ -20,6 +20,8 @@
 
 enum {
     NAME_SIZE = 2 * SHA256_DIGEST_LENGTH + 1,
+    PREFIX_SIZE = 32, /* the characters of a name that identify its namespace */
+    SHARE_DIVISOR = 4,
     URL_SIZE_MAX = 4096,
     EMPTY_SIZE = 64 << 10, /* the disk usage of a repository without packs */
     PACK_FILES_MAX = 128,  /* a fetch adds up to four */
@@ -66,8 +68,12 @@ void git_cache_free(struct git_cache *cache)
 
 static void hash_key(struct tt_str key, char name[NAME_SIZE])
 {
-    unsigned char digest[SHA256_DIGEST_LENGTH];
+    unsigned char digest[SHA256_DIGEST_LENGTH], of_namespace[SHA256_DIGEST_LENGTH];
+    struct tt_str rest = key, ns = key;
+    (void)tt_str_cut(&rest, '/', &ns);
     (void)SHA256((const unsigned char *)key.ptr, key.len, digest);
+    (void)SHA256((const unsigned char *)ns.ptr, ns.len, of_namespace);
+    memcpy(digest, of_namespace, PREFIX_SIZE / 2);
     (void)tt_hex_encode(digest, sizeof digest, name);
 }
 
@@ -255,13 +261,39 @@ static void scan(struct git_cache *cache)
     }
 }
 
-static void evict(struct git_cache *cache)
+/* Makes room for the repository `name` at the expense of the other ones of its namespace, while
+ * that namespace exceeds its share. */
+static void evict_own(struct git_cache *cache, const char *name)
+{
+    uint64_t own_size = 0;
+    if (cache->idle_size <= cache->size_max) {
+        return;
+    }
+    for (struct tt_list *at = cache->idle.next; at != &cache->idle; at = at->next) {
+        const struct repository *one = TT_CONTAINER_OF(at, struct repository, link);
+        own_size += memcmp(one->name, name, PREFIX_SIZE) == 0 ? one->size : 0;
+    }
+    struct tt_list *at = cache->idle.next;
+    while (at != &cache->idle && cache->idle_size > cache->size_max &&
+           own_size > cache->size_max / SHARE_DIVISOR) {
+        const struct repository *one = TT_CONTAINER_OF(at, struct repository, link);
+        at = at->next;
+        if (memcmp(one->name, name, PREFIX_SIZE) == 0 && strcmp(one->name, name) != 0) {
+            own_size -= one->size;
+            remove_repository(cache, one->name);
+        }
+    }
+}
+
+/* Enforces the limits after the repository `name` has been released. */
+static void evict(struct git_cache *cache, const char *name)
 {
     uint64_t now_ms = tt_clock_ms(tt_clock_real());
     if (now_ms >= cache->next_scan_ms) {
         cache->next_scan_ms = now_ms + SCAN_INTERVAL_MS;
         scan(cache);
     }
+    evict_own(cache, name);
     int64_t expired_ms = (int64_t)tt_clock_wall_ms(tt_clock_real()) - INT64_C(1000) * IDLE_S_MAX;
     while (!tt_list_empty(&cache->idle)) {
         const struct repository *oldest =
@@ -288,7 +320,7 @@ void git_cache_release(struct git_cache *cache, struct tt_str key, struct tt_str
         struct repository idle = inspect(cache, name);
         keep(cache, &idle);
     }
-    evict(cache);
+    evict(cache, name);
 }
 
 void git_cache_remove(struct git_cache *cache, struct tt_str key)

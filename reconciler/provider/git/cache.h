@@ -22,7 +22,8 @@ int git_cache_acquire(struct git_cache *cache, struct tt_str key, struct tt_str 
                       char **ret_path, struct tt_err *err) TT_MUST_USE;
 /* Ends the reservation of `key`, which must be reserved. Keeps the repository for `url`, or removes
  * it if `url` is empty. Then evicts the idle repositories that are too large or unused for a week,
- * and the least recently used ones above the cache's size limit. */
+ * and the least recently used ones above the cache's size limit. If the key is NAMESPACE/ID and its
+ * namespace uses over a quarter of that limit, the namespace's other repositories go first. */
 void git_cache_release(struct git_cache *cache, struct tt_str key, struct tt_str url);
 /* Removes the repository of `key` unless it is reserved. */
 void git_cache_remove(struct git_cache *cache, struct tt_str key);

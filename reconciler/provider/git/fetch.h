@@ -64,7 +64,7 @@ struct tt_git_outcome {
 };
 
 struct tt_git_request {
-    struct tt_str cache_key; /* identifies the object that owns the cache, such as its UID */
+    struct tt_str cache_key; /* NAMESPACE/UID of the object that owns the cache */
     struct tt_str url;
     struct tt_git_ref ref;
     struct tt_str path;
