@@ -18,6 +18,7 @@
 #include "base/map.h"
 #include "lib/json/members.h"
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/infra/executables.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/kinds/network/service_address.h"
 #include "model/kinds/site/placed.h"
@@ -302,13 +303,32 @@ static int check_stack_inputs(const struct deliver_input *input, yyjson_mut_doc 
     return TT_OK;
 }
 
-/* Reports whether the object runs as its author, or names executables (ADR 0906). */
-static bool accepts_takeover(struct tt_str group, yyjson_mut_val *live)
+/* Rejects an update that would pass other values than the hub's to a new playbook, installer or
+ * server provider. A tenant of the hub can have delivered them earlier, as site-owned fields. */
+static int check_executables(const struct deliver_input *input, yyjson_mut_doc *desired,
+                             yyjson_mut_val *merged, yyjson_mut_val *live, struct tt_err *err)
 {
-    struct tt_str kind = tt_json_mut_get_text(live, "kind");
-    return tt_json_mut_get(live, "status.author") != NULL ||
-           (tt_str_eq_c(group, "infra.tutti.dev") &&
-            (tt_str_eq_c(kind, "Software") || tt_str_eq_c(kind, "ServerPool")));
+    struct tt_str group = tt_placed_group(tt_json_mut_get_text(live, "apiVersion"));
+    if (!input->has_tenants ||
+        !tt_kind_has_executables(group, tt_json_mut_get_text(live, "kind")) ||
+        !tt_names_new_executable(yyjson_mut_obj_get(merged, "spec"),
+                                 yyjson_mut_obj_get(live, "spec"))) {
+        return TT_OK;
+    }
+    yyjson_mut_val *whole = yyjson_val_mut_copy(desired, input->desired);
+    bool ok =
+        whole != NULL && (input->kind == NULL || tt_object_normalize(input->kind, desired, whole));
+    yyjson_mut_val *specs[] = {
+        yyjson_mut_obj_get(ok ? with_defaults(input, desired, whole) : NULL, "spec"),
+        yyjson_mut_obj_get(with_defaults(input, desired, merged), "spec")};
+    for (size_t i = 0; i < sizeof specs / sizeof specs[0]; i++) {
+        (void)tt_json_remove(specs[i], TT_STR("replicas")); /* needs no grant; may be absent */
+    }
+    return specs[0] != NULL && tt_json_equal(specs[0], specs[1])
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "a new playbook, installer or provider would receive fields that differ "
+                         "from the hub's: review the spec, and make this change at the site first");
 }
 
 /* Requests a takeover if the update restores the hub's spec of an object that accepts one.
@@ -331,7 +351,7 @@ static int take_over(const struct deliver_input *input, yyjson_mut_doc *desired,
                        "%.*s: remove them, or set spec.serviceAccountName at the site",
                        TT_STR_ARG(account));
     }
-    if (account.len > 0 || !accepts_takeover(group, live) ||
+    if (account.len > 0 || tt_json_mut_get(live, "status.author") == NULL ||
         has_added_fields(input, desired, merged)) {
         return TT_OK;
     }
@@ -537,6 +557,9 @@ static int decide_update(const struct deliver_input *input, yyjson_mut_doc *live
         return TT_OK;
     }
     r = check_stack_inputs(input, desired, merged, err);
+    if (r == TT_OK) {
+        r = check_executables(input, desired, merged, yyjson_mut_doc_get_root(live), err);
+    }
     return r != TT_OK ? r : take_over(input, desired, merged, yyjson_mut_doc_get_root(live), err);
 }
 

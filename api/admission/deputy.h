@@ -21,7 +21,7 @@ struct tt_deputy {
     /* Borrowed; may be NULL. Maps a namespace to a size_t, which it owns: the work that admission
      * has spent on the Stack's Roles and RoleBindings there in this pass. */
     struct tt_map *grant_work;
-    struct tt_str applied; /* borrowed; the JSON that a workflow's task applies, or "" */
+    struct tt_str applied; /* borrowed; the JSON that a task or a Stack applies, or "" */
     bool
         may_take_over; /* the controller replaces the whole spec, so it may send a takeover token */
 };

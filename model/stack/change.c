@@ -180,9 +180,7 @@ static bool is_unknown(yyjson_mut_val *val)
 static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stack_change *change,
                               struct tt_err *err)
 {
-    const struct tt_object *desired = &change->desired;
-    int r =
-        world->replaces ? TT_OK : tt_ignore_apply(change->resource, change->stored, desired, err);
+    int r = world->replaces ? TT_OK : tt_ignore_apply(change, err);
     r = r != TT_OK || is_plain(world) ? r : tt_ignore_restore_replicas(world, change, err);
     return r != TT_OK || is_plain(world) ||
                    (tt_ignore_keep_replicas(change) && tt_rollback_retain_claims(world, change))

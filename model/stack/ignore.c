@@ -4,6 +4,7 @@
 #include "model/stack/ignore.h"
 
 #include "base/elided.h"
+#include "model/kinds/infra/executables.h"
 #include "model/object/autoscaled.h"
 #include "model/patch/three_way.h"
 #include "model/stack/change.h"
@@ -89,11 +90,16 @@ static bool replace_field(yyjson_mut_doc *doc, yyjson_mut_val *root, struct tt_s
     return tt_json_put(doc, root, member, yyjson_val_mut_copy(doc, value));
 }
 
-int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored,
-                    const struct tt_object *desired, struct tt_err *err)
+int tt_ignore_apply(struct tt_stack_change *change, struct tt_err *err)
 {
-    yyjson_val *paths = yyjson_obj_get(resource->entry, "ignoreChanges"), *item;
+    const struct tt_object *desired = &change->desired;
+    yyjson_val *paths = yyjson_obj_get(change->resource->entry, "ignoreChanges"), *item;
+    yyjson_val *stored = change->stored;
     size_t i, n;
+    if (stored != NULL && tt_kind_has_executables(desired->kind->group, desired->kind->kind) &&
+        (change->specified = tt_json_copy_values(desired->doc, desired->root)) == NULL) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
     if (yyjson_arr_size(paths) == 0) {
         return tt_applied_set(desired->doc, desired->root, err);
     }

@@ -9,24 +9,25 @@
 
 #include "model/stack/graph.h"
 
+struct tt_stack_change;
+
 /* Adds an issue for the first invalid path in the ignoreChanges of `resource`, which is at `path`,
  * or if there are more than 64 paths. A path must name a field of the kind and not end in a list
  * index. It may not name apiVersion, kind, status, or metadata other than labels and single
  * non-system annotations. */
 void tt_ignore_check(const struct tt_stack_resource *resource, const struct tt_field_path *path,
                      struct tt_issues *issues);
-/* Sets the last-applied annotation of `desired`, without the ignored fields, even if the resource
- * has none. Unless `stored` is NULL, also gives those fields their values in `stored`, and removes
- * those that `stored` lacks. Skips a field whose parent is absent from `desired`. */
-int tt_ignore_apply(const struct tt_stack_resource *resource, yyjson_val *stored,
-                    const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
+/* Sets the last-applied annotation of change->desired, without the ignored fields, even if the
+ * resource has none. Unless change->stored is NULL, also sets change->specified, gives those fields
+ * their stored values, and removes those that are not stored. Skips a field whose parent is absent
+ * from change->desired. */
+int tt_ignore_apply(struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 /* Sets the ignored fields of `desired`, a replacement, to their values in `specified`, the
  * manifest's object, and removes those that `specified` lacks. Skips a field whose parent is absent
  * from `desired`. */
 int tt_ignore_restore(const struct tt_stack_resource *resource, yyjson_mut_val *specified,
                       const struct tt_object *desired, struct tt_err *err) TT_MUST_USE;
 
-struct tt_stack_change;
 struct tt_stack_id;
 struct tt_stack_world;
 struct tt_inventory_entry;

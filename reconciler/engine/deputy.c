@@ -449,6 +449,24 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
            tt_str_eq(ref->resource, TT_STR("serviceaccounts"));
 }
 
+int tt_pass_apply(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                  yyjson_mut_val *manifest, struct tt_err *err)
+{
+    const struct tt_deputy *identity = pass->deputy;
+    if (identity == NULL || manifest == NULL) {
+        return tt_pass_update_admitted(pass, view, object, err);
+    }
+    struct tt_deputy deputy = *identity;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, TT_JSON_SIZE_MAX);
+    tt_json_mut_write(&text, manifest);
+    deputy.applied = tt_buf_view(&text); /* if truncated, it is invalid and sets no field */
+    pass->deputy = &deputy;
+    int r = tt_pass_update_admitted(pass, view, object, err);
+    pass->deputy = identity;
+    return r;
+}
+
 struct tt_map *tt_pass_protection_cache(struct tt_pass *pass)
 {
     enum { PROTECTED_ROWS_MAX = 1 << 24 };

@@ -87,10 +87,11 @@ struct authorizer {
     /* The addresses of the manifests and sources that have passed. The value is a manifest's scope,
      * a string in the pass's arena, if it has one, and otherwise the map. */
     struct tt_map *checked;
-    yyjson_mut_val *last;  /* the last manifest of `source` that has passed */
-    char *last_scope;      /* of `last`, or NULL */
-    bool has_tenants;      /* of the namespace */
-    yyjson_val *overrides; /* of the Placement; may be NULL */
+    yyjson_mut_val *last;   /* the last manifest of `source` that has passed */
+    char *last_scope;       /* of `last`, or NULL */
+    bool has_tenants;       /* of the namespace */
+    yyjson_val *overrides;  /* of the Placement; may be NULL */
+    uint64_t *scanned_size; /* by the checks of all Placements */
 };
 
 static struct tt_str key_of(const uintptr_t *address)
@@ -123,7 +124,8 @@ static struct tt_admission begin_check(const struct authorizer *authorizer)
                                  .subject = identity->subject,
                                  .rbac = identity->rbac,
                                  .kinds = identity->kinds,
-                                 .now_ms = identity->now_ms};
+                                 .now_ms = identity->now_ms,
+                                 .scanned_size = authorizer->scanned_size};
 }
 
 /* Switches to the identity of the stored object `source`, unless the Placement's is used. */
@@ -396,6 +398,7 @@ static int authorize_placement(struct placement_pass *run, struct authorizer aut
 
 void pause_evaluate(struct placement_pass *run)
 {
+    uint64_t scanned_size = 0;
     for (size_t i = 0; i < run->rows.placements.count; i++) {
         struct tt_identity identity;
         const struct authorizer authorizer = {
@@ -403,6 +406,7 @@ void pause_evaluate(struct placement_pass *run)
             .rbac = run->rbac,
             .identity = &identity,
             .has_tenants = run->has_tenants,
+            .scanned_size = &scanned_size,
             .overrides = tt_json_get(run->rows.placements.views[i].root, "spec.overrides")};
         struct tt_err cause;
         tt_err_init(&cause);

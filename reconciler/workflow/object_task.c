@@ -126,16 +126,7 @@ static int update(const struct execution_step *step, const struct tt_view *view,
         r = tt_object_patch(&object, TT_PATCH_MERGE_JSON, tt_buf_view(&patch), TT_FIELDS_STRICT,
                             &issues, err);
     }
-    const struct tt_deputy *identity = step->pass->deputy;
-    if (r != TT_OK || identity == NULL) {
-        return r == TT_OK ? tt_pass_update_admitted(step->pass, view, &object, err) : r;
-    }
-    struct tt_deputy deputy = *identity;
-    deputy.applied = tt_buf_view(&patch);
-    step->pass->deputy = &deputy;
-    r = tt_pass_update_admitted(step->pass, view, &object, err);
-    step->pass->deputy = identity;
-    return r;
+    return r == TT_OK ? tt_pass_apply(step->pass, view, &object, desired, err) : r;
 }
 
 static int delete_object(const struct execution_step *step, const struct tt_view *view,

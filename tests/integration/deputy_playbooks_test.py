@@ -111,6 +111,69 @@ class Playbooks(DeputyTest):
         self.edit(path, variables=None)
         wait_for("the repair", is_labelled)
 
+    def test_ignored_fields_reach_no_restored_playbook(self):
+        self.grant("web", rule(INFRA, "playbooks", "use", resourceNames=["web"]))
+        self.wait_tenants()
+        path, spec = f"{self.path(INFRA, 'software')}/sw", {"server": "none", "playbook": "join"}
+        software = {"apiVersion": f"{INFRA}/v1", "kind": "Software",
+                    "spec": spec | {"variables": {"a": "1"}}}  # fmt: skip
+        resource = {"name": "sw", "object": software, "ignoreChanges": ["spec.variables"]}
+        self.call("POST", self.stacks, stack("web", resource, failurePolicy="Keep"))
+        wait_for("the object", lambda: self.exists(path))
+
+        def swap():
+            stored = self.call("GET", path)
+            stored["spec"] |= {"playbook": "web", "variables": {"a": "planted"}}
+            return self.send("PUT", path, stored, "ann").code == 200
+
+        def is_restored():
+            return self.call("GET", path)["spec"]["playbook"] == "join"
+
+        wait_for("the swap", swap)
+        wait_for("the Stack reacts",
+                 lambda: is_restored() or "may have set" in str(self.status(self.web)))
+        self.assertFalse(is_restored())
+        self.edit(path, variables={"a": "1"})
+        wait_for("the repair", is_restored)
+
+    def test_server_needs_the_grants_of_placed_software(self):
+        self.grant("lab", rule(INFRA, "serverproviders", "use"),
+                   rule(INFRA, "playbooks", "use", resourceNames=["web"]))  # fmt: skip
+        software, servers = self.path(INFRA, "software"), self.path(INFRA, "servers")
+        placements = self.path("site.tutti.dev", "placements")
+        self.call("POST", placements, named("all", spec={
+            "kinds": ["Software"], "selector": {"matchLabels": {"edge": "yes"}}, "sites": {},
+            "overrides": [{"sites": {}, "name": "a", "spec": {"playbook": "join"}},
+                          {"sites": {}, "name": "b", "spec": {"server": "north"}}]}))  # fmt: skip
+        for name, playbook in [("a", "web"), ("b", "join"), ("c", "join"), ("d", "web")]:
+            self.call("POST", software, {"metadata": {"name": name, "labels": {"edge": "yes"}},
+                                         "spec": {"server": name, "playbook": playbook}})
+        for name in ["a", "north"]:
+            self.forbidden("existing Software", "POST", servers,
+                           named(name, spec={"provider": "lab"}), "ann")  # fmt: skip
+        self.call("POST", servers, named("d", spec={"provider": "lab"}), "ann")
+        retain = {"annotations": {"site.tutti.dev/deletion-policy": "Retain"}}
+        for metadata in [retain, {"labels": None}]:
+            self.forbidden('playbooks.infra.tutti.dev "join"', "PATCH", f"{software}/c",
+                           {"metadata": metadata}, "ann")  # fmt: skip
+            self.call("PATCH", f"{software}/d", {"metadata": metadata}, "ann")
+
+    def test_placed_stack_needs_the_grants_of_its_servers_software(self):
+        self.grant("lab", rule(INFRA, "serverproviders", "use"))
+        self.call("POST", "/apis/site.tutti.dev/v1/sites", named("north", spec={}))
+        self.call("POST", self.path(INFRA, "software"),
+                  named("node", spec={"server": "node", "playbook": "join"}))  # fmt: skip
+        server = {"apiVersion": f"{INFRA}/v1", "kind": "Server", "spec": {"provider": "lab"}}
+        self.call("POST", self.stacks,
+                  stack("web", {"name": "node", "object": server}, suspend=True), "ann")
+        placement = f"{self.path('site.tutti.dev', 'placements')}/stack"
+        self.place("Stack", {"spec": {"driftPolicy": "Repair"}})
+        for expands in (False, True):
+            generation = self.edit(placement, "admin", expandStacks=expands)["metadata"]["generation"]
+            wait_for("the pass", lambda generation=generation:
+                     self.status(placement).get("observedGeneration") == generation)
+            self.assertIn("existing Software", str(self.status(placement)))
+
     def test_members_of_a_pool_need_the_grants_of_overrides(self):
         self.grant("lab", rule(INFRA, "serverproviders", "use", resourceNames=["lab"]),
                    rule(INFRA, "playbooks", "use", resourceNames=["web"]))  # fmt: skip

@@ -86,6 +86,7 @@ static const struct rule rules[] = {
      PATHS("spec.importSecret", "spec.writeConnectionSecretToRef.name", CREDENTIAL_NAMES("spec"),
            CREDENTIAL_NAMES("spec.server"), CREDENTIAL_NAMES("spec.software"),
            CREDENTIAL_NAMES("spec.records"))},
+    {&admission_server_plugin, false, NULL, PATHS("metadata.name"), NULL},
     {&admission_access_key_plugin, false, delivered_authorize_secret, PATHS("type"), NULL},
 };
 enum { RULE_COUNT = sizeof rules / sizeof rules[0] };

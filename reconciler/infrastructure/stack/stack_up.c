@@ -369,7 +369,7 @@ static int update(struct stack_pass *stack, struct tt_stack_change *change,
     tt_err_init(&cause);
     int r = tt_pass_view(stack->pass, change->item, &view, &cause);
     if (r == TT_OK) {
-        r = tt_pass_update_admitted(stack->pass, &view, &change->desired, &cause);
+        r = tt_pass_apply(stack->pass, &view, &change->desired, change->specified, &cause);
     }
     if (r != TT_OK) {
         return handle_rejection(stack, change, r, &cause, err);

@@ -3,17 +3,16 @@
  * A tenant can replace a playbook with one of its own grants, add variables or an SSH key, and wait
  * for an apply that restores the playbook and preserves the rest. An update that names a new
  * playbook, installer or server provider must therefore set the whole spec, or confirm the stored
- * one. A Stack removes such fields itself (model/stack/ignore.c). See ADR 0906.
+ * one. A Stack removes the fields that it does not ignore itself (model/stack/ignore.c). See ADR 0906.
  *
  * A Placement's override can name the executable instead, so the plugin also authorizes the writer
  * for those overrides, and treats a label that selects one as a new executable (ADR 0907). */
 #include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
-#include "api/admission/plugins/infra/infrastructure.h"
 #include "api/admission/plugins/infra/overrides.h"
+#include "model/kinds/infra/executables.h"
 #include "model/kinds/infra/takeover.h"
-#include "model/patch/three_way.h"
 
 #define INFRA_GROUP "infra.tutti.dev"
 enum { MEMBERS_MAX = 256 }; /* a larger map is compared as a whole, which takes linear time */
@@ -39,22 +38,12 @@ static bool keeps_unlisted(yyjson_mut_val *value, yyjson_mut_val *stored, yyjson
     return false;
 }
 
-static bool is_written_by_stack(const struct tt_admission *admission)
-{
-    return admission->subject == NULL && admission->deputy != NULL &&
-           admission->deputy->stack_name.len > 0;
-}
-
 /* Returns the spec, with defaults, of the manifest that the write applies, or NULL if that is
  * unknown. It has the object's `replicas`, which needs no grant. */
 static yyjson_mut_val *applied_spec(const struct tt_admission *admission,
                                     const struct tt_object *object, const struct tt_object *old)
 {
-    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
-    /* A Stack always writes this annotation, so it can be trusted even if it is unchanged. */
-    struct tt_str text = is_written_by_stack(admission)
-                             ? tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_LAST_APPLIED))
-                             : admission_applied_text(admission, object, old);
+    struct tt_str text = admission_applied_text(admission, object, old);
     struct tt_object manifest;
     struct tt_issues issues;
     tt_issues_init(&issues, admission->arena);
@@ -75,8 +64,7 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
 {
     bool has_new_override;
     int r = admission_authorize_overrides(admission, object, old, &has_new_override, err);
-    if (r != TT_OK || (admission->subject == NULL && admission->deputy == NULL) ||
-        (is_written_by_stack(admission) && !has_new_override)) {
+    if (r != TT_OK || (admission->subject == NULL && admission->deputy == NULL)) {
         return r;
     }
     /* Only a client may confirm the spec, because a tenant can choose a workflow's input. The token
@@ -87,7 +75,7 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
     yyjson_mut_val *spec = yyjson_mut_obj_get(object->root, "spec");
     yyjson_mut_val *stored = yyjson_mut_obj_get(old->root, "spec");
     if (!tt_capacity_has_tenants(admission->version, tt_object_namespace(object)) ||
-        !(has_new_override || admission_names_new_executable(spec, stored)) ||
+        !(has_new_override || tt_names_new_executable(spec, stored)) ||
         !keeps_unlisted(spec, stored, applied_spec(admission, object, old))) {
         return TT_OK;
     }
@@ -96,9 +84,11 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
                ? TT_TOO_LARGE(err, "the request")
                : TT_FAIL(err, TT_EFORBIDDEN,
                          "%s is forbidden: a new playbook, installer or provider would receive "
-                         "stored fields that a tenant may have set; review the whole spec, and add "
+                         "stored fields that a tenant may have set; review the whole spec, and %s "
                          "the annotation " TT_REAUTHORIZE_ANNOTATION "=%s to the same request",
-                         admission_title(object, admission->arena), token);
+                         admission_title(object, admission->arena),
+                         admission->subject != NULL ? "add" : "make this change directly, adding",
+                         token);
 }
 
 static int check_creation(struct tt_admission *admission, struct tt_object *object,

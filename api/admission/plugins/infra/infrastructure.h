@@ -10,8 +10,5 @@
 
 /* Reports whether the specs are equal, apart from `replicas`, which needs no grant. */
 bool admission_keeps_infra_spec(const struct tt_object *object, const struct tt_object *old);
-/* Reports whether `spec` names a playbook, installer or server provider that `stored`, which may be
- * NULL, does not. Both are specs of a Server, Software or a ServerPool. */
-bool admission_names_new_executable(yyjson_mut_val *spec, yyjson_mut_val *stored);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/infra/infrastructure.h"
+#include "model/kinds/infra/executables.h"
 #include "model/kinds/infra/power.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/renames.h"
@@ -26,7 +27,8 @@ struct search {
     struct target targets[3];
     size_t target_count, override_count;
     bool is_creation, keeps_spec;
-    bool is_new; /* the result */
+    bool changes_sites; /* a Placement begins or ceases to select the object */
+    bool is_new;        /* the result */
 };
 
 static bool applies_to(yyjson_val *override, const struct target *target)
@@ -64,7 +66,7 @@ static int authorize_override(struct search *search, const struct target *target
     patch.root = yyjson_mut_doc_get_root(patch.doc);
     tt_renames_convert_as(patch.kind, patch.root);
     yyjson_mut_val *spec = yyjson_mut_obj_get(patch.root, "spec");
-    search->is_new = search->is_new || (begins && admission_names_new_executable(spec, NULL));
+    search->is_new = search->is_new || (begins && tt_names_new_executable(spec, NULL));
     bool ok =
         add_playbook(patch.doc, spec, target->spec) &&
         add_playbook(patch.doc, yyjson_mut_obj_get(spec, "software"),
@@ -92,6 +94,7 @@ static int authorize_target(struct search *search, const struct target *target,
     bool selects = tt_label_selector_match(selector, target->labels);
     bool selected = !search->is_creation && tt_label_selector_match(selector, target->old_labels);
     bool is_affected = search->keeps_spec ? selects != selected : selects || selected;
+    search->changes_sites = search->changes_sites || selects != selected;
     yyjson_arr_iter all =
         yyjson_arr_iter_with(is_affected ? tt_json_get(placement, "spec.overrides") : NULL);
     for (yyjson_val *one; r == TT_OK && (one = yyjson_arr_iter_next(&all)) != NULL;) {
@@ -105,7 +108,7 @@ static int authorize_placement(void *ctx, const struct tt_item *item, struct tt_
     struct search *search = ctx;
     yyjson_doc *doc = NULL;
     struct tt_err cause;
-    if (tt_str_find_str(item->value.bytes, TT_STR("\"overrides\"")) < 0) {
+    if (!search->keeps_spec && tt_str_find_str(item->value.bytes, TT_STR("\"overrides\"")) < 0) {
         return TT_OK;
     }
     tt_err_init(&cause);
@@ -142,6 +145,23 @@ static bool add_members(struct search *search)
            tt_json_put_str(pool->doc, labels, TT_STR(TT_POOL_LABEL), tt_object_name(pool));
 }
 
+static yyjson_mut_val *deletion_policy_of(const struct tt_object *object)
+{
+    return yyjson_mut_obj_get(tt_json_mut_get(object->root, "metadata.annotations"),
+                              TT_PLACED_DELETION_POLICY);
+}
+
+/* Authorizes a change of the sites that have or keep Software as a use of its playbook, because a
+ * site may have another Server of that name. */
+static int authorize_delivery(struct tt_admission *admission, const struct tt_object *object,
+                              struct tt_err *err)
+{
+    struct tt_object unchanged = *object;
+    return tt_str_eq_c(object->kind->plural, "software")
+               ? admission_infrastructure_plugin.on_create(admission, &unchanged, err)
+               : TT_OK;
+}
+
 int admission_authorize_overrides(struct tt_admission *admission, const struct tt_object *object,
                                   const struct tt_object *old, bool *ret_is_new, struct tt_err *err)
 {
@@ -153,9 +173,14 @@ int admission_authorize_overrides(struct tt_admission *admission, const struct t
                                old != NULL ? tt_json_mut_get(old->root, "metadata.labels") : NULL};
     bool keeps_spec = old != NULL && admission_keeps_infra_spec(object, old);
     *ret_is_new = false;
-    if ((admission->subject == NULL && admission->deputy == NULL) ||
-        (keeps_spec && tt_json_equal(own.labels, own.old_labels))) {
+    if (admission->subject == NULL && admission->deputy == NULL) {
         return TT_OK;
+    }
+    int r = old != NULL && !tt_json_equal(deletion_policy_of(object), deletion_policy_of(old))
+                ? authorize_delivery(admission, object, err)
+                : TT_OK;
+    if (r != TT_OK || (keeps_spec && tt_json_equal(own.labels, own.old_labels))) {
+        return r;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct search search = {.admission = admission,
@@ -168,7 +193,9 @@ int admission_authorize_overrides(struct tt_admission *admission, const struct t
     if (tt_str_eq_c(object->kind->plural, "serverpools") && !add_members(&search)) {
         return TT_TOO_LARGE(err, "the request");
     }
-    int r = admission_each(admission, &placements, authorize_placement, &search, err);
+    r = admission_each(admission, &placements, authorize_placement, &search, err);
     *ret_is_new = search.is_new;
-    return r;
+    return r == TT_OK && keeps_spec && search.changes_sites
+               ? authorize_delivery(admission, object, err)
+               : r;
 }

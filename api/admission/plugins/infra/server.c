@@ -1,30 +1,67 @@
-/* Authorizes the Software that a new Server would receive. Software names its Server, so the
- * creator of that Server chooses the machine on which the playbook runs (ADR 0901). */
+/* Authorizes the Software that a new Server would receive, here or at a site. Software names its
+ * Server, so the creator of that Server chooses the machine on which the playbook runs (ADRs 0901
+ * and 0907). */
 #include "api/admission/plugin.h"
+#include "api/admission/plugins/infra/overrides.h"
 #include "lib/json/find.h"
+#include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
+#include "model/object/selector.h"
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 64 << 20 };
+enum { SCANNED_SIZE_MAX = 512 << 20 }; /* for all Servers that share admission->scanned_size */
 
 struct search {
     struct tt_admission *admission;
     const struct tt_object *server;
     const struct tt_kind *software;
+    /* If set, an override directs the Software that this selects, and that has the name `only`
+     * unless that is "", to the Server. */
+    const struct tt_label_selector *selector;
+    struct tt_str only;
 };
+
+static int check_budget(const struct search *search, struct tt_err *err)
+{
+    return *search->admission->scanned_size <= SCANNED_SIZE_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "the namespace has too much Software and too many overrides to authorize "
+                         "%s: move some to another namespace",
+                         admission_title(search->server, search->admission->arena));
+}
+
+static bool is_selected(const struct search *search, const struct tt_object *software)
+{
+    return (search->only.len == 0 || tt_str_eq(search->only, tt_object_name(software))) &&
+           tt_label_selector_match(search->selector,
+                                   tt_json_mut_get(software->root, "metadata.labels"));
+}
 
 static int authorize_software(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     const struct search *search = ctx;
     struct tt_str target = tt_json_find_str(item->value.bytes, TT_STR("spec"), TT_STR("server"));
-    if (!tt_str_eq(target, tt_object_name(search->server))) {
-        return TT_OK;
+    int r = check_budget(search, err);
+    if (r != TT_OK ||
+        (search->selector == NULL && !tt_str_eq(target, tt_object_name(search->server)))) {
+        return r;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     struct tt_object software;
     struct tt_err cause;
+    bool has_override;
     tt_err_init(&cause);
-    int r = tt_object_stored(search->software, scratch, item->value.bytes, 0, &software, &cause);
+    r = tt_object_stored(search->software, scratch, item->value.bytes, 0, &software, &cause);
+    if (r == TT_OK && search->selector != NULL && !is_selected(search, &software)) {
+        return TT_OK;
+    }
     if (r == TT_OK) {
         r = admission_infrastructure_plugin.on_create(search->admission, &software, &cause);
+    }
+    if (r == TT_OK) {
+        r = admission_authorize_overrides(search->admission, &software, NULL, &has_override,
+                                          &cause);
     }
     return r == TT_OK
                ? TT_OK
@@ -33,17 +70,61 @@ static int authorize_software(void *ctx, const struct tt_item *item, struct tt_e
                          tt_err_cause(&cause));
 }
 
+static int search_software(struct search *search, struct tt_err *err)
+{
+    const struct tt_object_ref all = {search->software->group, search->software->plural,
+                                      tt_object_namespace(search->server), TT_STR("")};
+    return admission_each(search->admission, &all, authorize_software, search, err);
+}
+
+/* Authorizes the Software that an override of the Placement `item` directs to the Server. */
+static int search_overrides(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    struct search search = *(const struct search *)ctx;
+    struct tt_str name = tt_object_name(search.server);
+    int r = check_budget(&search, err);
+    if (r != TT_OK || tt_str_find_str(item->value.bytes, TT_STR("\"server\"")) < 0) {
+        return r;
+    }
+    TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
+    yyjson_doc *doc = NULL;
+    r = tt_renames_read(scratch, item->value.bytes, &doc, err);
+    yyjson_val *placement = yyjson_doc_get_root(doc);
+    if (r != TT_OK ||
+        !tt_placement_lists_kind(placement, search.software->group, search.software->kind) ||
+        tt_label_selector_ifrom(scratch, tt_json_get(placement, "spec.selector"), &search.selector,
+                                NULL) != TT_OK) {
+        return r; /* an invalid selector selects nothing */
+    }
+    yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(placement, "spec.overrides"));
+    for (yyjson_val *one; r == TT_OK && (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        search.only = tt_json_get_str(one, "name");
+        r = tt_str_eq(tt_json_get_str(one, "spec.server"), name) ? search_software(&search, err)
+                                                                 : r;
+    }
+    return r;
+}
+
 static int server_create(struct tt_admission *admission, struct tt_object *server,
                          struct tt_err *err)
 {
-    const struct tt_object_ref all = {server->kind->group, TT_STR("software"),
-                                      tt_object_namespace(server), TT_STR("")};
+    const struct tt_object_ref placements = {TT_STR("site.tutti.dev"), TT_STR("placements"),
+                                             tt_object_namespace(server), TT_STR("")};
     struct search search = {
-        admission, server,
-        tt_kinds_kind(admission->kinds, server->kind->api_version, TT_STR("Software"))};
-    return admission->subject == NULL && admission->deputy == NULL
-               ? TT_OK
-               : admission_each(admission, &all, authorize_software, &search, err);
+        .admission = admission,
+        .server = server,
+        .software = tt_kinds_kind(admission->kinds, server->kind->api_version, TT_STR("Software"))};
+    if (admission->subject == NULL && admission->deputy == NULL) {
+        return TT_OK;
+    }
+    uint64_t own_size = 0, *shared_size = admission->scanned_size;
+    admission->scanned_size = shared_size != NULL ? shared_size : &own_size;
+    int r = search_software(&search, err);
+    if (r == TT_OK) {
+        r = admission_each(admission, &placements, search_overrides, &search, err);
+    }
+    admission->scanned_size = shared_size;
+    return r;
 }
 
 const struct tt_admission_plugin admission_server_plugin = {

@@ -314,34 +314,41 @@ static void changed_spec_is_taken_over(void **state)
         yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "u/7"));
 }
 
-/* Reports whether the repair of Software whose spec at the site is `spec` confirms that spec. */
-static bool confirms_repair(const char *spec)
+/* Returns the result of delivering the playbook "join", with site-owned variables, over Software that
+ * has `spec`. */
+static int deliver_playbook(const char *spec, bool has_tenants)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
-    TT_AUTO_FREE char *live =
-        tt_xasprintf("{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"Software\",\"spec\":%s,"
-                     "\"metadata\":{\"uid\":\"u\",\"generation\":7," MARKED "}}",
-                     spec);
+    TT_AUTO_FREE char *live = tt_xasprintf("{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":"
+                                           "\"Software\",\"spec\":%s,\"metadata\":{" MARKED "}}",
+                                           spec);
+    const struct tt_str text =
+        TT_STR("{\"local\":[\"spec.variables\"],"
+               "\"object\":{\"spec\":{\"playbook\":\"join\",\"variables\":{\"a\":\"hub\"}}}}");
     yyjson_doc *doc = NULL;
     enum deliver_action action;
     yyjson_mut_val *body = NULL;
-    assert_int_equal(tt_json_read(arena, TT_STR("{\"spec\":{\"playbook\":\"join\"}}"), &doc, NULL),
-                     TT_OK);
+    assert_int_equal(tt_json_read(arena, text, &doc, NULL), TT_OK);
     const struct deliver_input input = {.arena = arena,
                                         .owner = TT_STR(OWNER),
-                                        .desired = yyjson_doc_get_root(doc),
+                                        .desired = tt_json_get(yyjson_doc_get_root(doc), "object"),
+                                        .local_fields =
+                                            tt_json_get(yyjson_doc_get_root(doc), "local"),
+                                        .has_tenants = has_tenants,
                                         .live = tt_str_c(live)};
-    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
-    assert_true(yyjson_mut_equals_str(tt_json_mut_get(body, "spec.playbook"), "join"));
-    return yyjson_mut_obj_get(tt_json_mut_get(body, "metadata.annotations"),
-                              "tutti.dev/reauthorize") != NULL;
+    return deliver_decide(&input, &action, &body, NULL);
 }
 
-static void repair_of_a_playbook_confirms_no_added_fields(void **state)
+static void new_playbook_receives_only_the_values_of_the_hub(void **state)
 {
+    static const char planted[] = "{\"playbook\":\"web\",\"variables\":{\"a\":\"tenant\"}}";
     (void)state;
-    assert_true(confirms_repair("{\"playbook\":\"web\"}"));
-    assert_false(confirms_repair("{\"playbook\":\"web\",\"variables\":{\"a\":\"1\"}}"));
+    assert_int_equal(deliver_playbook(planted, true), TT_EFORBIDDEN);
+    assert_int_equal(deliver_playbook(planted, false), TT_OK);
+    assert_int_equal(deliver_playbook("{\"playbook\":\"web\",\"variables\":{\"a\":\"hub\"}}", true),
+                     TT_OK);
+    assert_int_equal(
+        deliver_playbook("{\"playbook\":\"join\",\"variables\":{\"a\":\"site\"}}", true), TT_OK);
 }
 
 static void omitted_defaults_cause_no_takeover(void **state)
@@ -477,7 +484,7 @@ int main(void)
         cmocka_unit_test(local_fields_are_limited),
         cmocka_unit_test(node_port_is_omitted_if_the_type_at_the_site_does_not_use_it),
         cmocka_unit_test(changed_spec_is_taken_over),
-        cmocka_unit_test(repair_of_a_playbook_confirms_no_added_fields),
+        cmocka_unit_test(new_playbook_receives_only_the_values_of_the_hub),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
         cmocka_unit_test(stack_inputs_reach_the_site_as_the_hub_authorized_them),
         cmocka_unit_test(site_inputs_never_reach_the_stack_of_a_tenant),
