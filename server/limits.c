@@ -141,6 +141,11 @@ static void measure(struct server_limits *limits)
     }
     tt_headroom_set_limit(limits->headroom, memory);
     limits->own = server_limits_for(memory, limits->options->store_limits);
+    struct statvfs disk;
+    if (statvfs(limits->options->data_dir, &disk) == 0) { /* otherwise the last size applies */
+        tt_store_set_disk_size(tt_replica_store(limits->replica),
+                               (uint64_t)disk.f_blocks * disk.f_frsize);
+    }
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
 }
 

@@ -14,6 +14,8 @@ enum {
     ROW_OVERHEAD = 256,  /* the item's header, the tree, and the garbage collector's index */
     POD_OVERHEAD = 1024, /* also the indexes of the scheduler and the workload controllers */
     COLD_DIVISOR = 8,    /* a value on disk uses memory only while it is written or read */
+    /* Any write of an object, including a deletion, can move it back into memory unchecked. */
+    OBJECT_DISCOUNT_MAX = 1024,
 };
 
 struct counter {
@@ -23,7 +25,7 @@ struct store_usage {
     pthread_mutex_t lock;      /* guards the set of entries in `namespaces` */
     struct tt_map *namespaces; /* owned; name → struct counter, never 0 */
     struct counter total;
-    _Atomic uint64_t limit, namespace_limit, excess;
+    _Atomic uint64_t limit, namespace_limit, excess, disk_size;
 };
 
 static void lock(struct store_usage *usage)
@@ -92,7 +94,11 @@ struct tt_str tt_usage_namespace_of(struct tt_str key, const struct tt_value *va
 uint64_t tt_usage_of_item(const struct tt_item *item)
 {
     size_t size = item->value.bytes.len;
-    return tt_usage_of_row(item->key, store_item_of(item)->is_cold ? size / COLD_DIVISOR : size);
+    size_t discount = store_item_of(item)->is_cold ? size - size / COLD_DIVISOR : 0;
+    if (discount > OBJECT_DISCOUNT_MAX && tt_str_starts(item->key, TT_STR("o/"))) {
+        discount = OBJECT_DISCOUNT_MAX;
+    }
+    return tt_usage_of_row(item->key, size - discount);
 }
 
 /* Adds `delta` modulo 2^64 and returns the sum. A counter has one writer, so this needs no atomic
@@ -159,6 +165,16 @@ struct tt_store_limits tt_usage_limits(const struct tt_version *version)
 void tt_store_set_excess(struct tt_store *store, uint64_t bytes)
 {
     store->usage->excess = bytes;
+}
+
+void tt_store_set_disk_size(struct tt_store *store, uint64_t bytes)
+{
+    store->usage->disk_size = bytes;
+}
+
+uint64_t tt_usage_disk_size(const struct tt_version *version)
+{
+    return version->state.usage->disk_size;
 }
 
 uint64_t tt_usage_total(const struct tt_version *version)

@@ -31,12 +31,16 @@ void tt_store_set_limits(struct tt_store *store, struct tt_store_limits limits);
 struct tt_store_limits tt_usage_limits(const struct tt_version *version);
 /* Sets the bytes of usage that do not count toward the total limit (tt_capacity_excess). */
 void tt_store_set_excess(struct tt_store *store, uint64_t bytes);
+/* Sets the size of this server's data file system in bytes; 0 is unknown, as in a new store. */
+void tt_store_set_disk_size(struct tt_store *store, uint64_t bytes);
+uint64_t tt_usage_disk_size(const struct tt_version *version);
 
 /* Returns the estimated bytes of memory for a row whose value of `value_size` bytes is in memory,
  * including its entries in the store's tree and in the controllers' caches. */
 uint64_t tt_usage_of_row(struct tt_str key, size_t value_size);
 /* Returns the estimated bytes of memory that a stored item counts towards the limits:
- * tt_usage_of_row for its key and value, with one eighth of the value's size if that is on disk. */
+ * tt_usage_of_row for its key and value, with one eighth of the value's size if that is on disk.
+ * That reduces the usage of an object by at most 1 KiB (ADR 0908). */
 uint64_t tt_usage_of_item(const struct tt_item *item);
 /* Returns the namespace whose usage includes a row, borrowed from the arguments, or "" if none. For
  * an object ("o/...") it is the namespace in the key, and for a Delivery the part of its name

@@ -7,7 +7,6 @@
 #include "api/admission/deputy.h"
 #include "api/admission/seal.h"
 #include "lib/json/find.h"
-#include "model/execution/journal.h"
 #include "model/kinds/core/pod_slots.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/pack.h"
@@ -25,6 +24,8 @@ enum {
     NAMESPACE_KEY_SIZE = 96,
     SHARE_REWRITE_SECONDS = 32,
     WRITE_RATE_MIN = 4 * MIB,
+    /* The log keeps every event until a snapshot completes, which can take minutes under load. */
+    DISK_FILL_SECONDS = 2048,
 };
 
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes)
@@ -79,6 +80,12 @@ uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str 
     return tt_capacity_has_tenants(version, ns)
                ? tt_u64_max(tt_capacity_share(version, ns) / SHARE_REWRITE_SECONDS, WRITE_RATE_MIN)
                : 0;
+}
+
+uint64_t tt_capacity_event_rate(const struct tt_version *version, struct tt_str ns)
+{
+    uint64_t rate = tt_capacity_write_rate(version, ns);
+    return rate > 0 ? tt_u64_max(rate, tt_usage_disk_size(version) / DISK_FILL_SECONDS) : 0;
 }
 
 static uint64_t reserve_of(uint64_t limit)
@@ -243,11 +250,6 @@ int64_t tt_capacity_growth(const struct tt_version *version, const struct tt_txn
     const struct tt_item *old = tt_version_get(version, op->key);
     uint64_t before = old != NULL ? tt_usage_of_row(op->key, old->value.bytes.len) : 0;
     uint64_t after = op->kind == TT_OP_PUT ? tt_usage_of_row(op->key, op->value.bytes.len) : 0;
-    /* A value that moves from disk into memory adds usage even if it becomes shorter. */
-    uint64_t charged = old != NULL ? tt_usage_of_item(old) : 0;
-    if (charged < before && after > 0 && !tt_journal_is_cold(op->key, op->value.bytes)) {
-        before = charged;
-    }
     return (int64_t)after - (int64_t)before;
 }
 

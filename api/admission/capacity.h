@@ -79,6 +79,8 @@ bool tt_capacity_has_tenants(const struct tt_version *version, struct tt_str ns)
 /* Returns the rate for the writers of the namespace `ns` (store/write_rate.h), in bytes per second.
  * It grows with the namespace's share, and is 0, unlimited, if the namespace has no tenants. */
 uint64_t tt_capacity_write_rate(const struct tt_version *version, struct tt_str ns);
+/* Returns the same rate for the events that they publish, which also grows with the disk's size. */
+uint64_t tt_capacity_event_rate(const struct tt_version *version, struct tt_str ns);
 /* Parses a size such as "512Mi". Returns false unless it is a quantity of at least 1Mi. */
 bool tt_capacity_parse(struct tt_str text, uint64_t *ret_bytes);
 /* Reports whether the stored form `json` of an object, whose metadata begins at the offset

@@ -262,25 +262,20 @@ static bool serves_all_namespaces(struct api_request *rq, const struct tt_object
     return tt_auth_uses_rbac(&rq->subject) && tt_auth_allows(&rq->subject, &request, &basis, &rows);
 }
 
-int api_throttle_write(struct api_request *rq, const struct tt_version *version,
-                       const struct tt_txn *txn, struct tt_err *err)
+/* Charges a write of `ref`'s kind in `ns`, or rejects it if its account has exceeded the rate. */
+static int charge_write(struct api_request *rq, const struct tt_version *version,
+                        const struct tt_object_ref *ref, struct tt_str ns,
+                        struct tt_write_charge charge, struct tt_err *err)
 {
-    struct tt_object_ref ref;
-    if (rq->account == TT_CPU_EXEMPT || !tt_key_parse(txn->ops[0].key, &ref) ||
-        only_deletes(txn, &ref)) {
-        return TT_OK;
-    }
     /* Each namespace has its own account, or a tenant could exhaust that of a shared client. */
-    struct tt_str ns = tt_usage_namespace_of(txn->ops[0].key, &txn->ops[0].value);
-    struct tt_write_charge charge = {.account = rq->account + tt_cpu_account(ns),
-                                     .bytes_per_second = tt_capacity_write_rate(version, ns),
-                                     .now_ms = api_now_ms(rq->worker)};
+    charge.account += rq->account + tt_cpu_account(ns);
+    charge.now_ms = api_now_ms(rq->worker);
     uint64_t wait_ms = charge.bytes_per_second > 0
                            ? tt_write_rate_wait_ms(version, charge.account, charge.now_ms)
                            : 0;
     /* A repeated deletion of a collection continues where this one stops. */
     bool may_fail = !rq->has_written || rq->verb == TT_VERB_DELETECOLLECTION;
-    if (wait_ms > 0 && may_fail && !serves_all_namespaces(rq, &ref)) {
+    if (wait_ms > 0 && may_fail && !serves_all_namespaces(rq, ref)) {
         rq->worker->metrics.throttled++;
         rq->retry_after_s = (uint32_t)((wait_ms + 999) / 1000);
         return TT_FAIL(err, TT_EBUSY,
@@ -290,11 +285,35 @@ int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        charge.bytes_per_second >> 20, TT_STR_ARG(ns), rq->retry_after_s,
                        TT_STORE_LIMIT_ANNOTATION);
     }
+    tt_write_rate_charge(version, charge);
+    return TT_OK;
+}
+
+int api_throttle_write(struct api_request *rq, const struct tt_version *version,
+                       const struct tt_txn *txn, struct tt_err *err)
+{
+    struct tt_object_ref ref;
+    if (rq->account == TT_CPU_EXEMPT || !tt_key_parse(txn->ops[0].key, &ref) ||
+        only_deletes(txn, &ref)) {
+        return TT_OK;
+    }
+    struct tt_str ns = tt_usage_namespace_of(txn->ops[0].key, &txn->ops[0].value);
+    struct tt_write_charge charge = {.bytes_per_second = tt_capacity_write_rate(version, ns)};
     for (size_t i = 0; i < txn->op_count; i++) {
         charge.bytes += txn->ops[i].kind == TT_OP_PUT ? txn->ops[i].value.bytes.len : 0;
     }
-    tt_write_rate_charge(version, charge);
-    return TT_OK;
+    return charge_write(rq, version, &ref, ns, charge, err);
+}
+
+int api_throttle_publish(struct api_request *rq, const struct tt_version *version,
+                         const struct tt_object_ref *topic, size_t size, struct tt_err *err)
+{
+    const struct tt_write_charge charge = {
+        .account = 2, /* stays even, and so distinct from the controllers' accounts */
+        .bytes = size,
+        .bytes_per_second = tt_capacity_event_rate(version, topic->ns)};
+    return rq->account == TT_CPU_EXEMPT ? TT_OK
+                                        : charge_write(rq, version, topic, topic->ns, charge, err);
 }
 
 /* Returns the account name of an impersonated user site:HUB/USER, or "" for any other request. */

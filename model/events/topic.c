@@ -16,6 +16,9 @@
 
 enum { DEAD_LETTERS_SIZE_MAX = 16 << 20, TOPIC_SIZE_MIN = 1 << 20 };
 #define CLUSTER_SIZE_MAX (UINT64_C(2) << 30)
+/* The disk holds each event in the cold file and in up to three snapshots, and the log can grow to
+ * three times a snapshot's size. Those seven copies may take less than half of the disk. */
+enum { DISK_DIVISOR = 16 };
 
 struct tt_topic tt_topic_of(const struct tt_item *item)
 {
@@ -87,8 +90,9 @@ bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str s
 
 static uint64_t cluster_limit(const struct tt_version *version)
 {
-    uint64_t store = tt_usage_limits(version).total;
-    return store > 0 ? tt_u64_min(store / 2, CLUSTER_SIZE_MAX) : CLUSTER_SIZE_MAX;
+    uint64_t store = tt_usage_limits(version).total, disk = tt_usage_disk_size(version);
+    uint64_t limit = store > 0 ? tt_u64_min(store / 2, CLUSTER_SIZE_MAX) : CLUSTER_SIZE_MAX;
+    return disk > 0 ? tt_u64_min(limit, disk / DISK_DIVISOR) : limit;
 }
 
 bool tt_topic_space_is_scarce(const struct tt_version *version)

@@ -73,8 +73,8 @@ bool tt_predicate_account_deleted(const struct tt_change *change, const struct t
         .delay_ms = TT_PAUSED_POLL_MS / 2, .predicate = tt_predicate_account_deleted               \
     }
 
-/* Acts like tt_pass_update_admitted, and tells admission that pass->deputy applies `manifest`, which
- * may be NULL. Admission then distinguishes the fields that the update only preserves. */
+/* Acts like tt_pass_update_admitted, and tells admission that pass->deputy applies `manifest`,
+ * which may be NULL. Admission then distinguishes the fields that the update only preserves. */
 int tt_pass_apply(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
                   yyjson_mut_val *manifest, struct tt_err *err) TT_MUST_USE;
 /* Returns the cache for tt_protection_check, which the pass owns. */

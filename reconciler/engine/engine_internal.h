@@ -20,6 +20,7 @@ struct lane {
     struct tt_controller *controller;     /* borrowed */
     struct tt_key_queue *queue;           /* owned */
     uint64_t yield_until_ms;              /* until then, it runs only if no other lane has work */
+    bool publishes;                       /* a pass has appended events */
     size_t waiting_count;                 /* active keys that wait for webhooks */
     struct tt_waitlist *waitlist;         /* owned; limits those keys */
     struct tt_quarantine_set quarantined; /* as of the last listing */

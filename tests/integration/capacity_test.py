@@ -4,10 +4,12 @@
 Usage: capacity_test.py [--seed N] [unittest arguments]
 """
 import http.server
+import itertools
 import json
 import re
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 import unittest
@@ -334,7 +336,7 @@ class Capacity(unittest.TestCase):
             self.cluster.call("DELETE", f"{flow}/executions/grow")
             self.wait_gone(f"{flow}/executions/grow")
 
-    def test_execution_that_returns_to_memory_must_fit(self):
+    def test_execution_on_disk_counts_as_if_it_returned_to_memory(self):
         with Cluster(count=1, options=["--namespace-store-limit", "1Mi"]) as self.cluster:
             executions = "/apis/workflow.tutti.dev/v1/namespaces/default/executions"
             # The label makes the store keep an execution on disk, like a finished one.
@@ -343,11 +345,13 @@ class Capacity(unittest.TestCase):
             self.create(executions.replace("executions", "statemachines"), "wait",
                         spec={"definition": json.dumps({"StartAt": "A", "States": states})})
             for i in range(25):
-                self.create(executions, f"e{i}", metadata=metadata, spec={"stateMachine": "wait"})
-            for i in range(25):
+                self.create(executions, f"e{i}", (201, 403), metadata=metadata,
+                            spec={"stateMachine": "wait"})
+            self.assertEqual(len(self.cluster.call("GET", executions)["items"]), 5)
+            for i in range(5):
                 self.cluster.call("PATCH", f"{executions}/e{i}", {"metadata": {"labels": None}},
                                   MERGE, codes=(200, 403))
-            self.assertLess(usage_of(self.cluster.servers["s1"], "default"), 3.1 * MIB)
+            self.assertLess(usage_of(self.cluster.servers["s1"], "default"), 1.1 * MIB)
 
     def test_queued_http_tasks_wait_for_room(self):
         endpoint = self.enterContext(Endpoint(("127.0.0.1", 0), LargeResponses))
@@ -435,6 +439,41 @@ class Capacity(unittest.TestCase):
         wait_for("the deletion", lambda: self.cluster.call(
             "DELETE", f"{maps}?labelSelector=is%3Dheld", codes=(200, 504)).get("code") != 504)
         self.assertIn("deletionTimestamp", self.cluster.call("GET", f"{maps}/m69")["metadata"])
+
+    def test_events_of_a_tenant_are_limited_by_the_size_of_the_disk(self):
+        script = 'mkdir -p $0 && mount -t tmpfs -o size=1g,mode=700 none $0 && exec "$@"'
+        wrapper = ["unshare", "--mount", "sh", "-c", script]
+        with tempfile.TemporaryDirectory() as probe:
+            done = subprocess.run([*wrapper, probe, "true"], capture_output=True, check=False)
+        if done.returncode != 0:
+            self.skipTest("cannot create a mount namespace")
+        self.cluster = Cluster(1, options=["--store-limit", "2Gi"])
+        self.cluster.enter = [*wrapper, self.cluster.first[0].data_dir]
+        self.enterContext(self.cluster)
+        self.create(NAMESPACES, "shop", metadata={"annotations": {"tutti.dev/tenants": "true"}})
+        self.create("/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings", "dev",
+                    roleRef={"kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"kind": "User", "name": "dev"}])  # fmt: skip
+        self.cluster.issue("user", "dev")
+        topics = "/apis/events.tutti.dev/v1/namespaces/shop/topics"
+        self.create(topics, "t", spec={"maxSize": "256Mi", "whenFull": "DropOldest"})
+        event = {"specversion": "1.0", "source": "a", "type": "t", "data": "x" * 240_000}
+        ids = itertools.count()
+        with self.cluster.client(user="dev") as client:
+            def publish():
+                batch = [event | {"id": str(next(ids))} for _ in range(4)]
+                return client.call("POST", f"{topics}/t/publish", batch,
+                                   {"Content-Type": "application/cloudevents-batch+json"})
+
+            wait_for("a 429", lambda: "write rate of 4 MiB/s" in publish().text, step_s=0)
+            new = {"metadata": {"name": "new"}}
+            self.assertEqual(client.call("POST", f"{NAMESPACES}/shop/configmaps", new).code, 201)
+
+        def trimmed():
+            status = self.cluster.call("GET", f"{topics}/t").get("status", {})
+            return status if status.get("firstOffset") else None
+
+        self.assertLessEqual(wait_for("a trim", trimmed)["sizeBytes"], 48 * MIB)  # 3/4 of 1/16
 
     def test_write_rate_paces_the_controllers_of_a_namespace(self):
         self.start_with_tenants()

@@ -169,7 +169,8 @@ class Playbooks(DeputyTest):
         placement = f"{self.path('site.tutti.dev', 'placements')}/stack"
         self.place("Stack", {"spec": {"driftPolicy": "Repair"}})
         for expands in (False, True):
-            generation = self.edit(placement, "admin", expandStacks=expands)["metadata"]["generation"]
+            edited = self.edit(placement, "admin", expandStacks=expands)
+            generation = edited["metadata"]["generation"]
             wait_for("the pass", lambda generation=generation:
                      self.status(placement).get("observedGeneration") == generation)
             self.assertIn("existing Software", str(self.status(placement)))

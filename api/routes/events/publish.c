@@ -191,12 +191,17 @@ static int on_result(struct api_request *rq, const struct api_outcome *outcome, 
                                          : "the cluster could not commit the write");
 }
 
-static int propose(struct api_request *rq, struct plan *plan, struct tt_err *err)
+static int propose(struct api_request *rq, const struct tt_version *version, struct plan *plan,
+                   struct tt_err *err)
 {
     const struct event_write *op = rq->op;
     struct tt_bytes *command = NULL;
     if (plan->write.op_count == 0 || api_is_dry_run(rq)) {
         return respond(rq, err);
+    }
+    if (op->change == NULL &&
+        api_throttle_publish(rq, version, &plan->topic.ref, plan->data.len, err) != TT_OK) {
+        return TT_EBUSY;
     }
     plan->compare_count += api_rbac_rows(rq, plan->compares + plan->compare_count);
     const struct tt_txn txn = {.compares = plan->compares,
@@ -230,7 +235,7 @@ static int attempt(struct api_request *rq, struct tt_version *version, struct tt
         r = op->plan(rq, version, &plan, err);
     }
     if (r == TT_OK) {
-        r = propose(rq, &plan, err);
+        r = propose(rq, version, &plan, err);
     } else if (!op->is_confirmed && r != TT_EBADREQUEST) {
         op->is_confirmed = true;
         tt_err_init(err);

@@ -1,5 +1,5 @@
-/* The playbooks, installers and server providers that Servers, Software and ServerPools name. A user
- * needs a grant for each (ADR 0324), and must not pass input to the others (ADR 0906).
+/* The playbooks, installers and server providers that Servers, Software and ServerPools name. A
+ * user needs a grant for each (ADR 0324), and must not pass input to the others (ADR 0906).
  *
  * Ownership: borrows.
  * Thread: any.

@@ -21,6 +21,12 @@ uint64_t backpressure_shared_account(struct tt_str ns)
     return tt_cpu_account(ns) + 2; /* stays odd, and so distinct from the clients' accounts */
 }
 
+/* Returns the write rate account in `ns` for the events that controllers publish. */
+static uint64_t event_account(struct tt_str ns)
+{
+    return tt_cpu_account(ns) + 4;
+}
+
 /* Returns the write rate account in `ns` for a controller that sets has_own_write_rate. */
 static uint64_t own_account(const struct tt_controller *controller, struct tt_str ns)
 {
@@ -63,7 +69,7 @@ static void charge_puts(const struct lane *lane, const struct tt_pass *pass)
     }
 }
 
-size_t backpressure_charge(const struct lane *lane, struct tt_str key, const struct tt_pass *pass)
+size_t backpressure_charge(struct lane *lane, struct tt_str key, const struct tt_pass *pass)
 {
     struct tt_engine *engine = lane->engine;
     charge_puts(lane, pass);
@@ -75,6 +81,10 @@ size_t backpressure_charge(const struct lane *lane, struct tt_str key, const str
     if (append_size == 0) {
         return 0;
     }
+    const struct tt_write_charge charge = {
+        event_account(ns), append_size, tt_capacity_event_rate(pass->version, ns), now_ms(engine)};
+    tt_write_rate_charge(pass->version, charge);
+    lane->publishes = true;
     size_t *size = tt_map_get(engine->appending, ns);
     if (size == NULL) {
         size = TT_NEW(size_t);
@@ -112,6 +122,10 @@ uint64_t backpressure_wait_ms(void *ctx, struct tt_str key, uint64_t at_ms)
     uint64_t writer = lane->controller != NULL && lane->controller->has_own_write_rate
                           ? own_account(lane->controller, tt_key_queue_namespace(key))
                           : account;
-    return tt_u64_max(tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms),
-                      engine->seen ? tt_write_rate_wait_ms(engine->seen, writer, at_ms) : 0);
+    uint64_t wait_ms = engine->seen ? tt_write_rate_wait_ms(engine->seen, writer, at_ms) : 0;
+    if (engine->seen && lane->publishes) {
+        uint64_t events = event_account(tt_key_queue_namespace(key));
+        wait_ms = tt_u64_max(wait_ms, tt_write_rate_wait_ms(engine->seen, events, at_ms));
+    }
+    return tt_u64_max(tt_cpu_share_wait_ms(engine->cpu, account, 0, at_ms), wait_ms);
 }

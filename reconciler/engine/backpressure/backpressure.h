@@ -14,7 +14,7 @@
 uint64_t backpressure_shared_account(struct tt_str ns);
 /* Charges the writes of a pass that has been proposed. Returns the bytes of its appends, which
  * count as in flight for the namespace of `key` until backpressure_release. */
-size_t backpressure_charge(const struct lane *lane, struct tt_str key, const struct tt_pass *pass);
+size_t backpressure_charge(struct lane *lane, struct tt_str key, const struct tt_pass *pass);
 void backpressure_release(struct tt_engine *engine, struct tt_str key, size_t append_size);
 /* Returns how long `key` must wait at `at_ms`, or 0. `ctx` is its struct lane, which has no
  * controller if the key is that of a fan-out. */

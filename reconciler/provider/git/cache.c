@@ -1,7 +1,8 @@
 /* A repository's directory is named after the SHA-256 hashes of its namespace and its key. It has
- * the file "url" only while it is idle and intact, so the lock files and partial packs of an interrupted fetch are
- * never reused. Git stores every download as one pack, which makes the size easy to measure.
- * An index of the idle repositories keeps the cost of a fetch independent of their number. */
+ * the file "url" only while it is idle and intact, so the lock files and partial packs of an
+ * interrupted fetch are never reused. Git stores every download as one pack, which makes the size
+ * easy to measure. An index of the idle repositories keeps the cost of a fetch independent of their
+ * number. */
 #include "reconciler/provider/git/cache.h"
 
 #include <dirent.h>

@@ -3,6 +3,7 @@
 #include "base/cold.h"
 #include "base/file.h"
 #include "store/item.h"
+#include "store/usage.h"
 #include "tests/unit/store/workload.h"
 
 enum { COMMANDS = 4000 };
@@ -173,6 +174,44 @@ static void cold_storage_does_not_change_the_state(void **state)
     cold_store_close(&restored);
 }
 
+static bool is_any(struct tt_str key, const struct tt_value *value)
+{
+    (void)key;
+    (void)value;
+    return true;
+}
+
+/* Returns by how much cold storage reduces the usage of a row whose value has `size` bytes. */
+static uint64_t discount_of(const char *key, int size)
+{
+    TT_AUTO_FREE char *text = tt_xasprintf("%*s", size, "");
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = tt_str_c(key),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(text)}};
+    struct tt_bytes *command = NULL;
+    struct tt_apply_result result;
+    struct cold_store cold;
+    cold_store_open(&cold);
+    cold.reclaimer.is_cold = is_any;
+    assert_int_equal(tt_txn_encode(&(struct tt_txn){.ops = &op, .op_count = 1}, &command, NULL), 0);
+    apply_bytes(cold.store, 1, command, &result);
+    tt_bytes_unref(command);
+    tt_store_publish(cold.store);
+    struct tt_version *version = tt_store_version(cold.store);
+    uint64_t discount = tt_usage_of_row(op.key, op.value.bytes.len) - tt_usage_total(version);
+    tt_version_unref(version);
+    cold_store_close(&cold);
+    return discount;
+}
+
+static void object_that_leaves_cold_storage_adds_little_usage(void **state)
+{
+    (void)state;
+    assert_int_equal(discount_of("o/g/executions/a/b", 800), 700);
+    assert_int_equal(discount_of("o/g/executions/a/b", 800000), 1024);
+    assert_int_equal(discount_of("t/history/a", 800000), 700000);
+}
+
 static void hash_differs_when_anything_differs(void **state)
 {
     (void)state;
@@ -210,6 +249,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(same_commands_give_the_same_state),
         cmocka_unit_test(cold_storage_does_not_change_the_state),
+        cmocka_unit_test(object_that_leaves_cold_storage_adds_little_usage),
         cmocka_unit_test(hash_differs_when_anything_differs),
         cmocka_unit_test(hash_of_a_known_history_is_known),
     };

@@ -3,7 +3,8 @@
  * A tenant can replace a playbook with one of its own grants, add variables or an SSH key, and wait
  * for an apply that restores the playbook and preserves the rest. An update that names a new
  * playbook, installer or server provider must therefore set the whole spec, or confirm the stored
- * one. A Stack removes the fields that it does not ignore itself (model/stack/ignore.c). See ADR 0906.
+ * one. A Stack removes the fields that it does not ignore itself (model/stack/ignore.c). See ADR
+ * 0906.
  *
  * A Placement's override can name the executable instead, so the plugin also authorizes the writer
  * for those overrides, and treats a label that selects one as a new executable (ADR 0907). */

@@ -12,9 +12,9 @@
 
 /* Checks that the writer may use the executables and Secrets of each override whose Placement
  * selects `object`, `old` or a pool's members. `old` is NULL for a creation. An update that keeps
- * the spec is checked only for the Placements that begin or cease to select the object. If
- * that object is Software, or if its deletion policy at the sites changes, the writer also needs its
- * own grants.
+ * the spec is checked only for the Placements that begin or cease to select the object. If that
+ * object is Software, or if its deletion policy at the sites changes, the writer also needs its own
+ * grants.
  *
  * Sets *ret_is_new to whether an override that names a playbook, installer or server provider
  * begins to apply. */

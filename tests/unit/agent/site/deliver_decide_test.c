@@ -314,8 +314,8 @@ static void changed_spec_is_taken_over(void **state)
         yyjson_mut_equals_str(yyjson_mut_obj_get(annotations, "tutti.dev/reauthorize"), "u/7"));
 }
 
-/* Returns the result of delivering the playbook "join", with site-owned variables, over Software that
- * has `spec`. */
+/* Returns the result of delivering the playbook "join", with site-owned variables, over Software
+ * that has `spec`. */
 static int deliver_playbook(const char *spec, bool has_tenants)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
