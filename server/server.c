@@ -312,6 +312,7 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
     server_crashes_write_metrics(server->crashes, buf);
     server_reconcilers_write_metrics(&server->reconcilers, buf);
     server_state_metrics_write(server->state_metrics, buf);
+    tt_webhook_caller_write_metrics(server->webhooks, buf);
     tt_scanner_write_metrics(server->scanner, buf);
     tt_replica_write_metrics(server->replica, buf);
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));

@@ -2,9 +2,13 @@
  * rejected call is asked to retry. */
 #include "api/webhook/caller.h"
 
+#include <stdatomic.h>
+
 #include "api/webhook/exchange.h"
 #include "base/crash.h"
+#include "base/intmath.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "base/share.h"
 
 enum {
@@ -13,7 +17,16 @@ enum {
     BODIES_SIZE_MAX = 64 << 20,    /* bytes of all in-flight requests */
     RESPONSES_SIZE_MAX = 64 << 20, /* bytes of all responses being read */
     MAILBOX_MAX = 1024,
-    LOG_INTERVAL_MS = 1000, /* minimum interval between failure logs */
+    LOG_INTERVAL_MS = 1000,    /* minimum interval between failure logs */
+    STREAKS_MAX = 16,          /* failing webhooks that are counted separately */
+    STREAK_EXPIRY_MS = 120000, /* after the last failure */
+};
+
+/* The consecutive failures of one webhook. Any thread may read the atomic members. */
+struct streak {
+    uint64_t webhook_id;
+    _Atomic uint64_t count;
+    _Atomic uint64_t failed_ms; /* monotonic time of the last one; 0: the slot is free */
 };
 
 struct caller {
@@ -27,6 +40,7 @@ struct caller {
     size_t responses_size; /* total bytes of responses being read */
     uint64_t next_log_ms;  /* on the loop's clock */
     bool is_stopping;      /* reject new calls */
+    struct streak streaks[STREAKS_MAX];
 };
 struct running {
     struct tt_list link;               /* in caller->running */
@@ -53,11 +67,44 @@ static void post_result(struct tt_webhook_call *call)
     }
 }
 
-static void log_failure(struct caller *caller, const struct tt_webhook_call *call)
+/* Returns the streak of the webhook, or else the free or oldest one. */
+static struct streak *find_streak(struct caller *caller, uint64_t webhook_id)
+{
+    struct streak *oldest = caller->streaks;
+    for (struct streak *one = caller->streaks; one < caller->streaks + STREAKS_MAX; one++) {
+        if (one->webhook_id == webhook_id) {
+            return one;
+        }
+        oldest = one->failed_ms < oldest->failed_ms ? one : oldest;
+    }
+    return oldest;
+}
+
+static void count_result(struct caller *caller, const struct tt_webhook_call *call)
+{
+    struct streak *streak = find_streak(caller, call->webhook_id);
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    bool is_own = streak->webhook_id == call->webhook_id;
+    if (call->code == TT_OK && is_own) {
+        streak->count = streak->failed_ms = 0;
+    } else if (call->code != TT_OK && !call->is_shortened) { /* a client can shorten the timeout */
+        bool continues = is_own && now_ms - streak->failed_ms < STREAK_EXPIRY_MS;
+        streak->webhook_id = call->webhook_id;
+        streak->count = continues ? streak->count + 1 : 1;
+        streak->failed_ms = now_ms;
+    }
+}
+
+/* Counts and logs the result of an admission or conversion webhook. Tenants choose the targets of
+ * scrapes and events, whose objects report their own failures. */
+static void record_result(struct caller *caller, const struct tt_webhook_call *call)
 {
     uint64_t now = tt_loop_now_ms(caller->loop);
-    if (call->code != TT_OK && call->code != TT_EBUSY && !call->endpoint.is_scrape &&
-        call->endpoint.headers.len == 0 && now >= caller->next_log_ms) {
+    if (call->code == TT_EBUSY || call->endpoint.is_scrape || call->endpoint.headers.len > 0) {
+        return;
+    }
+    count_result(caller, call);
+    if (call->code != TT_OK && now >= caller->next_log_ms) {
         caller->next_log_ms = now + LOG_INTERVAL_MS;
         TT_LOG(TT_LOG_WARN, "webhook", "failed to call webhook", TT_F_C("why", call->message));
     }
@@ -72,7 +119,7 @@ static void ended(void *ctx, struct tt_webhook_call *call)
     caller->responses_size -= running->response_size;
     tt_list_remove(&running->link);
     tt_free(running);
-    log_failure(caller, call);
+    record_result(caller, call);
     post_result(call);
 }
 
@@ -180,6 +227,23 @@ int tt_webhook_caller_new(const struct tt_webhooks_config *config,
     }
     *ret_caller = &caller->base;
     return TT_OK;
+}
+
+void tt_webhook_caller_write_metrics(struct tt_webhook_caller *base, struct tt_buf *buf)
+{
+    static const struct tt_metric failures = {
+        "tutti_webhook_consecutive_failures", "gauge",
+        "Most calls of one webhook that failed in a row; 0 after 2 minutes without a failure.",
+        NULL};
+    const struct caller *caller = TT_CONTAINER_OF(base, struct caller, base);
+    uint64_t now_ms = tt_clock_ms(tt_clock_real()), most = 0;
+    for (size_t i = 0; i < STREAKS_MAX; i++) {
+        const struct streak *streak = &caller->streaks[i];
+        bool is_recent = tt_metric_age_ms(streak->failed_ms, now_ms) < STREAK_EXPIRY_MS;
+        most = tt_u64_max(most, is_recent ? streak->count : 0);
+    }
+    tt_metric_begin(buf, &failures);
+    tt_metric_write(buf, &failures, NULL, most);
 }
 
 void tt_webhook_caller_stop(struct tt_webhook_caller *base)

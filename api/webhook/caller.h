@@ -24,6 +24,8 @@ struct tt_webhooks_config {
 };
 int tt_webhook_caller_new(const struct tt_webhooks_config *config,
                           struct tt_webhook_caller **ret_caller, struct tt_err *err) TT_MUST_USE;
+/* Appends the caller's metrics. Any thread may call it. */
+void tt_webhook_caller_write_metrics(struct tt_webhook_caller *caller, struct tt_buf *buf);
 /* Cancels all webhook calls, which complete with TT_EBUSY, rejects new ones and waits for the
  * webhook thread to exit. No responses are posted after it returns. Accepts NULL. */
 void tt_webhook_caller_stop(struct tt_webhook_caller *caller);

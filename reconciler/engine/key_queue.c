@@ -15,6 +15,7 @@
 #include "reconciler/engine/key_queue.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/intmath.h"
@@ -42,12 +43,13 @@ struct flow {
     struct tt_str name;          /* the map's own copy; see flow_name */
     struct tt_share_claim claim; /* its bytes of `shares`, if the queue has them */
     size_t size;                 /* of its entries in all states */
+    _Atomic uint64_t resume_ms;  /* the end of its latest wait for limits.wait_ms; 0: none */
 };
 
 struct entry {
     struct entry *next;  /* owned; in the same bucket */
     struct flow *flow;   /* borrowed */
-    struct tt_list link; /* in `ready` or `active`, unless KEY_DELAYED */
+    struct tt_list link; /* in `active`, while KEY_ACTIVE */
     union {
         struct tt_list in_flow; /* while KEY_READY */
         size_t heap_slot;       /* while KEY_DELAYED: index in `heap` */
@@ -71,7 +73,6 @@ struct tt_key_queue {
     size_t bucket_count;               /* a power of two */
     size_t entry_count;
     struct tt_share_pool *shares; /* owned; bytes by namespace; NULL unless has_shares */
-    struct tt_list ready;         /* KEY_READY entries, oldest first */
     struct tt_map *flows;         /* namespace to flow; owns the flows */
     struct tt_list turns;         /* the flows with ready entries; the first is next */
     struct entry **heap;          /* owned array of borrowed entries, by due_ms */
@@ -216,7 +217,6 @@ struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits)
     resize_table(queue, SLOTS_MIN);
     queue->shares =
         limits->has_shares ? tt_share_pool_new(limits->key_count_max * SHARE_SIZE_MIN) : NULL;
-    tt_list_init(&queue->ready);
     queue->flows = tt_map_new(limits->key_count_max, tt_free);
     tt_list_init(&queue->turns);
     tt_list_init(&queue->active);
@@ -353,6 +353,7 @@ static struct flow *next_flow(struct tt_key_queue *queue, uint64_t now_ms, uint6
         if (wait_ms == 0) {
             return flow;
         }
+        atomic_store_explicit(&flow->resume_ms, now_ms + wait_ms, memory_order_relaxed);
         *ret_due_ms = tt_u64_min(*ret_due_ms, now_ms + wait_ms);
     }
     return NULL;
@@ -363,7 +364,6 @@ static struct entry *pop_ready(struct tt_key_queue *queue, struct flow *flow)
 {
     tt_list_remove(&flow->link);
     struct entry *entry = TT_CONTAINER_OF(tt_list_pop_front(&flow->ready), struct entry, in_flow);
-    tt_list_remove(&entry->link);
     if (!tt_list_empty(&flow->ready)) {
         tt_list_push_back(&queue->turns, &flow->link);
     }
@@ -378,7 +378,6 @@ static void make_ready(struct tt_key_queue *queue, struct entry *entry)
     }
     tt_list_push_back(&flow->ready, &entry->in_flow);
     entry->state = KEY_READY;
-    tt_list_push_back(&queue->ready, &entry->link);
     queue->ready_count++;
 }
 
@@ -555,16 +554,33 @@ static uint64_t first_ms(struct tt_list *list, uint64_t now_ms)
                : tt_u64_min(now_ms, TT_CONTAINER_OF(list->next, struct entry, link)->due_ms);
 }
 
+/* Sets the waits in `stats`. The time until a flow's throttling has ended is not a backlog. */
+static void measure_waits(struct tt_key_queue *queue, uint64_t now_ms,
+                          struct tt_key_queue_stats *stats)
+{
+    stats->oldest_wait_ms =
+        queue->heap_count > 0 ? now_ms - tt_u64_min(now_ms, queue->heap[0]->due_ms) : 0;
+    for (struct tt_list *node = queue->turns.next; node != &queue->turns; node = node->next) {
+        struct flow *flow = TT_CONTAINER_OF(node, struct flow, link);
+        uint64_t due_ms = TT_CONTAINER_OF(flow->ready.next, struct entry, in_flow)->due_ms;
+        uint64_t resume_ms = atomic_load_explicit(&flow->resume_ms, memory_order_relaxed);
+        stats->oldest_wait_ms = tt_u64_max(
+            stats->oldest_wait_ms, now_ms - tt_u64_min(now_ms, tt_u64_max(due_ms, resume_ms)));
+        if (resume_ms > due_ms) {
+            stats->throttled_ms =
+                tt_u64_max(stats->throttled_ms, now_ms - tt_u64_min(now_ms, due_ms));
+        }
+    }
+}
+
 struct tt_key_queue_stats tt_key_queue_stats(struct tt_key_queue *queue, uint64_t now_ms)
 {
     lock(queue);
-    uint64_t due_ms = tt_u64_min(first_ms(&queue->ready, now_ms),
-                                 queue->heap_count > 0 ? queue->heap[0]->due_ms : now_ms);
-    const struct tt_key_queue_stats stats = {
-        .depth = queue->ready_count + count_due(queue, 0, now_ms),
-        .oldest_wait_ms = now_ms - due_ms,
-        .longest_running_ms = now_ms - first_ms(&queue->active, now_ms),
-        .failing_count = queue->failing_count};
+    struct tt_key_queue_stats stats = {.depth = queue->ready_count + count_due(queue, 0, now_ms),
+                                       .longest_running_ms =
+                                           now_ms - first_ms(&queue->active, now_ms),
+                                       .failing_count = queue->failing_count};
+    measure_waits(queue, now_ms, &stats);
     unlock(queue);
     return stats;
 }

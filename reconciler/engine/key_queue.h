@@ -64,13 +64,14 @@ size_t tt_key_queue_active_count(const struct tt_key_queue *queue);
 
 struct tt_key_queue_stats {
     uint64_t depth;              /* keys that are due and not active */
-    uint64_t oldest_wait_ms;     /* since the first of them became due */
+    uint64_t oldest_wait_ms;     /* since one became due, or its namespace's throttling ended */
+    uint64_t throttled_ms;       /* longest wait of one that limits.wait_ms has held back */
     uint64_t longest_running_ms; /* since the oldest active key was taken */
     uint64_t failing_count;      /* keys that failed at least five times in a row */
 };
 /* Returns the state of the queue at now_ms. Any thread may call it, and it does not depend on the
- * progress of the queue's own thread. Takes time proportional to the keys that became due since the
- * last tt_key_queue_take. */
+ * progress of the queue's own thread. Takes time proportional to the namespaces with due keys, and
+ * to the keys that became due since the last tt_key_queue_take. */
 struct tt_key_queue_stats tt_key_queue_stats(struct tt_key_queue *queue, uint64_t now_ms);
 
 #endif

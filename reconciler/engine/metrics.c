@@ -11,6 +11,8 @@ static const struct tt_metric controller_families[] = {
     {"tutti_workqueue_depth", "gauge", "Keys that are due and wait for a pass.", "controller"},
     {"tutti_workqueue_oldest_wait_seconds", "gauge", "Longest wait of a key that is due.",
      "controller"},
+    {"tutti_workqueue_throttled_wait_seconds", "gauge",
+     "Longest wait of a key whose namespace has exceeded its share.", "controller"},
     {"tutti_workqueue_longest_running_seconds", "gauge", "Age of the oldest unfinished pass.",
      "controller"},
     {"tutti_workqueue_failing_keys", "gauge", "Keys that failed at least five times in a row.",
@@ -45,8 +47,9 @@ static struct controller_row read_lane(const struct lane *lane, uint64_t now)
 {
     const struct tt_key_queue_stats stats = tt_key_queue_stats(lane->queue, now);
     return (struct controller_row){lane,
-                                   {stats.depth, stats.oldest_wait_ms, stats.longest_running_ms,
-                                    stats.failing_count, atomic_load(&lane->error_count),
+                                   {stats.depth, stats.oldest_wait_ms, stats.throttled_ms,
+                                    stats.longest_running_ms, stats.failing_count,
+                                    atomic_load(&lane->error_count),
                                     now < atomic_load(&lane->contested_until_ms)}};
 }
 

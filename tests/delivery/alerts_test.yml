@@ -161,6 +161,7 @@ tests:
       - {series: 'up{job="tutti"}', values: 0x70}
       - {series: 'tutti_workqueue_oldest_wait_seconds{job="tutti"}', values: 61x70}
       - {series: 'tutti_workqueue_failing_keys{job="tutti"}', values: 1x70}
+      - {series: 'tutti_webhook_consecutive_failures{job="tutti"}', values: 5x70}
       - {series: 'tutti_reconcile_contested{job="tutti"}', values: 1x70}
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 121x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 1x70}
@@ -241,12 +242,14 @@ tests:
           - {labels: '{alertname="TuttiStoreFilling"}', value: 1}
           - {labels: '{alertname="TuttiStoreFull"}', value: 1}
           - {labels: '{alertname="TuttiVersionsDiffer"}', value: 1}
+          - {labels: '{alertname="TuttiWebhookFailing"}', value: 1}
   - name: values within the thresholds and long health checks fire no alert
     interval: 1m
     input_series:
       - {series: 'up{job="tutti"}', values: 1x70}
       - {series: 'tutti_workqueue_oldest_wait_seconds{job="tutti"}', values: 60x70}
       - {series: 'tutti_workqueue_failing_keys{job="tutti"}', values: 0x70}
+      - {series: 'tutti_webhook_consecutive_failures{job="tutti"}', values: 4x70}
       - {series: 'tutti_reconcile_contested{job="tutti"}', values: 0x70}
       - {series: 'tutti_reconcile_lag_seconds{job="tutti"}', values: 120x70}
       - {series: 'tutti_quarantines{job="tutti"}', values: 0x70}

@@ -607,6 +607,13 @@ class Webhooks(unittest.TestCase):
 
             wait_for("a door that a Stack wrote, in its other version", is_built)
 
+    def test_doctor_reports_a_failing_webhook_beside_a_working_one(self):
+        self.register("mutating", "/label", ["configmaps"])
+        self.register("validating", "/interim", ["configmaps"])
+        for _ in range(5):
+            self.call("POST", MAPS, {"metadata": {"generateName": "failing-"}})
+        self.assertRegex(self.cluster.ctl("doctor", code=None), r"webhook fails: \d+ calls")
+
     def test_a_configuration_can_always_be_removed(self):
         self.register("validating", "/check", ["*/*"], ["*"],
                       clientConfig={"url": "https://192.0.2.1/hook"})  # fmt: skip

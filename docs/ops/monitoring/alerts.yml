@@ -80,6 +80,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.controller }} controller fails repeatedly on {{ $value }} objects."
+      - alert: TuttiWebhookFailing
+        expr: max by (job) (tutti_webhook_consecutive_failures) >= 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} calls of an admission or conversion webhook have failed in a row."
       - alert: TuttiObjectContested
         expr: max by (job, controller) (tutti_reconcile_contested) == 1
         for: 10m

@@ -27,6 +27,14 @@ static const struct check checks[] = {
     {"tutti_workqueue_oldest_wait_seconds", 30,
      .finding = "the $l controller is behind: an object has waited for $v seconds",
      .hint = "check the CPU and disk load of $s: docs/ops/controllers.md"},
+    {"tutti_workqueue_throttled_wait_seconds", 30,
+     .finding =
+         "a namespace has exceeded its CPU time or write rate: one of its objects has waited "
+         "$v seconds for the $l controller",
+     .hint = "other namespaces do not wait for it: docs/ops/controllers.md"},
+    {"tutti_webhook_consecutive_failures", 5,
+     .finding = "an admission or conversion webhook fails: $v calls in a row on $s",
+     .hint = "on the host of $s: journalctl -u tuttid-server | grep \"failed to call webhook\""},
     {"tutti_workqueue_failing_keys", 1,
      .finding = "the $l controller fails repeatedly on $v of its objects",
      .hint = "on the host of $s: journalctl -u tuttid-server | grep \"reconcile failed\""},

@@ -235,6 +235,9 @@ static void a_waiting_namespace_keeps_its_order_and_blocks_no_other(void **state
     assert_true(tt_str_eq_c(key, keys[2]));
     assert_false(tt_key_queue_take(queue, 10, &key));
     assert_int_equal(tt_key_queue_next_due_ms(queue, 10), 100);
+    assert_int_equal(tt_key_queue_stats(queue, 90).oldest_wait_ms, 0);
+    assert_int_equal(tt_key_queue_stats(queue, 90).throttled_ms, 90);
+    assert_int_equal(tt_key_queue_stats(queue, 130).oldest_wait_ms, 30); /* the thread hangs */
     assert_true(tt_key_queue_add_at(queue, TT_STR("b/2"), 50));
     assert_int_equal(tt_key_queue_next_due_ms(queue, 10), 50);
     assert_true(tt_key_queue_take(queue, 100, &key));
