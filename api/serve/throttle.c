@@ -305,15 +305,19 @@ int api_throttle_write(struct api_request *rq, const struct tt_version *version,
     return charge_write(rq, version, &ref, ns, charge, err);
 }
 
-int api_throttle_publish(struct api_request *rq, const struct tt_version *version,
-                         const struct tt_object_ref *topic, size_t size, struct tt_err *err)
+int api_throttle_events(struct api_request *rq, const struct tt_version *version, size_t size,
+                        struct tt_err *err)
 {
-    const struct tt_write_charge charge = {
-        .account = 2, /* stays even, and so distinct from the controllers' accounts */
-        .bytes = size,
-        .bytes_per_second = tt_capacity_event_rate(version, topic->ns)};
+    const struct tt_object_ref ref = {rq->kind->group, rq->kind->plural, rq->path.ns,
+                                      rq->path.name};
+    struct tt_write_charge charge = {.bytes = size,
+                                     .bytes_per_second = tt_capacity_write_rate(version, ref.ns)};
+    if (tt_str_eq_c(ref.resource, "topics")) {
+        charge.account = 2; /* stays even, and so distinct from the controllers' accounts */
+        charge.bytes_per_second = tt_capacity_event_rate(version, ref.ns);
+    }
     return rq->account == TT_CPU_EXEMPT ? TT_OK
-                                        : charge_write(rq, version, topic, topic->ns, charge, err);
+                                        : charge_write(rq, version, &ref, ref.ns, charge, err);
 }
 
 /* Returns the account name of an impersonated user site:HUB/USER, or "" for any other request. */

@@ -57,11 +57,10 @@ int api_throttle_poll(struct api_request *rq, struct tt_err *err) TT_MUST_USE;
  * batch. */
 int api_throttle_write(struct api_request *rq, const struct tt_version *version,
                        const struct tt_txn *txn, struct tt_err *err) TT_MUST_USE;
-/* Acts like api_throttle_write for `size` bytes of events, which have their own account and
- * rate. */
-int api_throttle_publish(struct api_request *rq, const struct tt_version *version,
-                         const struct tt_object_ref *topic, size_t size,
-                         struct tt_err *err) TT_MUST_USE;
+/* Acts like api_throttle_write for a subresource that writes `size` bytes: a Subscription's
+ * progress, or a Topic's events, which have their own account and rate. */
+int api_throttle_events(struct api_request *rq, const struct tt_version *version, size_t size,
+                        struct tt_err *err) TT_MUST_USE;
 /* Returns the name of the account to which another server must charge the request if this server
  * relays it, or "" if the request is exempt. The name is borrowed from its subject. */
 struct tt_str api_throttle_relayed_name(const struct api_request *rq);

@@ -109,6 +109,8 @@ uint64_t tt_topic_capacity(const struct tt_version *version, const struct tt_top
     uint64_t share = (limit - others) / (TT_SHARE_FACTOR + 1) * TT_SHARE_FACTOR;
     if (!tt_str_eq_c(topic->ref.resource, "topics")) {
         share += share / 8; /* dead letters must fit, or a full Topic could never drain */
+    } else if (topic->is_forwarded_to) {
+        share += share / 16; /* so must forwarded events, which leave half of that reserve */
     }
     uint64_t siblings = own - tt_stream_info(version, tt_str_c(topic->stream)).size;
     return tt_u64_min(topic->size_max, share - tt_u64_min(share, siblings));

@@ -20,6 +20,7 @@ struct tt_topic {
     uint64_t size_max;                 /* bytes */
     uint64_t retention_ms;
     bool drops_oldest;
+    bool is_forwarded_to; /* set by the caller: the events come from another Topic */
 };
 /* Finds the Topic `name`. Returns TT_ENOTFOUND, and zeroes *ret_topic, if it does not exist. */
 int tt_topic_find(const struct tt_version *version, struct tt_str ns, struct tt_str name,
@@ -37,7 +38,7 @@ bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str s
  * share of the cluster's space for events. */
 uint64_t tt_topic_capacity(const struct tt_version *version, const struct tt_topic *topic);
 /* Reports whether all streams together use over a quarter of the cluster's space for events, which
- * is half of the store's size limit, at most 2 GiB. Until then, no namespace has used half of its
+ * depends on the store's limit and the disk's size. Until then, no namespace has used half of its
  * share. */
 bool tt_topic_space_is_scarce(const struct tt_version *version);
 

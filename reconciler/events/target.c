@@ -150,10 +150,9 @@ static int resolve_target(struct delivery *delivery, const char *egress_hosts, s
     }
     if ((name = tt_json_get_str(target, "topic.name")).len > 0) {
         delivery->kind = TARGET_TOPIC;
-        return tt_topic_find(delivery->pass->version, ns, name, &delivery->next_topic, NULL) ==
-                       TT_OK
-                   ? TT_OK
-                   : block_missing(delivery, "TargetNotFound", "Topic", name);
+        int r = tt_topic_find(delivery->pass->version, ns, name, &delivery->next_topic, NULL);
+        delivery->next_topic.is_forwarded_to = true;
+        return r == TT_OK ? TT_OK : block_missing(delivery, "TargetNotFound", "Topic", name);
     }
     delivery->kind = TARGET_HTTP;
     delivery->endpoint = (struct sender_endpoint){

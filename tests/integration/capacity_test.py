@@ -475,6 +475,23 @@ class Capacity(unittest.TestCase):
 
         self.assertLessEqual(wait_for("a trim", trimmed)["sizeBytes"], 48 * MIB)  # 3/4 of 1/16
 
+    def test_write_rate_covers_the_progress_of_a_subscription(self):
+        self.start_with_tenants()
+        self.create("/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings", "dev",
+                    roleRef={"kind": "ClusterRole", "name": "edit"},
+                    subjects=[{"kind": "User", "name": "dev"}])  # fmt: skip
+        self.cluster.issue("user", "dev")
+        base, maps = "/apis/events.tutti.dev/v1/namespaces/shop", f"{NAMESPACES}/shop/configmaps"
+        self.create(f"{base}/topics", "t")
+        self.create(f"{base}/subscriptions", "s", spec={"topic": "t", "target": {"pull": True}})
+        self.create(maps, "large", data={"a": "x" * 1_000_000})
+        with self.cluster.client(user="dev") as client:
+            def is_throttled():
+                client.call("PATCH", f"{maps}/large", {"data": {"b": str(time.time_ns())}}, MERGE)
+                return "write rate" in client.call("POST", f"{base}/subscriptions/s/redrive").text
+
+            wait_for("a 429", is_throttled, step_s=0)
+
     def test_write_rate_paces_the_controllers_of_a_namespace(self):
         self.start_with_tenants()
         began = time.monotonic()

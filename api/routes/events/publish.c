@@ -199,8 +199,7 @@ static int propose(struct api_request *rq, const struct tt_version *version, str
     if (plan->write.op_count == 0 || api_is_dry_run(rq)) {
         return respond(rq, err);
     }
-    if (op->change == NULL &&
-        api_throttle_publish(rq, version, &plan->topic.ref, plan->data.len, err) != TT_OK) {
+    if (api_throttle_events(rq, version, plan->data.len, err) != TT_OK) {
         return TT_EBUSY;
     }
     plan->compare_count += api_rbac_rows(rq, plan->compares + plan->compare_count);

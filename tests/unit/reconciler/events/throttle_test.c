@@ -230,6 +230,23 @@ static void delivery_waits_above_the_hard_limit(void **state)
     leader_free(&leader);
 }
 
+static void backlog_that_fills_the_share_is_still_forwarded(void **state)
+{
+    enum { COUNT = 31, DATA_SIZE = 100000 }; /* all that fits in three quarters of 4 MiB */
+    struct leader leader;
+    leader_init(&leader, *state);
+    tt_store_set_disk_size(leader.world->store, 64 << 20);
+    leader_create_targets(&leader, "shop");
+    leader_create(&leader, "Subscription", "shop", "s", TO_OUT);
+    for (unsigned id = 0; id < COUNT; id++) {
+        leader_publish(&leader, "shop",
+                       (struct test_events){.id = id, .count = 1, .data_size = DATA_SIZE});
+    }
+    run_for(&leader, 2000);
+    assert_true(delivered(&leader, "shop", "s") > 0);
+    leader_free(&leader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +257,7 @@ int main(void)
         cmocka_unit_test(a_deleted_subscription_returns_its_turn),
         cmocka_unit_test(a_subscriber_that_hangs_leaves_requests_for_its_neighbour),
         cmocka_unit_test(a_drained_backlog_leaves_no_memory_behind),
+        cmocka_unit_test(backlog_that_fills_the_share_is_still_forwarded),
         cmocka_unit_test(delivery_waits_above_the_hard_limit),
     };
     return cmocka_run_group_tests(tests, leader_setup, leader_teardown);
