@@ -554,7 +554,7 @@ static uint64_t first_ms(struct tt_list *list, uint64_t now_ms)
                : tt_u64_min(now_ms, TT_CONTAINER_OF(list->next, struct entry, link)->due_ms);
 }
 
-/* Sets the waits in `stats`. The time until a flow's throttling has ended is not a backlog. */
+/* Sets the waits in `stats`. The time until a namespace's throttling has ended is not a backlog. */
 static void measure_waits(struct tt_key_queue *queue, uint64_t now_ms,
                           struct tt_key_queue_stats *stats)
 {
@@ -563,7 +563,9 @@ static void measure_waits(struct tt_key_queue *queue, uint64_t now_ms,
     for (struct tt_list *node = queue->turns.next; node != &queue->turns; node = node->next) {
         struct flow *flow = TT_CONTAINER_OF(node, struct flow, link);
         uint64_t due_ms = TT_CONTAINER_OF(flow->ready.next, struct entry, in_flow)->due_ms;
-        uint64_t resume_ms = atomic_load_explicit(&flow->resume_ms, memory_order_relaxed);
+        uint64_t resume_ms = tt_str_eq_c(flow->name, "/") /* all namespaces wait for these */
+                                 ? 0
+                                 : atomic_load_explicit(&flow->resume_ms, memory_order_relaxed);
         stats->oldest_wait_ms = tt_u64_max(
             stats->oldest_wait_ms, now_ms - tt_u64_min(now_ms, tt_u64_max(due_ms, resume_ms)));
         if (resume_ms > due_ms) {
