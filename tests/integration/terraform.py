@@ -61,6 +61,12 @@ class ProvidersTest(unittest.TestCase):
                     configuration={"folder": cls.files}, secrets=[TOKEN])  # fmt: skip
         cls.wait_kinds("timeoffsets", "fixturefiles", "datafixturefiles", "fixtureshapes")
 
+    def remove_tenants(self):
+        """Ends the restrictions that the RoleBindings of other tests have caused."""
+        patch = {"metadata": {"annotations": {"tutti.dev/tenants": "false"}}}
+        self.cluster.call("PATCH", "/api/v1/namespaces/default", patch,
+                          {"Content-Type": "application/merge-patch+json"})  # fmt: skip
+
     @classmethod
     def wait_kinds(cls, *plurals):
         for plural in plurals:

@@ -173,6 +173,7 @@ class Providers(ProvidersTest):
 
     def test_a_schedule_sets_an_argument_without_changing_the_spec(self):
         schedules = "/apis/cost.tutti.dev/v1/namespaces/default/schedules"
+        self.remove_tenants()  # for them, `content` would not count as a stop
         later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=6)
         path = self.make("FixtureFile", "night", {"name": "night", "content": "on"},
                          driftPolicy="Report", replace="WhenNeeded")  # fmt: skip
@@ -744,8 +745,7 @@ class Providers(ProvidersTest):
         provider = "/apis/infra.tutti.dev/v1/providers/fixture"
         merge = {"Content-Type": "application/merge-patch+json"}
         files = "/apis/terraform.tutti.dev/v1/namespaces/neighbour/fixturefiles"
-        self.cluster.call("PATCH", "/api/v1/namespaces/default", {"metadata": {"annotations": {
-            "tutti.dev/tenants": "false"}}}, merge)  # other tests have added tenants
+        self.remove_tenants()
         self.cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "neighbour"}},
                           codes=(201,))  # fmt: skip
         self.cluster.call("PATCH", provider, {"spec": {"namespaces": ["default", "neighbour"]}},
