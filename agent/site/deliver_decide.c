@@ -316,6 +316,7 @@ static int check_executables(const struct deliver_input *input, yyjson_mut_doc *
         return TT_OK;
     }
     yyjson_mut_val *whole = yyjson_val_mut_copy(desired, input->desired);
+    tt_renames_convert(whole, TT_SPELLING_CURRENT);
     bool ok =
         whole != NULL && (input->kind == NULL || tt_object_normalize(input->kind, desired, whole));
     yyjson_mut_val *specs[] = {

@@ -50,7 +50,11 @@ struct tt_admission {
     size_t grant_work;         /* spent on the roles, bindings and overrides of this request */
     struct tt_buf *used_scope; /* borrowed; collects the allowed requests (scope.h); may be NULL */
     bool exceeds_scope;        /* a request did not fit into used_scope */
-    uint64_t *scanned_size;    /* borrowed; counts the bytes that scans read; may be NULL */
+    /* Borrowed; may be NULL. The Server plugin's index of `indexed_ns`, which admissions of one
+     * version can share. It starts zeroed, and its owner releases it with tt_buf_fini. */
+    struct tt_buf *software_index;
+    struct tt_str indexed_ns;
+    uint64_t *scanned_size; /* borrowed; counts the bytes that scans read; may be NULL */
 };
 
 /* Admits a new object, whether a client or the control plane creates it. Applies defaults and

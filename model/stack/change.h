@@ -38,7 +38,7 @@ struct tt_stack_change {
     size_t unknown_count;       /* values known after apply; the change must wait */
     struct tt_str unknown;      /* the first unknown reference */
     struct tt_str manifest;     /* the last-applied annotation of the desired object */
-    yyjson_mut_val *specified;  /* of a kind with executables: includes the ignored fields */
+    yyjson_mut_val *specified;  /* the manifest, if executables get its ignored fields */
     const char *why;            /* REJECTED, REPLACE: a message; in the arena */
     struct tt_str successor;    /* REPLACE: name of the object created first, or "" */
     const struct tt_item *item; /* the stored item, or NULL */

@@ -90,13 +90,25 @@ static bool replace_field(yyjson_mut_doc *doc, yyjson_mut_val *root, struct tt_s
     return tt_json_put(doc, root, member, yyjson_val_mut_copy(doc, value));
 }
 
+/* Reports whether the resource names executables, and ignores a field that they may receive. */
+static bool ignores_granted_field(const struct tt_stack_resource *resource)
+{
+    bool is_found = false;
+    yyjson_arr_iter paths = yyjson_arr_iter_with(yyjson_obj_get(resource->entry, "ignoreChanges"));
+    for (yyjson_val *item; !is_found && (item = yyjson_arr_iter_next(&paths)) != NULL;) {
+        struct tt_str path = tt_json_str_of(item);
+        is_found = !tt_str_starts(path, TT_STR("metadata")) && !tt_str_eq_c(path, "spec.replicas");
+    }
+    return is_found && tt_kind_has_executables(resource->kind->group, resource->kind->kind);
+}
+
 int tt_ignore_apply(struct tt_stack_change *change, struct tt_err *err)
 {
     const struct tt_object *desired = &change->desired;
     yyjson_val *paths = yyjson_obj_get(change->resource->entry, "ignoreChanges"), *item;
     yyjson_val *stored = change->stored;
     size_t i, n;
-    if (stored != NULL && tt_kind_has_executables(desired->kind->group, desired->kind->kind) &&
+    if (stored != NULL && ignores_granted_field(change->resource) &&
         (change->specified = tt_json_copy_values(desired->doc, desired->root)) == NULL) {
         return TT_TOO_LARGE(err, "the stack");
     }

@@ -87,11 +87,12 @@ struct authorizer {
     /* The addresses of the manifests and sources that have passed. The value is a manifest's scope,
      * a string in the pass's arena, if it has one, and otherwise the map. */
     struct tt_map *checked;
-    yyjson_mut_val *last;   /* the last manifest of `source` that has passed */
-    char *last_scope;       /* of `last`, or NULL */
-    bool has_tenants;       /* of the namespace */
-    yyjson_val *overrides;  /* of the Placement; may be NULL */
-    uint64_t *scanned_size; /* by the checks of all Placements */
+    yyjson_mut_val *last;          /* the last manifest of `source` that has passed */
+    char *last_scope;              /* of `last`, or NULL */
+    bool has_tenants;              /* of the namespace */
+    yyjson_val *overrides;         /* of the Placement; may be NULL */
+    uint64_t *scanned_size;        /* by the checks of all Placements */
+    struct tt_buf *software_index; /* for those checks */
 };
 
 static struct tt_str key_of(const uintptr_t *address)
@@ -125,6 +126,8 @@ static struct tt_admission begin_check(const struct authorizer *authorizer)
                                  .rbac = identity->rbac,
                                  .kinds = identity->kinds,
                                  .now_ms = identity->now_ms,
+                                 .software_index = authorizer->software_index,
+                                 .indexed_ns = authorizer->pass->ns,
                                  .scanned_size = authorizer->scanned_size};
 }
 
@@ -399,6 +402,7 @@ static int authorize_placement(struct placement_pass *run, struct authorizer aut
 void pause_evaluate(struct placement_pass *run)
 {
     uint64_t scanned_size = 0;
+    TT_AUTO_BUF struct tt_buf software_index = {.ptr = NULL};
     for (size_t i = 0; i < run->rows.placements.count; i++) {
         struct tt_identity identity;
         const struct authorizer authorizer = {
@@ -407,6 +411,7 @@ void pause_evaluate(struct placement_pass *run)
             .identity = &identity,
             .has_tenants = run->has_tenants,
             .scanned_size = &scanned_size,
+            .software_index = &software_index,
             .overrides = tt_json_get(run->rows.placements.views[i].root, "spec.overrides")};
         struct tt_err cause;
         tt_err_init(&cause);

@@ -4,6 +4,9 @@ another user's apply, a Stack's repair or a Placement's override.
 
 Usage: deputy_playbooks_test.py [--seed N] [unittest arguments]
 """
+import json
+import tempfile
+
 from cluster import run_tests, wait_for
 from deputy import INFRA, DeputyTest, machine, named, rule, stack
 
@@ -36,6 +39,11 @@ class Playbooks(DeputyTest):
         self.assertIn("a tenant may have set", plan())
         self.assertRegex(plan(replace=True), '"action": ?"update"')
         self.assertEqual(apply(), 403)
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            json.dump(manifest, file)
+            file.flush()
+            with self.assertRaisesRegex(RuntimeError, "may have set"):
+                self.cluster.ctl("apply", "-n", self.ns, "-f", file.name)
         self.assertIn("may have set", self.finish(self.start("a", "install", "ann"))["cause"])
         self.edit(path, variables=None)
         self.assertRegex(plan(), '"action": ?"update"')
@@ -135,6 +143,31 @@ class Playbooks(DeputyTest):
         self.assertFalse(is_restored())
         self.edit(path, variables={"a": "1"})
         wait_for("the repair", is_restored)
+
+    def test_stack_changes_a_playbook_despite_a_mutating_policy(self):
+        self.wait_tenants()
+        policies = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolic"
+        match = {"apiGroups": [INFRA], "apiVersions": ["v1"], "operations": ["CREATE", "UPDATE"],
+                 "resources": ["software"], "resourceNames": ["proxied"]}  # fmt: skip
+        patch = '[JSONPatch{op: "add", path: "/spec/variables", value: {"proxy": "a"}}]'
+        self.call("POST", f"{policies}ies", named("proxy", spec={
+            "matchConstraints": {"resourceRules": [match]}, "reinvocationPolicy": "Never",
+            "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": patch}}]}))
+        self.call("POST", f"{policies}ybindings", named("proxy", spec={"policyName": "proxy"}))
+        path = f"{self.path(INFRA, 'software')}/proxied"
+
+        def resource(playbook):
+            return {"name": "proxied", "object": {
+                "apiVersion": f"{INFRA}/v1", "kind": "Software",
+                "spec": {"server": "none", "playbook": playbook}}}  # fmt: skip
+
+        self.call("POST", self.stacks, stack("web", resource("web"), failurePolicy="Keep"))
+        wait_for("the object", lambda: self.exists(path))
+        self.assertEqual(self.call("GET", path)["spec"]["variables"], {"proxy": "a"})
+        self.edit(self.web, "admin", resources=[resource("join")])
+        wait_for("the Stack reacts", lambda: self.call("GET", path)["spec"]["playbook"] == "join"
+                 or "may have set" in str(self.status(self.web)))
+        self.assertEqual(self.call("GET", path)["spec"]["playbook"], "join")
 
     def test_server_needs_the_grants_of_placed_software(self):
         self.grant("lab", rule(INFRA, "serverproviders", "use"),

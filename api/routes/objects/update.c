@@ -266,8 +266,11 @@ static int admit_update(struct api_request *rq, struct api_write *op, struct tt_
     }
     op->http_status = 200; /* an earlier attempt may have found no object */
     /* The body of a PUT counts as a reviewed manifest only for infrastructure kinds (ADR 0906).
-     * Third-party operators send back a Service with whatever ports they have read. */
-    op->admission.applied = tt_str_eq_c(rq->kind->group, "infra.tutti.dev") ? op->body : TT_STR("");
+     * Third-party operators send back a Service with whatever ports they have read, and "tuttictl
+     * apply" sends the result of a merge. */
+    bool is_manifest = tt_str_eq_c(rq->kind->group, "infra.tutti.dev") &&
+                       !tt_str_eq_c(rq->query.field_manager, "tuttictl");
+    op->admission.applied = is_manifest ? op->body : TT_STR("");
     r = api_write_load(rq, op, &old, err);
     return r ? r : admit_changed(rq, op, &object, &old, err);
 }

@@ -1,6 +1,8 @@
 /* Authorizes the Software that a new Server would receive, here or at a site. Software names its
  * Server, so the creator of that Server chooses the machine on which the playbook runs (ADRs 0901
  * and 0907). */
+#include <stdlib.h>
+
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/infra/overrides.h"
 #include "lib/json/find.h"
@@ -10,6 +12,14 @@
 
 enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 64 << 20 };
 enum { SCANNED_SIZE_MAX = 512 << 20 }; /* for all Servers that share admission->scanned_size */
+
+enum { INDEX_SIZE_MAX = 64 << 20 };
+
+/* An entry of admission->software_index, which is sorted by `server`. */
+struct target {
+    struct tt_str server; /* borrowed from `item` */
+    const struct tt_item *item;
+};
 
 struct search {
     struct tt_admission *admission;
@@ -41,10 +51,8 @@ static bool is_selected(const struct search *search, const struct tt_object *sof
 static int authorize_software(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     const struct search *search = ctx;
-    struct tt_str target = tt_json_find_str(item->value.bytes, TT_STR("spec"), TT_STR("server"));
     int r = check_budget(search, err);
-    if (r != TT_OK ||
-        (search->selector == NULL && !tt_str_eq(target, tt_object_name(search->server)))) {
+    if (r != TT_OK) {
         return r;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
@@ -70,11 +78,63 @@ static int authorize_software(void *ctx, const struct tt_item *item, struct tt_e
                          tt_err_cause(&cause));
 }
 
-static int search_software(struct search *search, struct tt_err *err)
+static int each_software(const struct search *search,
+                         int (*each)(void *ctx, const struct tt_item *item, struct tt_err *err),
+                         void *ctx, struct tt_err *err)
 {
     const struct tt_object_ref all = {search->software->group, search->software->plural,
                                       tt_object_namespace(search->server), TT_STR("")};
-    return admission_each(search->admission, &all, authorize_software, search, err);
+    return admission_each(search->admission, &all, each, ctx, err);
+}
+
+static int add_target(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    const struct target target = {
+        tt_json_find_str(item->value.bytes, TT_STR("spec"), TT_STR("server")), item};
+    tt_buf_append(ctx, &target, sizeof target);
+    return tt_buf_ok(ctx) ? TT_OK : TT_TOO_LARGE(err, "the namespace's Software");
+}
+
+static int compare_targets(const void *a, const void *b)
+{
+    return tt_str_cmp(((const struct target *)a)->server, ((const struct target *)b)->server);
+}
+
+/* Fills an empty index. A failure leaves it empty. */
+static int build_index(const struct search *search, struct tt_buf *index, struct tt_err *err)
+{
+    tt_buf_fini(index);
+    tt_buf_init(index, INDEX_SIZE_MAX);
+    int r = each_software(search, add_target, index, err);
+    if (r != TT_OK) {
+        tt_buf_reset(index);
+    } else if (index->len > 0) {
+        qsort(index->ptr, index->len / sizeof(struct target), sizeof(struct target),
+              compare_targets);
+    }
+    return r;
+}
+
+/* Authorizes the Software that names the Server. */
+static int search_software(struct search *search, struct tt_buf *index, struct tt_err *err)
+{
+    struct tt_str name = tt_object_name(search->server);
+    int r = index->len == 0 ? build_index(search, index, err) : TT_OK;
+    const struct target *all = (const struct target *)(const void *)index->ptr;
+    size_t count = index->len / sizeof *all, low = 0, high = count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (tt_str_cmp(all[middle].server, name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    for (; r == TT_OK && low < count && tt_str_eq(all[low].server, name); low++) {
+        *search->admission->scanned_size += all[low].item->value.bytes.len;
+        r = authorize_software(search, all[low].item, err);
+    }
+    return r;
 }
 
 /* Authorizes the Software that an override of the Placement `item` directs to the Server. */
@@ -99,8 +159,9 @@ static int search_overrides(void *ctx, const struct tt_item *item, struct tt_err
     yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(placement, "spec.overrides"));
     for (yyjson_val *one; r == TT_OK && (one = yyjson_arr_iter_next(&all)) != NULL;) {
         search.only = tt_json_get_str(one, "name");
-        r = tt_str_eq(tt_json_get_str(one, "spec.server"), name) ? search_software(&search, err)
-                                                                 : r;
+        r = tt_str_eq(tt_json_get_str(one, "spec.server"), name)
+                ? each_software(&search, authorize_software, &search, err)
+                : r;
     }
     return r;
 }
@@ -119,7 +180,11 @@ static int server_create(struct tt_admission *admission, struct tt_object *serve
     }
     uint64_t own_size = 0, *shared_size = admission->scanned_size;
     admission->scanned_size = shared_size != NULL ? shared_size : &own_size;
-    int r = search_software(&search, err);
+    TT_AUTO_BUF struct tt_buf own_index = {.ptr = NULL};
+    /* The Servers of a placed Stack can be in other namespaces than the one of the shared index. */
+    bool is_shared = admission->software_index != NULL &&
+                     tt_str_eq(admission->indexed_ns, tt_object_namespace(server));
+    int r = search_software(&search, is_shared ? admission->software_index : &own_index, err);
     if (r == TT_OK) {
         r = admission_each(admission, &placements, search_overrides, &search, err);
     }

@@ -351,6 +351,26 @@ static void new_playbook_receives_only_the_values_of_the_hub(void **state)
         deliver_playbook("{\"playbook\":\"join\",\"variables\":{\"a\":\"site\"}}", true), TT_OK);
 }
 
+static void former_field_names_do_not_block_a_new_playbook(void **state)
+{
+#define POOL(playbook)                                                                             \
+    "{\"apiVersion\":\"infra.tutti.dev/v1\",\"kind\":\"ServerPool\",\"metadata\":{" MARKED "},"    \
+    "\"spec\":{\"preparingMax\":1,\"software\":{\"playbook\":\"" playbook "\"}}}"
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+    yyjson_doc *doc = NULL;
+    enum deliver_action action;
+    yyjson_mut_val *body = NULL;
+    (void)state;
+    assert_int_equal(tt_json_read(arena, TT_STR(POOL("join")), &doc, NULL), TT_OK);
+    const struct deliver_input input = {.arena = arena,
+                                        .owner = TT_STR(OWNER),
+                                        .desired = yyjson_doc_get_root(doc),
+                                        .has_tenants = true,
+                                        .live = TT_STR(POOL("web"))};
+    assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+    assert_int_equal(action, DELIVER_REPLACE);
+}
+
 static void omitted_defaults_cause_no_takeover(void **state)
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
@@ -485,6 +505,7 @@ int main(void)
         cmocka_unit_test(node_port_is_omitted_if_the_type_at_the_site_does_not_use_it),
         cmocka_unit_test(changed_spec_is_taken_over),
         cmocka_unit_test(new_playbook_receives_only_the_values_of_the_hub),
+        cmocka_unit_test(former_field_names_do_not_block_a_new_playbook),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
         cmocka_unit_test(stack_inputs_reach_the_site_as_the_hub_authorized_them),
         cmocka_unit_test(site_inputs_never_reach_the_stack_of_a_tenant),
