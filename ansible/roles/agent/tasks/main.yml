@@ -53,6 +53,15 @@
       register: tutti_answering
       changed_when: false
 
+    # The next task sends the administrator's credentials to the host that the node has named.
+    - name: Check the name of that server
+      ansible.builtin.assert:
+        that: tutti_answering.stdout in groups['tutti_servers']
+        fail_msg: >-
+          {{ inventory_hostname }} reported a server that is not in the inventory group tutti_servers. The node may be compromised.
+          To continue without it: --limit 'all:!{{ inventory_hostname }}'.
+        quiet: true
+
     - name: Create a join token
       ansible.builtin.include_tasks: ../../server/tasks/admin.yml
       vars:

@@ -12,6 +12,15 @@
 #                the current address, if the inventory specifies another (preflight.yml)
 #   unreachable  the host cannot be reached
 #   address, name, cluster, disk: tutti_blockers (playbooks/group_vars/all.yml)
+- name: Check that hosts cannot set variables
+  ansible.builtin.assert:
+    that: not lookup('ansible.builtin.config', 'INJECT_FACTS_AS_VARS')
+    fail_msg: >-
+      Ansible is configured to inject facts as variables, so a compromised node could choose the commands that run on the servers.
+      Run ansible-playbook in the collection's directory, or set ANSIBLE_INJECT_FACT_VARS=false. Nothing was changed.
+    quiet: true
+  run_once: true
+
 - name: Inspect the host
   ansible.builtin.shell:
     cmd: |
