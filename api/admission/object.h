@@ -134,6 +134,10 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
  * no pods or the Namespace cannot be read (pod_security.c). */
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                              const struct tt_object *object);
+/* Adds a warning if the tenants of a workload's namespace can use its PriorityClass without a
+ * limit, because no ResourceQuota selects the class (priority.c). */
+void tt_admission_warn_priority(const struct tt_admission *admission,
+                                const struct tt_object *object, struct tt_issues *warnings);
 
 /* Checks that the pod's PodDisruptionBudget, if any, allows an eviction (else TT_EBUSY), charges it
  * and adds the DisruptionTarget condition to `pod` (eviction.c). Does nothing for a pod that is

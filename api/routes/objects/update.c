@@ -17,8 +17,6 @@
 #include "api/routes/schedule.h"
 #include "api/serve/audit/audit.h"
 #include "model/crd/conversion.h"
-#include "model/object/renames.h"
-#include "model/object/warnings.h"
 
 static enum tt_object_part part_of(const struct api_request *rq)
 {
@@ -84,10 +82,7 @@ static void choose_action(struct api_request *rq, struct api_write *op,
 {
     bool is_same = tt_object_equal(object, old) && tt_managed_equal(object, old);
     if (part_of(rq) != TT_PART_STATUS) {
-        tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
-        tt_renames_warn(rq->kind, op->body, &rq->warnings);
-        api_write_warn_egress(rq, object);
-        api_write_warn_unserved(rq, op, object);
+        api_write_warn(rq, op, object);
     }
     if (part_of(rq) != TT_PART_STATUS && !is_same) {
         api_write_warn_placed(rq, object);

@@ -22,6 +22,8 @@
 #include "model/audit/changes.h"
 #include "model/integration/unserved.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/renames.h"
+#include "model/object/warnings.h"
 
 static int attempt(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
@@ -44,7 +46,8 @@ void api_write_warn_placed(struct api_request *rq, const struct tt_object *objec
     }
 }
 
-void api_write_warn_egress(struct api_request *rq, const struct tt_object *object)
+/* Warns about each URL of an admission webhook that --egress does not allow. */
+static void warn_egress(struct api_request *rq, const struct tt_object *object)
 {
     yyjson_mut_val *webhook;
     size_t i, n;
@@ -63,8 +66,9 @@ void api_write_warn_egress(struct api_request *rq, const struct tt_object *objec
     }
 }
 
-void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
-                             const struct tt_object *object)
+/* Warns about each task of a state machine that nothing serves. */
+static void warn_unserved(struct api_request *rq, const struct api_write *op,
+                          const struct tt_object *object)
 {
     if (tt_str_eq(object->kind->plural, TT_STR("statemachines")) &&
         tt_str_eq(object->kind->group, TT_STR("workflow.tutti.dev"))) {
@@ -73,6 +77,15 @@ void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
         tt_definition_warn_unserved(&scope, tt_json_mut_get_str(object->root, "spec.definition"),
                                     &rq->warnings);
     }
+}
+
+void api_write_warn(struct api_request *rq, struct api_write *op, const struct tt_object *object)
+{
+    tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
+    tt_renames_warn(rq->kind, op->body, &rq->warnings);
+    tt_admission_warn_priority(&op->admission, object, &rq->warnings);
+    warn_egress(rq, object);
+    warn_unserved(rq, op, object);
 }
 
 int api_write_decode(struct api_request *rq, struct api_write *op, struct tt_object *ret_object,

@@ -134,12 +134,8 @@ int api_write_review(struct api_request *rq, struct api_write *op, struct tt_str
 /* Adds a warning to the response if the object has the TT_PLACED_BY annotation: a hub placed it in
  * this cluster and will revert the change or deletion. */
 void api_write_warn_placed(struct api_request *rq, const struct tt_object *object);
-/* Adds a warning to the response for each webhooks[].clientConfig.url of an admission webhook
- * configuration that --egress does not allow. Does nothing for other kinds, such as a CRD. */
-void api_write_warn_egress(struct api_request *rq, const struct tt_object *object);
-/* Adds a warning to the response for each task of a state machine that nothing serves. */
-void api_write_warn_unserved(struct api_request *rq, const struct api_write *op,
-                             const struct tt_object *object);
+/* Adds the warnings about an admitted object, other than a status, to the response. */
+void api_write_warn(struct api_request *rq, struct api_write *op, const struct tt_object *object);
 /* Sets `err` to the Kubernetes message for an update of a concurrently modified object (HTTP 409),
  * and returns its error code. */
 int api_write_conflict(struct api_request *rq, struct tt_err *err);

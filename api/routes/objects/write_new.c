@@ -6,8 +6,6 @@
  * write.h. If a generated name is taken, the next attempt generates another. */
 #include "api/routes/objects/write.h"
 #include "api/routes/schedule.h"
-#include "model/object/renames.h"
-#include "model/object/warnings.h"
 
 enum { SUFFIX_SIZE = 5 };
 
@@ -94,10 +92,7 @@ int api_write_new_object(struct api_request *rq, struct api_write *op, struct tt
         return TT_FAIL(err, TT_EEXISTS, "%s already exists",
                        api_object_title(rq, tt_object_name(object)));
     }
-    tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
-    tt_renames_warn(rq->kind, op->body, &rq->warnings);
-    api_write_warn_egress(rq, object);
-    api_write_warn_unserved(rq, op, object);
+    api_write_warn(rq, op, object);
     api_schedule_set_saving(rq, &op->admission, object);
     op->action = API_WRITE_PUT;
     op->name = rq->status_name;

@@ -8,6 +8,7 @@
  * the class. The TemplatePriority plugin applies this rule to pod templates (ADR 0367). */
 #include "api/admission/plugins/core/priority.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "model/kinds/core/quota_usage.h"
@@ -103,6 +104,22 @@ static int find_quota(struct tt_admission *admission, struct tt_str ns, yyjson_m
     return r;
 }
 
+/* Sets *ret_is_open to whether every user of `ns` may give `pod` its class: the class does not
+ * exceed the default priority, or a quota selects it. */
+static int find_open_grant(struct tt_admission *admission, struct tt_str ns, yyjson_mut_val *pod,
+                           bool *ret_is_open, struct tt_err *err)
+{
+    yyjson_val *class = NULL, *fallback = NULL;
+    int r = find_class(admission, tt_json_mut_get_str(pod, "spec.priorityClassName"), &class, err);
+    if (r != TT_OK) {
+        return r;
+    }
+    r = find_class(admission, TT_STR(""), &fallback, err);
+    *ret_is_open = class != NULL &&
+                   tt_json_get_i64(class, "value", 0) <= tt_json_get_i64(fallback, "value", 0);
+    return r != TT_OK || *ret_is_open ? r : find_quota(admission, ns, pod, ret_is_open, err);
+}
+
 int admission_check_priority_use(struct tt_admission *admission, const struct tt_object *object,
                                  yyjson_mut_val *pod, struct tt_err *err)
 {
@@ -113,19 +130,9 @@ int admission_check_priority_use(struct tt_admission *admission, const struct tt
         admission_writer_may(admission, "use", &ref)) {
         return TT_OK;
     }
-    yyjson_val *class = NULL, *fallback = NULL;
-    bool is_covered = false;
-    int r = find_class(admission, ref.name, &class, err);
-    if (r != TT_OK) {
-        return r;
-    }
-    r = find_class(admission, TT_STR(""), &fallback, err);
-    if (r != TT_OK || (class != NULL && tt_json_get_i64(class, "value", 0) <=
-                                            tt_json_get_i64(fallback, "value", 0))) {
-        return r;
-    }
-    r = find_quota(admission, ref.ns, pod, &is_covered, err);
-    if (r != TT_OK || is_covered) {
+    bool is_open = false;
+    int r = find_open_grant(admission, ref.ns, pod, &is_open, err);
+    if (r != TT_OK || is_open) {
         return r;
     }
     return TT_FAIL(err, TT_EFORBIDDEN,
@@ -134,6 +141,29 @@ int admission_check_priority_use(struct tt_admission *admission, const struct tt
                    "permission to use it",
                    admission_title(object, admission->arena), TT_STR_ARG(ref.name),
                    TT_STR_ARG(ref.ns));
+}
+
+void tt_admission_warn_priority(const struct tt_admission *admission,
+                                const struct tt_object *object, struct tt_issues *warnings)
+{
+    if (!admission_plugin_applies(&admission_template_priority_plugin, object->kind)) {
+        return;
+    }
+    yyjson_mut_val *pod = admission_pod_template(object);
+    struct tt_str name = tt_json_mut_get_str(pod, "spec.priorityClassName");
+    struct tt_str ns = tt_object_namespace(object);
+    /* The write must not depend on what a warning reads. */
+    struct tt_admission probe = {.version = admission->version, .arena = admission->arena};
+    bool is_open = false;
+    if (name.len > 0 && !tt_namespace_is_system(ns) &&
+        tt_capacity_has_tenants(admission->version, ns) &&
+        find_open_grant(&probe, ns, pod, &is_open, NULL) == TT_OK && !is_open) {
+        tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                      "every user who may edit or scale this workload can use the PriorityClass "
+                      "\"%.*s\" to preempt the pods of other namespaces; limit its use with a "
+                      "ResourceQuota that selects the class",
+                      TT_STR_ARG(name));
+    }
 }
 
 static int check_class(struct tt_admission *admission, const struct tt_object *pod,
