@@ -657,5 +657,44 @@ class Stacks(DeputyTest):
             "spec": {"paused": True, "template": {"spec": {"containers": [container]}}}})
 
 
+class Tenants(DeputyTest):
+    def test_tenant_cannot_empty_a_role_that_it_does_not_hold(self):
+        roles = f"{RBAC}/namespaces/{self.ns}/roles"
+        self.grant_admin()
+        self.wait_tenants()
+        for resource in "resourcequotas", "configmaps":
+            self.call("POST", roles, named(resource, rules=[rule("", resource, "create")]))
+        for request in ("PATCH", f"{roles}/resourcequotas", {"rules": []}), (
+                "DELETE", f"{roles}/resourcequotas"):  # fmt: skip
+            self.forbidden("its current permissions", *request, user="ann")
+        self.call("PATCH", f"{roles}/configmaps", {"rules": []}, "ann")
+        self.call("DELETE", f"{roles}/configmaps", user="ann")
+        binding = self.grant("cleaner", rule("rbac.authorization.k8s.io", "roles", "patch delete"),
+                             is_cluster_wide=True)  # fmt: skip
+        self.addCleanup(self.call, "DELETE", binding)
+        self.call("PATCH", f"{roles}/resourcequotas", {"rules": None}, "ann")
+
+    def test_unlimited_priority_class_causes_a_warning(self):
+        def warns(name):
+            pod = {"priorityClassName": name, "containers": [{"name": "c", "image": "i"}]}
+            spec = {"selector": {"matchLabels": {"a": "b"}},
+                    "template": {"metadata": {"labels": {"a": "b"}}, "spec": pod}}  # fmt: skip
+            response = self.send("POST", self.path("apps", "deployments?dryRun=All"),
+                                 named("web", spec=spec))  # fmt: skip
+            self.assertEqual(response.code, 201, response.text)
+            return "preempt the pods of other namespaces" in str(response.headers)
+
+        for item in named("high", value=10), named("low", value=-1):
+            self.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", item)
+        self.assertFalse(warns("high"))
+        self.bind_edit()
+        self.wait_tenants()
+        self.assertEqual([warns("high"), warns("low")], [True, False])
+        scope = {"scopeName": "PriorityClass", "operator": "In", "values": ["high"]}
+        self.call("POST", f"/api/v1/namespaces/{self.ns}/resourcequotas", named(
+            "high", spec={"scopeSelector": {"matchExpressions": [scope]}}))  # fmt: skip
+        self.assertFalse(warns("high"))
+
+
 if __name__ == "__main__":
     run_tests(__doc__)

@@ -6,7 +6,7 @@
  * index that authorizes requests. An aggregated ClusterRole can gain any rule, so it requires all
  * permissions. The granting rows become compares, so a concurrently revoked permission is not
  * granted. Changing or deleting a role that a Stack or Placement manages also requires the
- * permissions that it has.
+ * permissions that it has, and so does a tenant's change of any Role.
  *
  * Failure: 403 naming the first missing permission, as in Kubernetes. Without escalate or bind, a
  * role that expands to more than CHECKS_MAX permissions is rejected.
@@ -15,6 +15,7 @@
  * a single step, and every permission check may visit all of their rules. */
 #include "api/admission/plugins/auth/roles.h"
 
+#include "api/admission/capacity.h"
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/auth/auth.h"
@@ -92,8 +93,8 @@ static int missing(struct checker *checker, yyjson_val *rule)
     TT_AUTO_BUF struct tt_buf text;
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_buf_c(&text, checker->is_stored
-                        ? "a Stack or Placement manages it, so changing or deleting it requires "
-                          "the verb escalate or its permissions: "
+                        ? "changing or deleting this role requires the verb escalate or all of its "
+                          "current permissions: "
                         : "attempting to grant RBAC permissions not currently held: ");
     tt_json_write(&text, rule);
     tt_buf_append(&text, "", 1);
@@ -203,9 +204,21 @@ static bool may_escalate(const struct checker *checker)
                   checker->ns, checker->ref.name);
 }
 
-/* Requires the permissions of the stored role if a controller would restore it, unless `rules`
+/* Reports whether the writer is confined to namespaces, and the Role's namespace has tenants.
+ * Operators and cleanup tools with cluster-wide access keep the behaviour of Kubernetes. */
+static bool is_tenant(const struct checker *checker)
+{
+    const char *verb = checker->object != NULL ? "update" : "delete";
+    return checker->ns.len > 0 &&
+           tt_capacity_has_tenants(checker->admission->version, checker->ns) &&
+           !may_do(checker->admission, verb, "roles", TT_STR(""), checker->ref.name) &&
+           (checker->object == NULL ||
+            !may_do(checker->admission, "patch", "roles", TT_STR(""), checker->ref.name));
+}
+
+/* Requires the permissions of the stored role if someone else may restore it, unless `rules`
  * equals its rules. The user could otherwise replace it with an empty role, bind that, and wait. */
-static int check_managed(struct checker *checker, yyjson_val *rules)
+static int check_stored(struct checker *checker, yyjson_val *rules)
 {
     struct tt_admission *admission = checker->admission;
     const struct tt_item *item =
@@ -216,7 +229,7 @@ static int check_managed(struct checker *checker, yyjson_val *rules)
         return TT_OK; /* an unreadable role grants nothing */
     }
     yyjson_val *role = yyjson_doc_get_root(doc), *stored = yyjson_obj_get(role, "rules");
-    if (tt_stack_mark(role).len == 0 && !tt_is_placed(role)) {
+    if (tt_stack_mark(role).len == 0 && !tt_is_placed(role) && !is_tenant(checker)) {
         return TT_OK;
     }
     checker->is_stored = true;
@@ -243,7 +256,7 @@ static int admit_role(struct checker *checker, const struct tt_object *object, b
         return check_everything(checker);
     }
     if (!rules) {
-        return is_update ? check_managed(checker, NULL) : TT_OK;
+        return is_update ? check_stored(checker, NULL) : TT_OK;
     }
     tt_buf_init(&text, TT_OBJECT_SIZE_MAX);
     tt_json_mut_write(&text, rules);
@@ -253,7 +266,7 @@ static int admit_role(struct checker *checker, const struct tt_object *object, b
     if (r == TT_OK) {
         r = check_rules(checker, yyjson_doc_get_root(doc));
     }
-    return r != TT_OK || !is_update ? r : check_managed(checker, yyjson_doc_get_root(doc));
+    return r != TT_OK || !is_update ? r : check_stored(checker, yyjson_doc_get_root(doc));
 }
 
 /* ---- bindings ---- */
@@ -583,7 +596,7 @@ int admission_authorize_role_removal(struct tt_admission *admission,
                               .err = err ? err : &own};
     return admission->subject == NULL || !is_role_resource(ref->resource) || may_escalate(&checker)
                ? TT_OK
-               : check_managed(&checker, NULL);
+               : check_stored(&checker, NULL);
 }
 
 bool admission_holds_role(struct tt_admission *admission, const struct tt_item *role,
