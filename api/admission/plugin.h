@@ -93,6 +93,7 @@ struct tt_admission_plugin {
     X(admission_credential_plugin)                                                                 \
     X(admission_secret_reference_plugin)                                                           \
     X(admission_infrastructure_plugin)                                                             \
+    X(admission_terraform_author_plugin)                                                           \
     X(admission_executable_change_plugin)                                                          \
     X(admission_server_plugin)                                                                     \
     X(admission_server_pool_plugin)                                                                \

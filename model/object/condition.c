@@ -97,3 +97,17 @@ bool tt_object_set_condition(struct tt_object *object, const struct tt_condition
            tt_json_put_str(doc, entry, TT_STR("reason"), tt_str_c(condition->reason)) &&
            tt_json_put_str(doc, entry, TT_STR("message"), condition->message);
 }
+
+void tt_object_remove_condition(struct tt_object *object, const char *type)
+{
+    yyjson_mut_val *list = tt_json_mut_get(object->root, "status.conditions");
+    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
+    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
+        if (tt_str_eq_c(tt_json_mut_get_str(item, "type"), type)) {
+            tt_json_remove_item(&items);
+        }
+    }
+    if (yyjson_mut_arr_size(list) == 0) {
+        (void)tt_json_remove_path(object->root, "status.conditions"); /* may be absent */
+    }
+}

@@ -32,5 +32,7 @@ struct tt_condition {
  * sets lastUpdateTime if any of the three changes. Returns false if the arena is full. */
 bool tt_object_set_condition(struct tt_object *object, const struct tt_condition *condition,
                              uint64_t now_ms, bool with_update_time) TT_MUST_USE;
+/* Removes the condition of this type, if present, and status.conditions if it is then empty. */
+void tt_object_remove_condition(struct tt_object *object, const char *type);
 
 #endif

@@ -119,7 +119,7 @@ static enum tt_view_state server_state(yyjson_val *root, char *message)
                : UNDECIDED;
 }
 
-static enum tt_view_state execution_state(yyjson_val *root, char *message)
+static enum tt_view_state pausable_state(yyjson_val *root, char *message)
 {
     yyjson_val *paused = tt_condition_with_status(root, "Paused", "True");
     return paused ? report_cause(TT_VIEW_WARNING, paused, message) : UNDECIDED;
@@ -173,7 +173,7 @@ static enum tt_view_state kind_state(struct tt_str group, struct tt_str kind, yy
                                      char *message)
 {
     static const struct {
-        const char *group, *kind;
+        const char *group, *kind; /* a NULL kind matches all */
         enum tt_view_state (*decide)(yyjson_val *root, char *message);
     } rules[] = {
         {"", "Pod", pod_state},
@@ -186,11 +186,13 @@ static enum tt_view_state kind_state(struct tt_str group, struct tt_str kind, yy
         {"delivery.tutti.dev", "GitRepository", suspendable_state},
         {"infra.tutti.dev", "Server", server_state},
         {"infra.tutti.dev", "Stack", suspendable_state},
-        {"workflow.tutti.dev", "Execution", execution_state},
-        {"workflow.tutti.dev", "StateMachine", execution_state},
+        {"terraform.tutti.dev", NULL, pausable_state},
+        {"workflow.tutti.dev", "Execution", pausable_state},
+        {"workflow.tutti.dev", "StateMachine", pausable_state},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
-        if (tt_str_eq_c(kind, rules[i].kind) && tt_str_eq_c(group, rules[i].group)) {
+        if ((rules[i].kind == NULL || tt_str_eq_c(kind, rules[i].kind)) &&
+            tt_str_eq_c(group, rules[i].group)) {
             return rules[i].decide(root, message);
         }
     }

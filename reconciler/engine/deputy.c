@@ -12,6 +12,7 @@
 #include "lib/json/build.h"
 #include "lib/json/stored.h"
 #include "model/patch/three_way.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/engine/pass_convert.h"
 
@@ -425,6 +426,23 @@ struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_id
         TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)), advice);
     tt_pass_requeue_after(pass, TT_PAUSED_POLL_MS);
     return tt_str_c(message != NULL ? message : "paused because its identity is not authorized");
+}
+
+bool tt_pass_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                        struct tt_str message, bool *ret_changed)
+{
+    const struct tt_condition paused = {TT_REASON_PAUSED, "True", "Forbidden", message};
+    struct tt_str before = tt_json_get_str(tt_view_condition(view, paused.type), "message");
+    if (tt_str_eq(before, message)) {
+        return true;
+    }
+    *ret_changed = true;
+    if (message.len == 0) {
+        tt_object_remove_condition(object, paused.type);
+        return true;
+    }
+    tt_pass_event(pass, view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s", TT_STR_ARG(message));
+    return tt_object_set_condition(object, &paused, pass->now_ms, false);
 }
 
 bool tt_predicate_revokes(const struct tt_change *change, const struct tt_object_ref *ref,

@@ -45,6 +45,11 @@ struct tt_str tt_pass_pause(struct tt_pass *pass, const struct tt_identity *iden
  * granting the permission. */
 struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_identity *identity,
                                         const struct tt_err *cause, const char *advice);
+/* Sets the condition Paused in `object`, the edited copy of `view`, and records an Event. Removes
+ * the condition if `message` is "". Sets *ret_changed to true if that changes the object, which the
+ * caller still writes. Returns false if the arena is full. */
+bool tt_pass_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
+                        struct tt_str message, bool *ret_changed) TT_MUST_USE;
 
 /* Filters watched changes: returns true for every update or deletion of a ClusterRole or a
  * ClusterRoleBinding, because it may revoke a permission. */

@@ -33,7 +33,7 @@ enum {
  * same schema yields a different definition. */
 #define OWNER         "terraform.tutti.dev/provider"
 #define SOURCE        "terraform.tutti.dev/source"
-#define SOURCE_FORMAT "6."
+#define SOURCE_FORMAT "7."
 
 struct provider_pass {
     struct tt_pass *pass;     /* borrowed */

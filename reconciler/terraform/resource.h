@@ -16,7 +16,8 @@
 #define TF_RUN "run" /* the effect used for all operations */
 
 struct resource_pass {
-    struct tt_pass *pass; /* borrowed; NULL in a preview */
+    struct tt_pass *pass;  /* borrowed; NULL in a preview */
+    struct tt_rbac **rbac; /* borrowed; the controller's RBAC index; NULL in a preview */
     struct tt_view view;
     struct tt_object object;             /* mutable copy; its document also holds requests */
     struct tt_view provider;             /* its Provider */
@@ -110,6 +111,14 @@ bool resource_keeps_attributes(const struct resource_pass *res);
 bool resource_record_read(struct resource_pass *res) TT_MUST_USE;
 /* Returns the explanation for res->is_provider_changed. */
 struct tt_str resource_provider_message(const struct resource_pass *res);
+/* Reports a missing, disallowed or changed Provider in the status. `creator` is the Provider that
+ * created the resource if the spec now names another one, and otherwise has no item. */
+int resource_report_no_provider(struct resource_pass *res, const struct tt_view *creator,
+                                struct tt_err *err) TT_MUST_USE;
+/* Sets or removes the condition Paused, depending on whether TT_SECRETS_AUTHOR may get the Secrets.
+ * Sets *ret_waits if the pass must not call the provider. Never pauses a deletion. */
+int resource_check_author(struct resource_pass *res, bool *ret_waits,
+                          struct tt_err *err) TT_MUST_USE;
 
 /* Updates status.created for res->request, which is about to run. Call it after status.imported is
  * recorded. Returns false if the arena is full. */

@@ -518,34 +518,6 @@ static int update_status(struct resource_pass *res, struct tt_err *err)
               : TT_TOO_LARGE(err, "the resource status");
 }
 
-/* Reports a missing, disallowed or changed Provider. `creator` is from find_creator. */
-static int report_no_provider(struct resource_pass *res, const struct tt_view *creator,
-                              struct tt_err *err)
-{
-    bool exists = res->provider.item != NULL, has_creator = creator->item != NULL;
-    char *message = tt_arena_printf(
-        res->pass->arena,
-        has_creator ? "the Provider %.*s created this resource: specify that "
-                      "Provider, or import it into another object"
-        : tf_provider_needs_lock(res->provider.root) ? "the Provider %.*s is not installed yet"
-        : !exists                                    ? "the Provider %.*s does not exist"
-        : !resource_is_allowed(res) ? "the Provider %.*s does not allow this namespace"
-        : resource_is_import_denied(res)
-            ? "the Provider %.*s does not list this namespace in spec.importNamespaces"
-        : resource_is_move_denied(res)
-            ? "the Provider %.*s has other settings than the one that created this resource, and "
-              "does not list this namespace in spec.importNamespaces"
-            : "the Provider %.*s does not list this type in spec.resources",
-        TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
-    const struct tt_condition ready = {.type = "Ready",
-                                       .status = "False",
-                                       .reason = "ProviderNotReady",
-                                       .message = tt_str_c(message)};
-    return message != NULL && tt_pass_set_condition(res->pass, &res->view, &res->object, &ready)
-               ? tt_pass_update_status(res->pass, &res->view, &res->object, err)
-               : TT_TOO_LARGE(err, "the resource status");
-}
-
 /* ---- reconciling ---- */
 
 /* Acquires a repair slot if the change repairs drift. *ret_may is false if it must wait. */
@@ -639,14 +611,19 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
         /* A Provider change requeues this key. */
         return plan_request != NULL
                    ? resource_respond(res, plan_request, TT_STR("its Provider is not ready"), err)
-                   : report_no_provider(res, &creator, err);
+                   : resource_report_no_provider(res, &creator, err);
     }
     res->request = resource_request(res, provider);
     if (res->request == NULL) {
         return TT_TOO_LARGE(err, "the resource status");
     }
     res->state.is_same_request = is_same_request(res);
-    return plan_request != NULL ? serve_plan(res, plan_request, err) : act(res, err);
+    if (plan_request != NULL) { /* admission has authorized its writer for the Secrets */
+        return serve_plan(res, plan_request, err);
+    }
+    bool waits = false;
+    r = resource_check_author(res, &waits, err);
+    return r != TT_OK || waits ? r : act(res, err);
 }
 
 static int sync_resource(struct resource_pass *res, struct tt_err *err)
@@ -673,19 +650,20 @@ static int sync_resource(struct resource_pass *res, struct tt_err *err)
 }
 
 /* Finds the argument that a Schedule sets. It is not in the spec, so admission has not seen it. */
-static int read_scheduled(struct resource_pass *res, struct tt_rbac **rbac, struct tt_err *err)
+static int read_scheduled(struct resource_pass *res, struct tt_err *err)
 {
     int r = tt_pass_scheduled_field(res->pass, &res->view, &res->scheduled, err);
     return r != TT_OK || res->run.state == TT_EFFECT_OPEN || tt_view_is_deleting(&res->view)
                ? r
-               : tt_pass_admit_scheduled_field(res->pass, rbac, &res->view, &res->scheduled, err);
+               : tt_pass_admit_scheduled_field(res->pass, res->rbac, &res->view, &res->scheduled,
+                                               err);
 }
 
 /* The key is "NAMESPACE/PLURAL/NAME". */
 static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                               struct tt_err *err)
 {
-    struct resource_pass res = {.pass = pass};
+    struct resource_pass res = {.pass = pass, .rbac = &self_of(self)->rbac};
     struct tt_object_ref ref = {.group = TT_STR(TF_GROUP)};
     struct tt_str rest = key;
     if (!tt_str_cut(&rest, '/', &ref.ns) || !tt_str_cut(&rest, '/', &ref.resource)) {
@@ -708,7 +686,7 @@ static int reconcile_resource(struct tt_controller *self, struct tt_pass *pass, 
         r = tt_pass_get(pass, &provider, &res.provider, err);
     }
     if (r == TT_OK) {
-        r = read_scheduled(&res, &self_of(self)->rbac, err);
+        r = read_scheduled(&res, err);
     }
     return r == TT_OK && !pass->is_pending ? sync_resource(&res, err) : r;
 }

@@ -11,9 +11,11 @@
 #include "base/hash.h"
 #include "lib/json/build.h"
 #include "model/object/repair.h"
+#include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effects.h"
 #include "reconciler/engine/pass_capacity.h"
 #include "reconciler/terraform/claim.h"
+#include "reconciler/terraform/definition.h"
 #include "reconciler/terraform/identity.h"
 #include "reconciler/terraform/resource.h"
 #include "reconciler/terraform/schema.h"
@@ -358,4 +360,31 @@ struct tt_str resource_provider_message(const struct resource_pass *res)
     }
     return TT_STR("the resource was not found after its Provider changed: revert that change, or "
                   "run \"tuttictl drift --repair\" to create a new resource");
+}
+
+int resource_report_no_provider(struct resource_pass *res, const struct tt_view *creator,
+                                struct tt_err *err)
+{
+    bool exists = res->provider.item != NULL, has_creator = creator->item != NULL;
+    char *message = tt_arena_printf(
+        res->pass->arena,
+        has_creator ? "the Provider %.*s created this resource: specify that "
+                      "Provider, or import it into another object"
+        : tf_provider_needs_lock(res->provider.root) ? "the Provider %.*s is not installed yet"
+        : !exists                                    ? "the Provider %.*s does not exist"
+        : !resource_is_allowed(res) ? "the Provider %.*s does not allow this namespace"
+        : resource_is_import_denied(res)
+            ? "the Provider %.*s does not list this namespace in spec.importNamespaces"
+        : resource_is_move_denied(res)
+            ? "the Provider %.*s has other settings than the one that created this resource, and "
+              "does not list this namespace in spec.importNamespaces"
+            : "the Provider %.*s does not list this type in spec.resources",
+        TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
+    const struct tt_condition ready = {.type = "Ready",
+                                       .status = "False",
+                                       .reason = "ProviderNotReady",
+                                       .message = tt_str_c(message)};
+    return message != NULL && tt_pass_set_condition(res->pass, &res->view, &res->object, &ready)
+               ? tt_pass_update_status(res->pass, &res->view, &res->object, err)
+               : TT_TOO_LARGE(err, "the resource status");
 }

@@ -413,8 +413,8 @@ static bool set_conditions(struct execution_step *step)
         TT_STR("a timeout that includes downtime of the control plane has expired")};
     return (!step->is_interrupted ||
             tt_object_set_condition(&step->object, &interrupted, step->pass->now_ms, false)) &&
-           workflow_set_paused(step->pass, &step->view, &step->object, step->paused,
-                               &step->has_stepped) &&
+           tt_pass_set_paused(step->pass, &step->view, &step->object, step->paused,
+                              &step->has_stepped) &&
            unserved_report(step);
 }
 

@@ -129,37 +129,6 @@ bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
     return r == TT_OK;
 }
 
-void workflow_remove_condition(struct tt_object *object, const char *type)
-{
-    yyjson_mut_val *list = tt_json_mut_get(object->root, "status.conditions");
-    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
-    for (yyjson_mut_val *item; (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {
-        if (tt_str_eq_c(tt_json_mut_get_str(item, "type"), type)) {
-            tt_json_remove_item(&items);
-        }
-    }
-    if (yyjson_mut_arr_size(list) == 0) {
-        (void)tt_json_remove_path(object->root, "status.conditions"); /* may be absent */
-    }
-}
-
-bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                         struct tt_str message, bool *ret_changed)
-{
-    const struct tt_condition paused = {TT_REASON_PAUSED, "True", "Forbidden", message};
-    struct tt_str before = tt_json_get_str(tt_view_condition(view, paused.type), "message");
-    if (tt_str_eq(before, message)) {
-        return true;
-    }
-    *ret_changed = true;
-    if (message.len == 0) {
-        workflow_remove_condition(object, paused.type);
-        return true;
-    }
-    tt_pass_event(pass, view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s", TT_STR_ARG(message));
-    return tt_object_set_condition(object, &paused, pass->now_ms, false);
-}
-
 /* ---- the condition of a StateMachine ---- */
 
 struct pause_controller {
@@ -199,7 +168,7 @@ static int reconcile_pause(struct tt_controller *base, struct tt_pass *pass,
     }
     struct tt_str message = r == TT_OK ? TT_STR("") : tt_pass_pause(pass, &identity, &cause);
     r = tt_pass_edit_status(pass, view, &object, err);
-    if (r == TT_OK && (!workflow_set_paused(pass, view, &object, message, &is_changed) ||
+    if (r == TT_OK && (!tt_pass_set_paused(pass, view, &object, message, &is_changed) ||
                        !keep_spec_revision(view, &object))) {
         return TT_TOO_LARGE(err, "the state machine's status");
     }

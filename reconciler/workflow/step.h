@@ -103,13 +103,6 @@ int tasks_sync(struct execution_step *step, struct tt_err *err) TT_MUST_USE;
  * returns false. */
 bool task_authorize(struct execution_step *step, yyjson_mut_val *task,
                     const struct tt_deputy **ret_deputy);
-/* Sets the condition Paused of `object`, the edited copy of `view`, to `message`, or removes it if
- * the message is empty. Sets *ret_changed if that changes the object. Returns false if the arena is
- * full. Records a warning Event for a new message. */
-bool workflow_set_paused(struct tt_pass *pass, const struct tt_view *view, struct tt_object *object,
-                         struct tt_str message, bool *ret_changed) TT_MUST_USE;
-/* Removes a condition from the status, if it is present. */
-void workflow_remove_condition(struct tt_object *object, const char *type);
 /* Sets step->unserved and step->unserved_reason if `task`, the object that represents an open task,
  * is a Task that is unclaimed 4 s after its creation; before that, requeues the execution. Keeps an
  * earlier result of this pass. Ignores a Task that only holds a child execution's token. */

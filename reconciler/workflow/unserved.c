@@ -54,7 +54,7 @@ bool unserved_report(struct execution_step *step)
     }
     step->has_stepped = true;
     if (message.len == 0) {
-        workflow_remove_condition(&step->object, CONDITION);
+        tt_object_remove_condition(&step->object, CONDITION);
         return true;
     }
     tt_pass_event(step->pass, &step->view, TT_EVENT_WARNING, CONDITION, "%.*s",

@@ -19,8 +19,9 @@
 
 #define TT_MANAGED_GROUP "terraform.tutti.dev"
 /* Annotations of a managed resource. The first two hold JSON. */
-#define TT_PLAN_REQUEST  "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
-#define TT_PLAN_RESPONSE "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
+#define TT_SECRETS_AUTHOR "status.secretsAuthor" /* who chose where argumentSecrets are sent */
+#define TT_PLAN_REQUEST   "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
+#define TT_PLAN_RESPONSE  "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
 /* Carry state from a replaced object to its replacement. */
 #define TT_APPLY_COUNT "terraform.tutti.dev/consecutive-applies"
 #define TT_IMPORTED    "terraform.tutti.dev/imported"

@@ -540,21 +540,6 @@ static bool is_current(const struct tt_view *service, const struct assignment *d
                           desired->ingress));
 }
 
-static void remove_condition(struct tt_object *object)
-{
-    yyjson_mut_val *all = tt_json_mut_get(object->root, "status.conditions"), *entry;
-    yyjson_mut_val *own = tt_object_condition(object, TT_BALANCER_CONDITION);
-    yyjson_mut_arr_iter at = yyjson_mut_arr_iter_with(all);
-    while ((entry = yyjson_mut_arr_iter_next(&at)) != NULL) {
-        if (entry == own) {
-            tt_json_remove_item(&at);
-        }
-    }
-    if (yyjson_mut_arr_size(all) == 0) {
-        (void)tt_json_remove_path(object->root, "status.conditions"); /* present */
-    }
-}
-
 static int write_status(struct tt_pass *pass, const struct tt_item *item,
                         const struct assignment *desired, struct tt_err *err)
 {
@@ -572,7 +557,7 @@ static int write_status(struct tt_pass *pass, const struct tt_item *item,
     }
     (void)tt_json_remove_path(object.root, "status.loadBalancer.ingress"); /* may be absent */
     if (desired->reason == NULL) {
-        remove_condition(&object);
+        tt_object_remove_condition(&object, TT_BALANCER_CONDITION);
     } else if (!tt_pass_set_condition(pass, &service, &object, &condition) ||
                (yyjson_mut_arr_size(desired->ingress) > 0 &&
                 !tt_json_set(object.doc, object.root, "status.loadBalancer.ingress",

@@ -44,7 +44,8 @@ static void plugins_of_a_resource_run_in_order(void **state)
         "HubTenants LimitRanger StorageObjectInUseProtection DefaultStorageClass PlacedRetention");
     assert_chain("rbac.authorization.k8s.io", "clusterrolebindings",
                  "HubTenants RoleEscalation PlacedRetention");
-    assert_chain("terraform.tutti.dev", "awsvpcs", "HubTenants Infrastructure PlacedRetention");
+    assert_chain("terraform.tutti.dev", "awsvpcs",
+                 "HubTenants Infrastructure TerraformAuthor PlacedRetention");
     assert_chain("", "configmaps", "HubTenants PlacedRetention");
     assert_chain("example.com", "pods", "HubTenants PlacedRetention");
 }

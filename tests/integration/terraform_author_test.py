@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Tests that a Terraform resource stops reading Secrets when its author may no longer get them.
+
+Usage: terraform_author_test.py [--seed N] [unittest arguments]
+"""
+from cluster import wait_for
+from deputy import INFRA, MERGE, RBAC, named, stack, takeover_of
+from terraform import GROUP, ProvidersTest, run
+
+SECRETS = "/api/v1/namespaces/default/secrets"
+BINDINGS = f"{RBAC}/namespaces/default/rolebindings"
+STACKS = f"/apis/{INFRA}/v1/namespaces/default/stacks"
+
+
+class Revocation(ProvidersTest):
+    @classmethod
+    def prepare(cls):
+        super().prepare()
+        cls.cluster.issue("user", "ann")
+
+    def setUp(self):
+        self.name = self.id().split("_")[-1]
+        self.path = f"fixturefiles/{self.name}"
+        self.send("POST", SECRETS, named(self.name, stringData={"key": "first-value"}))
+        self.grant()
+        self.addCleanup(self.cluster.call, "DELETE", f"{BINDINGS}/ann", codes=(200, 404))
+
+    def send(self, method, path, body=None, user="admin", codes=(200, 201)):
+        with self.cluster.pooled_client(user=user) as client:
+            response = client.call(method, path, body, MERGE if method == "PATCH" else None)
+        self.assertIn(response.code, codes, response.text)
+        return response.json
+
+    def grant(self, role="edit"):
+        self.send("POST", BINDINGS, named("ann", roleRef={"kind": "ClusterRole", "name": role},
+                                          subjects=[{"kind": "User", "name": "ann"}]))  # fmt: skip
+
+    def manifest(self, file, **spec):
+        secrets = [{"argument": "content", "secret": self.name, "key": "key"}]
+        return {"apiVersion": "terraform.tutti.dev/v1", "kind": "FixtureFile",
+                "spec": {"provider": "fixture", "arguments": {"name": file, "content": ""},
+                         "argumentSecrets": secrets, **spec}}  # fmt: skip
+
+    def create(self):
+        manifest = named(self.name, **self.manifest(self.name))
+        self.send("POST", f"{GROUP}/fixturefiles", manifest, "ann")
+        self.wait_ready(self.path)
+
+    def is_paused(self, path=None):
+        return any(c["type"] == "Paused" for c in self.status(path or self.path)["conditions"])
+
+    def revoke(self, *paths):
+        self.send("DELETE", f"{BINDINGS}/ann")
+        for path in paths or [self.path]:
+            wait_for(f"{path} is paused", lambda path=path: self.is_paused(path))
+
+    def rotate(self):
+        """Rotates the Secret, and waits until an administrator's resource has the new value."""
+        file = f"{self.name}-control"
+        self.send("POST", f"{GROUP}/fixturefiles", named(file, **self.manifest(file)))
+        self.wait_ready(f"fixturefiles/{file}")
+        for value in "second-value", "third-value":
+            self.send("PATCH", f"{SECRETS}/{self.name}", {"stringData": {"key": value}})
+            wait_for("the rotation", lambda value=value: self.read(file) == value)
+
+    def wait_resumed(self):
+        wait_for("the new value", lambda: self.read(self.name) == "third-value")
+        self.assertFalse(self.is_paused())
+
+    def test_rotated_value_is_withheld_until_a_new_grant(self):
+        self.create()
+        self.revoke()
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"deletionPolicy": "Retain"}})
+        self.rotate()
+        self.assertEqual(self.read(self.name), "first-value")
+        self.assertEqual(self.ready(self.path), ("True", "Synced"))
+        self.assertIn('runs as "ann"', str(self.status(self.path)))
+        self.grant()
+        self.wait_resumed()
+
+    def test_only_a_reader_of_the_secret_can_perform_a_takeover(self):
+        self.create()
+        forged = {"status": {"secretsAuthor": None}}
+        self.send("PATCH", f"{GROUP}/{self.path}/status", forged, "ann", codes=(405,))
+        stored = self.send("PATCH", f"{GROUP}/{self.path}", forged, "ann")
+        self.assertEqual(stored["status"]["secretsAuthor"]["username"], "ann")
+        self.revoke()
+        rules = [{"apiGroups": ["terraform.tutti.dev"], "resources": ["*"], "verbs": ["*"]}]
+        self.send("POST", f"{RBAC}/clusterroles", named("no-secrets", rules=rules))
+        self.grant("no-secrets")
+        self.send("PATCH", f"{GROUP}/{self.path}", takeover_of(stored), "ann", codes=(403,))
+        self.rotate()
+        self.send("PATCH", f"{GROUP}/{self.path}", takeover_of(stored))
+        self.wait_resumed()
+
+    def test_paused_resource_allows_its_deletion(self):
+        self.create()
+        self.revoke()
+        self.remove(self.path)
+        self.assertIsNone(self.read(self.name))
+
+    def test_takeover_resumes_only_the_resources_that_remain_in_a_stack(self):
+        def entry(name, file, **spec):
+            return {"name": name, "object": named(name, **self.manifest(file, **spec))}
+
+        def wait_stack():
+            def is_ready():
+                stored = self.send("GET", path)
+                status = stored.get("status", {})
+                return status.get("observedGeneration") == stored["metadata"]["generation"] and any(
+                    (c["type"], c["status"]) == ("Ready", "True") for c in status["conditions"])
+
+            wait_for("the Stack is ready", is_ready)
+
+        path, kept = f"{STACKS}/s", entry(self.name, self.name)
+        self.send("POST", STACKS, stack(
+            "s", kept, entry("moved", "here", replace="WhenNeeded"),
+            entry("leak", "leak", deletionPolicy="Retain")), "ann")  # fmt: skip
+        wait_stack()
+        self.revoke(self.path, "fixturefiles/moved", "fixturefiles/leak")
+        self.rotate()
+        self.assertEqual([self.read(f) for f in (self.name, "here", "leak")], ["first-value"] * 3)
+        # The replacement needs a plan from a resource that is still paused.
+        resources = [kept, entry("moved", "there", replace="WhenNeeded")]
+        self.send("PATCH", path, {**takeover_of(self.send("GET", path)),
+                                  "spec": {"resources": resources}})  # fmt: skip
+        self.wait_resumed()
+        wait_stack()
+        self.assertEqual([self.read(f) for f in ("here", "there", "leak")],
+                         [None, "third-value", "first-value"])  # fmt: skip
+
+
+if __name__ == "__main__":
+    run(__doc__)
