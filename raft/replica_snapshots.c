@@ -183,6 +183,20 @@ static int write_file(struct job *job)
     return r;
 }
 
+/* Removes the older snapshot, which recovery does not need, so that the next attempt may fit. The
+ * log grows until one does. */
+static void make_room(const struct job *job)
+{
+    const struct tt_snapshot_retention retention = {
+        .keep = 1, .pinned_index = job->recorded_index, .pace = job->replica->env.pace};
+    struct tt_err err;
+    tt_err_init(&err);
+    if (tt_snapshot_file_retain(job->replica->env.disk, snapshot_dir(job), &retention, &err) !=
+        TT_OK) {
+        TT_LOG(TT_LOG_WARN, "raft", "cannot remove an older snapshot", TT_F_ERR(&err));
+    }
+}
+
 static void take_work(struct tt_work *work)
 {
     struct job *job = TT_CONTAINER_OF(work, struct job, work);
@@ -195,6 +209,9 @@ static void take_work(struct tt_work *work)
         config->before_snapshot != NULL ? config->before_snapshot(config->ctx, &job->err) : TT_OK;
     if (job->code == TT_OK) {
         job->code = write_file(job);
+    }
+    if (job->code == TT_ENOSPACE) {
+        make_room(job);
     }
 }
 

@@ -29,6 +29,10 @@ enum {
     LIMIT_MIN = 8 * MIB,
     SHARE_DIVISOR = 4,
     SHARE_MAX = 128 * MIB,
+    /* Execution histories count an eighth of their size. The cold file, the log and up to three
+     * snapshots contain them, so a full share can take about 64 times its size (ADR 0908). */
+    SHARE_DISK_DIVISOR = 128,
+    SHARE_DISK_MIN = 32 * MIB,
     WARN_PERCENT = 80,
     MEASURE_MS = 60000,
     FILE_SIZE_MAX = 64 << 10,
@@ -99,7 +103,8 @@ uint64_t server_cgroup_memory(const char *root, bool *ret_is_known)
     return bytes;
 }
 
-struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured)
+struct tt_store_limits server_limits_for(uint64_t memory, uint64_t disk_size,
+                                         struct tt_store_limits configured)
 {
     struct tt_store_limits limits = configured;
     if (limits.total == 0) {
@@ -107,7 +112,9 @@ struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits
         limits.total = tt_u64_max(usable / MIB * MIB, LIMIT_MIN);
     }
     if (limits.per_namespace == 0) {
-        limits.per_namespace = tt_u64_min(limits.total / SHARE_DIVISOR, SHARE_MAX);
+        uint64_t of_disk = tt_u64_max(disk_size / SHARE_DISK_DIVISOR / MIB * MIB, SHARE_DISK_MIN);
+        uint64_t share_max = disk_size > 0 ? tt_u64_min(of_disk, SHARE_MAX) : SHARE_MAX;
+        limits.per_namespace = tt_u64_min(limits.total / SHARE_DIVISOR, share_max);
     }
     return limits;
 }
@@ -140,12 +147,12 @@ static void measure(struct server_limits *limits)
                TT_F_U64("assumed_limit_bytes", memory));
     }
     tt_headroom_set_limit(limits->headroom, memory);
-    limits->own = server_limits_for(memory, limits->options->store_limits);
     struct statvfs disk;
     if (statvfs(limits->options->data_dir, &disk) == 0) { /* otherwise the last size applies */
-        tt_store_set_disk_size(tt_replica_store(limits->replica),
-                               (uint64_t)disk.f_blocks * disk.f_frsize);
+        limits->disk_size = (uint64_t)disk.f_blocks * disk.f_frsize;
     }
+    tt_store_set_disk_size(tt_replica_store(limits->replica), limits->disk_size);
+    limits->own = server_limits_for(memory, limits->disk_size, limits->options->store_limits);
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
 }
 

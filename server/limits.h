@@ -20,6 +20,7 @@ struct server_limits {
     struct tt_headroom *headroom; /* owned; follows the memory limit */
     struct tt_store_limits own;   /* what this server can hold */
     uint64_t cgroup_memory;       /* bytes when the cgroup was last readable; 0: never */
+    uint64_t disk_size;           /* bytes of the data file system; 0: unknown */
     atomic_bool has_memory_error; /* the limit or the usage could not be read */
     uint64_t measure_ms;          /* monotonic; when to read the memory limit again */
     struct tt_propose_op op;      /* updates the rows; valid while is_proposing */
@@ -46,7 +47,9 @@ uint64_t server_cgroup_memory(const char *root, bool *ret_is_known);
 uint64_t server_memory(const char *root);
 /* Returns `configured` with defaults for its zero members. The total defaults to a third of the
  * `memory` bytes beyond 64 MiB, but at least 8 MiB. The limit per namespace defaults to a quarter
- * of the total, but at most 128 MiB. */
-struct tt_store_limits server_limits_for(uint64_t memory, struct tt_store_limits configured);
+ * of the total, but at most 128 MiB. It also does not exceed 1/128 of `disk_size`, or 32 MiB if
+ * that is more. A `disk_size` of 0 is unknown. */
+struct tt_store_limits server_limits_for(uint64_t memory, uint64_t disk_size,
+                                         struct tt_store_limits configured);
 
 #endif

@@ -152,7 +152,8 @@ static void fill_table(struct server_options *o, struct tt_option table[OPTION_C
          "Memory for stored objects, such as 4Gi; the smallest limit of all servers applies "
          "(default: a third of the memory beyond 64Mi)"},
         {"namespace-store-limit", 0, TT_OPTION_STRING, &o->namespace_store_limit, "SIZE",
-         "Default share of each namespace in --store-limit (default: a quarter, at most 128Mi)"},
+         "Default share of each namespace in --store-limit (default: a quarter, at most 128Mi, "
+         "and less on a disk below 16Gi)"},
         {"pod-network-cidr", 0, TT_OPTION_STRING, &o->pod_network_cidr, "CIDR",
          "IP range for pods, identical on all servers; each node is allocated a /24 (default: "
          "10.244.0.0/16)"},

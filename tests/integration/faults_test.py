@@ -6,6 +6,7 @@ why.
 
 Usage: faults_test.py [--seed N] [--long N] [unittest arguments]
 """
+import base64
 import errno
 import glob
 import os
@@ -334,6 +335,29 @@ class FullDisk(FaultTest):
                 cluster, "POST", PATH, configmap("again", "1")).code == 201)  # fmt: skip
             cluster.call("DELETE", f"{PATH}/other")
             cluster.wait_equal()
+
+    def test_snapshot_that_does_not_fit_replaces_the_older_one(self):
+        def snapshot():
+            return self.call(cluster, "POST", "/tutti/v1/cluster/snapshot").code
+
+        def write(name):
+            text = base64.b64encode(self.rng.randbytes(600_000)).decode()
+            cluster.call("POST", PATH, configmap(name, text), codes=(201,))
+
+        cluster = Cluster(1)
+        cluster.first[0].data_dir = f"{self.small_disk()}/s1"
+        files = f"{cluster.first[0].data_dir}/member/snapshots/*"
+        with cluster:
+            for number in range(20):
+                write(f"m{number}")
+            for name in "first", "second":
+                wait_for("a snapshot", lambda: snapshot() == 200)
+                write(name)
+            older, recorded = sorted(glob.glob(files), key=os.path.getmtime)
+            self.leave_free(6)
+            self.assertEqual(snapshot(), 507)
+            self.assertEqual([os.path.exists(older), os.path.exists(recorded)], [False, True])
+            wait_for("the next snapshot", lambda: snapshot() == 200)
 
     def test_certificates_are_renewed_while_the_disk_is_full(self):
         cluster = Cluster(1)

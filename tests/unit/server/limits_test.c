@@ -16,12 +16,24 @@ static void limits_follow_the_memory(void **state)
 {
     (void)state;
     const struct tt_store_limits unset = {0, 0};
-    assert_int_equal(server_limits_for(8192 * MIB, unset).total, 2709 * MIB);
-    assert_int_equal(server_limits_for(8192 * MIB, unset).per_namespace, 128 * MIB);
-    assert_int_equal(server_limits_for(256 * MIB, unset).per_namespace, 16 * MIB);
-    assert_int_equal(server_limits_for(32 * MIB, unset).total, 8 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 0, unset).total, 2709 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 0, unset).per_namespace, 128 * MIB);
+    assert_int_equal(server_limits_for(256 * MIB, 0, unset).per_namespace, 16 * MIB);
+    assert_int_equal(server_limits_for(32 * MIB, 0, unset).total, 8 * MIB);
     const struct tt_store_limits configured = {40 * MIB, 0};
-    assert_int_equal(server_limits_for(8192 * MIB, configured).per_namespace, 10 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 0, configured).per_namespace, 10 * MIB);
+}
+
+static void default_share_follows_a_small_disk(void **state)
+{
+    (void)state;
+    const struct tt_store_limits unset = {0, 0}, configured = {0, 100 * MIB};
+    assert_int_equal(server_limits_for(8192 * MIB, 65536 * MIB, unset).per_namespace, 128 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 8192 * MIB, unset).per_namespace, 64 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 1024 * MIB, unset).per_namespace, 32 * MIB);
+    assert_int_equal(server_limits_for(256 * MIB, 1024 * MIB, unset).per_namespace, 16 * MIB);
+    assert_int_equal(server_limits_for(8192 * MIB, 1024 * MIB, configured).per_namespace,
+                     100 * MIB);
 }
 
 static void put(const char *root, const char *name, const char *text)
@@ -87,6 +99,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_follow_the_memory),
+        cmocka_unit_test(default_share_follows_a_small_disk),
         cmocka_unit_test(smallest_cgroup_limit_applies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
