@@ -6,7 +6,6 @@ why.
 
 Usage: faults_test.py [--seed N] [--long N] [unittest arguments]
 """
-import base64
 import errno
 import glob
 import os
@@ -341,7 +340,7 @@ class FullDisk(FaultTest):
             return self.call(cluster, "POST", "/tutti/v1/cluster/snapshot").code
 
         def write(name):
-            text = base64.b64encode(self.rng.randbytes(600_000)).decode()
+            text = self.rng.randbytes(450_000).hex()
             cluster.call("POST", PATH, configmap(name, text), codes=(201,))
 
         cluster = Cluster(1)

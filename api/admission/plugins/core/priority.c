@@ -143,12 +143,9 @@ int admission_check_priority_use(struct tt_admission *admission, const struct tt
                    TT_STR_ARG(ref.ns));
 }
 
-void tt_admission_warn_priority(const struct tt_admission *admission,
-                                const struct tt_object *object, struct tt_issues *warnings)
+void admission_warn_unlimited_class(const struct tt_admission *admission,
+                                    const struct tt_object *object, struct tt_issues *warnings)
 {
-    if (!admission_plugin_applies(&admission_template_priority_plugin, object->kind)) {
-        return;
-    }
     yyjson_mut_val *pod = admission_pod_template(object);
     struct tt_str name = tt_json_mut_get_str(pod, "spec.priorityClassName");
     struct tt_str ns = tt_object_namespace(object);

@@ -17,5 +17,8 @@ int admission_check_priority_use(struct tt_admission *admission, const struct tt
 int admission_leaves_priority_quota(struct tt_admission *admission, struct tt_str ns,
                                     yyjson_mut_val *pod, yyjson_mut_val *old, bool *ret_has_left,
                                     struct tt_err *err) TT_MUST_USE;
+/* Implements tt_admission_warn_priority for an object that has a pod template. */
+void admission_warn_unlimited_class(const struct tt_admission *admission,
+                                    const struct tt_object *object, struct tt_issues *warnings);
 
 #endif

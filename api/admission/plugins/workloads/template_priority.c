@@ -31,3 +31,11 @@ const struct tt_admission_plugin admission_template_priority_plugin = {
     .on_create = template_create,
     .on_update = template_update,
 };
+
+void tt_admission_warn_priority(const struct tt_admission *admission,
+                                const struct tt_object *object, struct tt_issues *warnings)
+{
+    if (admission_plugin_applies(&admission_template_priority_plugin, object->kind)) {
+        admission_warn_unlimited_class(admission, object, warnings);
+    }
+}

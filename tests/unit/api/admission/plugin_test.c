@@ -71,7 +71,8 @@ static void every_declared_resource_exists(void **state)
                 }
             }
         }
-        if ((declared == 0) != plugins[i]->is_global || found != declared) {
+        if ((plugins[i]->resources[0].plural.len == 0) != plugins[i]->is_global ||
+            found != declared) {
             fail_msg("%s: %zu of %zu resources exist", plugins[i]->name, found, declared);
         }
     }
