@@ -290,6 +290,26 @@ static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_ch
     return true;
 }
 
+/* Reports whether the Stack would adopt a role that its identity may not change. Admission checks
+ * only the rules in the manifest, and the role can appear after that. */
+static bool awaits_permission(const struct stack_pass *stack, const struct tt_stack_change *change,
+                              struct stack_state *state)
+{
+    if (!change->is_adoption || !stack->identity.is_restricted ||
+        !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
+        return false;
+    }
+    struct tt_admission admission = stack->identity.admission;
+    admission.arena = stack->pass->arena; /* that of an attempt */
+    struct tt_err cause;
+    tt_err_init(&cause);
+    if (admission_authorize_role_removal(&admission, &state->ref, &cause) == TT_OK) {
+        return false;
+    }
+    state->message = stack_printf(stack, "for permission to adopt it: %s", tt_err_cause(&cause));
+    return true;
+}
+
 /* Returns why Software may not be installed on the Stack's `server` yet, or NULL. A missing Server
  * also counts, because another user could create it concurrently. */
 static const char *check_server(struct stack_pass *stack, const struct tt_stack_resource *server,
@@ -334,7 +354,8 @@ static bool awaits_server(struct stack_pass *stack, const struct tt_stack_change
 bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state)
 {
-    if (!awaits_role(stack, change, state) && !awaits_server(stack, change, state)) {
+    if (!awaits_role(stack, change, state) && !awaits_permission(stack, change, state) &&
+        !awaits_server(stack, change, state)) {
         return false;
     }
     state->step = STACK_WAITING;

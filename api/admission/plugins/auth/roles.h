@@ -19,7 +19,8 @@ int admission_authorize_grant(struct tt_admission *admission, const struct tt_ob
 int admission_reauthorize_grant(struct tt_admission *admission, const struct tt_object *object,
                                 size_t *work, struct tt_err *err) TT_MUST_USE;
 /* Checks that admission->subject has the permissions of the stored role `ref`, or the verb
- * escalate, if a Stack or Placement manages it. Accepts any other object of the RBAC group. */
+ * escalate, if a Stack or Placement manages it or the subject is a tenant. Accepts any other
+ * object of the RBAC group. */
 int admission_authorize_role_removal(struct tt_admission *admission,
                                      const struct tt_object_ref *ref,
                                      struct tt_err *err) TT_MUST_USE;
