@@ -96,8 +96,9 @@ static int64_t time_of(struct tt_str text)
 
 static enum tt_kpi_phase stack_phase(yyjson_val *stack)
 {
-    static const char *const held[] = {
-        "Suspended", "Paused", "AwaitingApproval", "PlanDenied", "Invalid", "AwaitingStart", NULL};
+    static const char *const held[] = {"Suspended",      "Paused",  "AwaitingApproval",
+                                       "PlanDenied",     "Invalid", "AwaitingStart",
+                                       "AwaitingResume", NULL};
     static const char *const unsettled[] = {"Waiting",     "Creating", "Updating", "Replacing",
                                             "Progressing", "Failed",   NULL};
     int64_t generation = tt_json_get_i64(stack, "metadata.generation", 0);

@@ -202,8 +202,10 @@ static enum tt_view_state kind_state(struct tt_str group, struct tt_str kind, yy
 /* Classifies the reason of a Ready condition that is not True. An unknown reason is a warning. */
 static enum tt_view_state reason_state(struct tt_str reason)
 {
-    if (is_among(reason, "AwaitingApproval AwaitingStart Held NoConsumer NotJoined OutOfService "
-                         "Paused ServerStopped Stopped Suspended Waiting WaitingForConsumers")) {
+    if (is_among(
+            reason,
+            "AwaitingApproval AwaitingResume AwaitingStart Held NoConsumer NotJoined "
+            "OutOfService Paused ServerStopped Stopped Suspended Waiting WaitingForConsumers")) {
         return TT_VIEW_WAITING;
     }
     if (tt_str_ends(reason, TT_STR("Failed")) || tt_str_starts(reason, TT_STR("Invalid")) ||

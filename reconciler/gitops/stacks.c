@@ -57,10 +57,10 @@ static struct tt_str metadata_of(yyjson_val *root, const char *map, const char *
 /* Returns the static reason why the Stack is not ready. Its transient steps count as one. */
 static const char *reason_of(const struct tt_view *stack)
 {
-    static const char *const reasons[] = {"RolledBack",       "RollingBack",  "RollbackFailed",
-                                          "Failed",           "Drifted",      "Paused",
-                                          "Suspended",        "Invalid",      "PlanDenied",
-                                          "AwaitingApproval", "OutputFailed", "AwaitingStart"};
+    static const char *const reasons[] = {
+        "RolledBack",   "RollingBack",   "RollbackFailed", "Failed",     "Drifted",
+        "Paused",       "Suspended",     "Invalid",        "PlanDenied", "AwaitingApproval",
+        "OutputFailed", "AwaitingStart", "AwaitingResume"};
     struct tt_str reason = tt_json_get_str(tt_condition_find(stack->root, "Ready"), "reason");
     bool is_observed = tt_view_i64(stack, "status.observedGeneration", 0) ==
                        tt_view_i64(stack, "metadata.generation", 0);

@@ -674,6 +674,38 @@ class Tenants(DeputyTest):
         self.addCleanup(self.call, "DELETE", binding)
         self.call("PATCH", f"{roles}/resourcequotas", {"rules": None}, "ann")
 
+    def test_stack_adopts_only_a_role_that_its_identity_holds(self):
+        roles = f"{RBAC}/namespaces/{self.ns}/roles"
+        self.grant_admin()
+        self.wait_tenants()
+        empty = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": []}
+        for name in "resourcequotas", "configmaps":
+            self.call("POST", roles, named(name, rules=[rule("", name, "create")]))
+            entry = {"name": name, "adopt": True, "object": empty}
+            self.call("POST", self.stacks, stack(name, entry), "ann")
+        self.wait_reason(f"{self.stacks}/configmaps", "Synced")
+        path = f"{self.stacks}/resourcequotas"
+        self.assertIn("its current permissions", self.wait_reason(path, "Waiting"))
+        self.call("DELETE", path, user="ann")
+        wait_for("the deletion", lambda: self.send("GET", path).code == 404)
+        self.assertEqual(len(self.call("GET", f"{roles}/resourcequotas")["rules"]), 1)
+
+    def test_paused_nested_stack_causes_no_rollback(self):
+        def resources(*names):
+            inner = stack("inner", *map(config_map, names), serviceAccountName="inner")
+            return [{"name": "inner", "object": inner}]
+
+        account = {"kind": "ServiceAccount", "name": "inner", "namespace": self.ns}
+        self.call("POST", f"/api/v1/namespaces/{self.ns}/serviceaccounts", named("inner"))
+        binding = self.grant("inner", rule("", "configmaps"), subject=account)
+        path = f"{self.stacks}/outer"
+        self.call("POST", self.stacks, stack("outer", *resources("a")))
+        self.wait_reason(path, "Synced")
+        self.call("DELETE", binding)
+        self.wait_reason(f"{self.stacks}/inner", "Paused")
+        self.call("PATCH", path, {"spec": {"resources": [*resources("a"), config_map("b")]}})
+        self.assertIn("is not authorized", self.wait_reason(path, "AwaitingResume"))
+
     def test_unlimited_priority_class_causes_a_warning(self):
         def warns(name):
             pod = {"priorityClassName": name, "containers": [{"name": "c", "image": "i"}]}

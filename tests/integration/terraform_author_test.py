@@ -17,6 +17,9 @@ class Revocation(ProvidersTest):
     def prepare(cls):
         super().prepare()
         cls.cluster.issue("user", "ann")
+        rules = [{"apiGroups": ["terraform.tutti.dev"], "resources": ["*"], "verbs": ["*"]}]
+        cls.cluster.call("POST", f"{RBAC}/clusterroles", named("no-secrets", rules=rules),
+                         codes=(201,))  # fmt: skip
 
     def setUp(self):
         self.name = self.id().split("_")[-1]
@@ -67,6 +70,19 @@ class Revocation(ProvidersTest):
         wait_for("the new value", lambda: self.read(self.name) == "third-value")
         self.assertFalse(self.is_paused())
 
+    def entry(self, name, file, **spec):
+        return {"name": name, "object": named(name, **self.manifest(file, **spec))}
+
+    def wait_stack(self, path, reason="Synced"):
+        def message():
+            stored = self.send("GET", path)
+            status = stored.get("status", {})
+            is_current = status.get("observedGeneration") == stored["metadata"]["generation"]
+            return is_current and next(
+                (c["message"] for c in status["conditions"] if c["reason"] == reason), None)
+
+        return wait_for(f"the Stack is {reason}", message)
+
     def test_rotated_value_is_withheld_until_a_new_grant(self):
         self.create()
         self.revoke()
@@ -85,8 +101,6 @@ class Revocation(ProvidersTest):
         stored = self.send("PATCH", f"{GROUP}/{self.path}", forged, "ann")
         self.assertEqual(stored["status"]["secretsAuthor"]["username"], "ann")
         self.revoke()
-        rules = [{"apiGroups": ["terraform.tutti.dev"], "resources": ["*"], "verbs": ["*"]}]
-        self.send("POST", f"{RBAC}/clusterroles", named("no-secrets", rules=rules))
         self.grant("no-secrets")
         self.send("PATCH", f"{GROUP}/{self.path}", takeover_of(stored), "ann", codes=(403,))
         self.rotate()
@@ -100,34 +114,84 @@ class Revocation(ProvidersTest):
         self.assertIsNone(self.read(self.name))
 
     def test_takeover_resumes_only_the_resources_that_remain_in_a_stack(self):
-        def entry(name, file, **spec):
-            return {"name": name, "object": named(name, **self.manifest(file, **spec))}
-
-        def wait_stack():
-            def is_ready():
-                stored = self.send("GET", path)
-                status = stored.get("status", {})
-                return status.get("observedGeneration") == stored["metadata"]["generation"] and any(
-                    (c["type"], c["status"]) == ("Ready", "True") for c in status["conditions"])
-
-            wait_for("the Stack is ready", is_ready)
-
-        path, kept = f"{STACKS}/s", entry(self.name, self.name)
+        path, kept = f"{STACKS}/s", self.entry(self.name, self.name)
         self.send("POST", STACKS, stack(
-            "s", kept, entry("moved", "here", replace="WhenNeeded"),
-            entry("leak", "leak", deletionPolicy="Retain")), "ann")  # fmt: skip
-        wait_stack()
+            "s", kept, self.entry("moved", "here", replace="WhenNeeded"),
+            self.entry("leak", "leak", deletionPolicy="Retain")), "ann")  # fmt: skip
+        self.wait_stack(path)
         self.revoke(self.path, "fixturefiles/moved", "fixturefiles/leak")
         self.rotate()
         self.assertEqual([self.read(f) for f in (self.name, "here", "leak")], ["first-value"] * 3)
         # The replacement needs a plan from a resource that is still paused.
-        resources = [kept, entry("moved", "there", replace="WhenNeeded")]
+        resources = [kept, self.entry("moved", "there", replace="WhenNeeded")]
         self.send("PATCH", path, {**takeover_of(self.send("GET", path)),
                                   "spec": {"resources": resources}})  # fmt: skip
         self.wait_resumed()
-        wait_stack()
+        self.wait_stack(path)
         self.assertEqual([self.read(f) for f in ("here", "there", "leak")],
                          [None, "third-value", "first-value"])  # fmt: skip
+
+    def test_takeover_of_a_stack_skips_destinations_that_its_spec_hides(self):
+        path, kept = f"{STACKS}/{self.name}", self.entry(self.name, self.name)
+        released = {**self.entry("released", "released"), "deletionPolicy": "Retain"}
+        ignored = {**self.entry("ignored", "shown"), "ignoreChanges": ["spec.arguments"]}
+        manifest = stack(self.name, kept, released, self.entry("ignored", "hidden"))
+        self.send("POST", STACKS, manifest, "ann")
+        self.wait_stack(path)
+        self.send("PATCH", path, {"spec": {"resources": [kept, ignored]}}, "ann")
+        self.wait_stack(path)
+        mark = {"metadata": {"annotations": {f"{INFRA}/stack": f"default/{self.name}"}}}
+        self.send("PATCH", f"{GROUP}/fixturefiles/released", mark, "ann")
+        others = ["fixturefiles/released", "fixturefiles/ignored"]
+        self.revoke(self.path, *others)
+        self.rotate()
+        self.send("PATCH", path, takeover_of(self.send("GET", path)))
+        self.wait_resumed()
+        self.assertEqual([self.status(o)["secretsAuthor"]["username"] for o in others], ["ann"] * 2)
+
+    def test_stack_resumes_a_resource_after_it_has_adopted_a_hotfix(self):
+        path, entry = f"{STACKS}/{self.name}", self.entry(self.name, self.name)
+        self.send("POST", STACKS, stack(self.name, entry, driftPolicy="Report"))
+        self.wait_stack(path)
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"arguments": {"on": True}}}, "ann")
+        self.revoke()
+        self.rotate()
+        self.assertEqual(self.read(self.name), "first-value")
+        entry["object"]["spec"]["arguments"]["on"] = True
+        self.send("PATCH", path, {"spec": {"resources": [entry]}})
+        self.wait_resumed()
+
+    def test_paused_resource_in_a_nested_stack_causes_no_rollback(self):
+        def outer(**spec):
+            inner = stack("inner", self.entry(self.name, self.name, **spec))
+            return [{"name": "inner", "object": inner}]
+
+        path = f"{STACKS}/{self.name}"
+        self.send("POST", STACKS, stack(self.name, *outer()))
+        self.wait_stack(path)
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"arguments": {"on": True}}}, "ann")
+        self.revoke()
+        self.send("PATCH", path, {"spec": {"resources": outer(deletionPolicy="Retain")}})
+        self.assertIn('runs as "ann"', self.wait_stack(path, "AwaitingResume"))
+        self.rotate()
+        self.send("PATCH", f"{GROUP}/{self.path}",
+                  takeover_of(self.send("GET", f"{GROUP}/{self.path}")))  # fmt: skip
+        self.wait_resumed()
+        self.wait_stack(path)
+
+    def test_only_a_reader_of_the_secret_can_request_a_replan(self):
+        def annotate(name, value, codes=(200,)):
+            patch = {"metadata": {"annotations": {f"terraform.tutti.dev/plan-{name}": value}}}
+            self.send("PATCH", f"{GROUP}/{self.path}", patch, "ann", codes)
+
+        self.create()
+        annotate("request", '{"id": "a", "arguments": {"name": "a", "content": ""}}')
+        wait_for("the plan", lambda: "terraform.tutti.dev/plan-response" in self.send(
+            "GET", f"{GROUP}/{self.path}")["metadata"]["annotations"])  # fmt: skip
+        self.revoke()
+        self.grant("no-secrets")
+        annotate("other", "a")
+        annotate("response", None, (403,))
 
 
 if __name__ == "__main__":

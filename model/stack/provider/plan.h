@@ -18,10 +18,12 @@
 #include "model/stack/change.h"
 
 #define TT_MANAGED_GROUP "terraform.tutti.dev"
+/* The fields that decide where a resource's Secrets are sent, and the user who chose them. */
+#define TT_SECRETS_DESTINATION "spec.provider", "spec.arguments", "spec.argumentSecrets"
+#define TT_SECRETS_AUTHOR      "status.secretsAuthor"
 /* Annotations of a managed resource. The first two hold JSON. */
-#define TT_SECRETS_AUTHOR "status.secretsAuthor" /* who chose where argumentSecrets are sent */
-#define TT_PLAN_REQUEST   "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
-#define TT_PLAN_RESPONSE  "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
+#define TT_PLAN_REQUEST  "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
+#define TT_PLAN_RESPONSE "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
 /* Carry state from a replaced object to its replacement. */
 #define TT_APPLY_COUNT "terraform.tutti.dev/consecutive-applies"
 #define TT_IMPORTED    "terraform.tutti.dev/imported"

@@ -33,8 +33,9 @@ enum stack_step {
     STACK_DRIFTED, /* drift is only reported, or its repair is backing off */
     STACK_FAILED,
     STACK_DELETING,
-    STACK_UNAPPROVED,     /* its replacement, or one in a nested Stack, waits for an Approval */
-    STACK_AWAITING_START, /* it, or a resource of a nested Stack, has a stopped dependency */
+    STACK_UNAPPROVED,      /* its replacement, or one in a nested Stack, waits for an Approval */
+    STACK_AWAITING_START,  /* it, or a resource of a nested Stack, has a stopped dependency */
+    STACK_AWAITING_RESUME, /* its object, or one in a nested Stack, is paused and not ready */
 };
 struct stack_state {
     struct tt_str name;       /* of the resource */
@@ -152,8 +153,8 @@ static inline bool stack_is_server(const struct tt_object_ref *ref)
 {
     return tt_str_eq_c(ref->resource, "servers") && tt_str_eq_c(ref->group, "infra.tutti.dev");
 }
-/* Reports whether the change must wait, because it names a Role or a Server that may belong to
- * someone else. If so, sets `state`. */
+/* Reports whether the change must wait, because it adopts or names a Role or a Server that may
+ * belong to someone else. If so, sets `state`. */
 bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets

@@ -226,7 +226,9 @@ static const struct stack_state *find_failed(const struct stack_pass *stack)
         bool may_be_transient =
             state->is_rejected && stack_active_ms(stack, state) < REJECTED_GRACE_MS;
         bool is_relevant = !(state->is_isolated || state->is_interrupted) || stack->failure.len > 0;
-        bool blocks_rollback = state->step == STACK_UNAPPROVED && stack->failure.len > 0;
+        bool blocks_rollback =
+            (state->step == STACK_UNAPPROVED || state->step == STACK_AWAITING_RESUME) &&
+            stack->failure.len > 0;
         if (is_relevant &&
             (blocks_rollback || (state->step == STACK_FAILED && !may_be_transient) || is_late)) {
             return state;

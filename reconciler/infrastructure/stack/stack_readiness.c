@@ -13,10 +13,13 @@
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/ready_text.h"
+#include "model/object/renames.h"
 #include "model/object/selector.h"
 #include "model/stack/provider/plan.h"
+#include "reconciler/engine/contention.h"
 #include "reconciler/engine/time/downtime.h"
 #include "reconciler/infrastructure/stack/stack_approval.h"
+#include "reconciler/infrastructure/stack/stack_isolation.h"
 
 enum {
     STEPS_MAX = 1 << 27, /* in string comparisons; about a second */
@@ -299,12 +302,98 @@ static void refine_state(struct stack_pass *stack, const struct tt_stack_change 
     } else if (state->step == STACK_PROGRESSING &&
                has_reason(change, stack_step_names[STACK_AWAITING_START])) {
         state->step = STACK_AWAITING_START;
+    } else if (state->step == STACK_PROGRESSING &&
+               has_reason(change, stack_step_names[STACK_AWAITING_RESUME])) {
+        state->step = STACK_AWAITING_RESUME;
     } else if (change->is_kept && state->step == STACK_READY) {
         state->message =
             stack_printf(stack, "the rollback kept %s, because %s", change->why,
                          change->resource->is_protected ? "the resource is protected"
                                                         : "a replacement could delete data");
     }
+}
+
+/* Returns the condition that reports the pause of the stored object, or NULL. Only tutti's own
+ * kinds pause. */
+static yyjson_val *find_pause(const struct tt_stack_change *change)
+{
+    const struct tt_kind *kind = change->resource->kind;
+    if (!tt_str_ends(kind->group, TT_STR(".tutti.dev")) ||
+        tt_kind_runs_to_completion(kind->group, kind->kind)) {
+        return NULL;
+    }
+    yyjson_val *ready = tt_condition_find(change->stored, "Ready");
+    return tt_str_eq_c(tt_json_get_str(ready, "reason"), TT_REASON_PAUSED)
+               ? ready
+               : tt_condition_with_status(change->stored, TT_REASON_PAUSED, "True");
+}
+
+static bool specifies_destination(yyjson_val *manifest, yyjson_val *stored)
+{
+    static const char *const paths[] = {TT_SECRETS_DESTINATION};
+    bool is_same = true;
+    for (size_t i = 0; is_same && i < sizeof paths / sizeof paths[0]; i++) {
+        is_same = tt_json_iequal(tt_json_get(manifest, paths[i]), tt_json_get(stored, paths[i]));
+    }
+    return is_same;
+}
+
+static int write_author(struct stack_pass *stack, const struct tt_item *item, struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(stack->pass, item, &view, err);
+    r = r == TT_OK ? tt_pass_edit(stack->pass, &view, &object, err) : r;
+    if (r != TT_OK) {
+        return r;
+    }
+    yyjson_mut_val *author = tt_deputy_author(&stack->identity, object.doc);
+    if (author != NULL && tt_json_equal(author, tt_json_mut_get(object.root, TT_SECRETS_AUTHOR))) {
+        return TT_OK;
+    }
+    if (author == NULL || !tt_json_set(object.doc, object.root, TT_SECRETS_AUTHOR, author)) {
+        return TT_TOO_LARGE(err, "the stack");
+    }
+    r = stack_check_capacity(stack, err);
+    return r == TT_OK ? tt_pass_update_status(stack->pass, &view, &object, err) : r;
+}
+
+/* Makes the Stack's identity the author of a paused Terraform resource, if the manifest specifies
+ * the whole destination of its Secrets (ADR 0899). The manifest omits the fields in ignoreChanges,
+ * so an argument that only another user has chosen keeps the resource paused. */
+static int resume_resource(struct stack_pass *stack, const struct tt_stack_change *change,
+                           struct tt_err *err)
+{
+    const struct tt_object_ref *ref = &change->resource->ref;
+    yyjson_doc *manifest = NULL;
+    if (!tt_kind_is_managed(change->resource->kind) || stack->identity.deputy == NULL ||
+        change->unknown_count > 0 ||
+        tt_renames_read(stack->world.arena, change->manifest, &manifest, NULL) != TT_OK ||
+        !specifies_destination(yyjson_doc_get_root(manifest), change->stored)) {
+        return TT_OK;
+    }
+    /* The writes of another namespace's users must not keep the pass from committing. */
+    if (stack_is_foreign(stack, ref) &&
+        (tt_pass_contested(stack->pass, ref).wait_ms > 0 || stack_awaits_turn(stack, ref))) {
+        return TT_OK;
+    }
+    return write_author(stack, change->item, err);
+}
+
+/* Exempts a paused object from the progress deadline, because a rollback would delete objects. */
+static int handle_pause(struct stack_pass *stack, const struct tt_stack_change *change,
+                        struct stack_state *state, bool *ret_is_stable, struct tt_err *err)
+{
+    yyjson_val *pause = find_pause(change);
+    if (pause == NULL) {
+        return TT_OK;
+    }
+    *ret_is_stable = false; /* a takeover of the Stack does not invalidate its cache */
+    if (state->step == STACK_PROGRESSING) {
+        state->step = STACK_AWAITING_RESUME;
+        state->message = stack_printf(stack, "%.*s", TT_STR_ARG(tt_json_get_str(pause, "message")));
+    }
+    return resume_resource(stack, change, err);
 }
 
 int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_change *change,
@@ -345,5 +434,5 @@ int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_cha
                                           : "");
     }
     refine_state(stack, change, state);
-    return TT_OK;
+    return handle_pause(stack, change, state, ret_is_stable, err);
 }

@@ -22,6 +22,7 @@ const char *const stack_step_names[] = {
     [STACK_DELETING] = "Deleting",
     [STACK_UNAPPROVED] = STACK_AWAITING_APPROVAL,
     [STACK_AWAITING_START] = "AwaitingStart",
+    [STACK_AWAITING_RESUME] = "AwaitingResume",
 };
 
 yyjson_val *stack_last_status(const struct stack_pass *stack, struct tt_str name)
@@ -217,8 +218,9 @@ static struct tt_condition summary(const struct stack_pass *stack)
     }
     const struct stack_state *first = NULL;
     static const enum stack_step by_severity[] = {
-        STACK_FAILED,   STACK_UNAPPROVED, STACK_DELETING,    STACK_DRIFTED,        STACK_REPLACING,
-        STACK_CREATING, STACK_UPDATING,   STACK_PROGRESSING, STACK_AWAITING_START, STACK_WAITING};
+        STACK_FAILED,      STACK_UNAPPROVED,     STACK_AWAITING_RESUME, STACK_DELETING,
+        STACK_DRIFTED,     STACK_REPLACING,      STACK_CREATING,        STACK_UPDATING,
+        STACK_PROGRESSING, STACK_AWAITING_START, STACK_WAITING};
     for (size_t w = 0; first == NULL && w < sizeof by_severity / sizeof by_severity[0]; w++) {
         for (size_t i = 0; first == NULL && i < stack->state_count; i++) {
             first = stack->states[i].step == by_severity[w] ? &stack->states[i] : NULL;

@@ -179,6 +179,24 @@ static bool keep_imported_arguments(struct tt_object *object, const struct tt_ob
                                    tt_json_copy(object->doc, arguments));
 }
 
+static yyjson_mut_val *annotation_of(const struct tt_object *object, const char *name)
+{
+    return tt_json_member(tt_json_mut_get(object->root, "metadata.annotations"), tt_str_c(name));
+}
+
+/* Reports whether an update makes the provider plan, which passes arguments and Secrets to it like
+ * a spec. Removing the response repeats the request. */
+static bool requests_plan(const struct tt_admission *admission, const struct tt_object *object,
+                          const struct tt_object *old)
+{
+    yyjson_mut_val *request = annotation_of(object, TT_PLAN_REQUEST);
+    bool has_writer = admission->subject != NULL || admission->deputy != NULL;
+    return request != NULL &&
+           (!tt_json_equal(request, annotation_of(old, TT_PLAN_REQUEST)) ||
+            (has_writer && !tt_json_equal(annotation_of(object, TT_PLAN_RESPONSE),
+                                          annotation_of(old, TT_PLAN_RESPONSE))));
+}
+
 static int infrastructure_update(struct tt_admission *admission, struct tt_object *object,
                                  const struct tt_object *old, struct tt_err *err)
 {
@@ -191,15 +209,7 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
     if (!keep_imported_arguments(object, old)) {
         return TT_TOO_LARGE(err, "the request");
     }
-    /* A plan request passes its arguments to the provider, like a spec. */
-    const struct tt_str name = TT_STR(TT_PLAN_REQUEST);
-    yyjson_mut_val *request =
-        tt_json_member(tt_json_mut_get(object->root, "metadata.annotations"), name);
-    bool is_requested =
-        request != NULL &&
-        !tt_json_equal(request,
-                       tt_json_member(tt_json_mut_get(old->root, "metadata.annotations"), name));
-    return !is_requested && admission_keeps_infra_spec(object, old)
+    return !requests_plan(admission, object, old) && admission_keeps_infra_spec(object, old)
                ? TT_OK
                : infrastructure_create(admission, object, err);
 }

@@ -17,7 +17,7 @@ static int record_author(struct tt_admission *admission, struct tt_object *objec
 
 static bool changes_destination(const struct tt_object *object, const struct tt_object *old)
 {
-    static const char *const paths[] = {"spec.provider", "spec.arguments", "spec.argumentSecrets"};
+    static const char *const paths[] = {TT_SECRETS_DESTINATION};
     bool is_changed = false;
     for (size_t i = 0; !is_changed && i < sizeof paths / sizeof paths[0]; i++) {
         is_changed = !tt_json_equal(tt_json_mut_get(object->root, paths[i]),
