@@ -690,14 +690,53 @@ class Tenants(DeputyTest):
         wait_for("the deletion", lambda: self.send("GET", path).code == 404)
         self.assertEqual(len(self.call("GET", f"{roles}/resourcequotas")["rules"]), 1)
 
+    def test_only_holders_of_its_roles_can_remove_another_authors_stack(self):
+        def role(*rules):
+            return {"name": "r", "object": {"apiVersion": "rbac.authorization.k8s.io/v1",
+                                            "kind": "Role", "rules": rules}}  # fmt: skip
+
+        self.grant_admin()
+        self.wait_tenants()
+        path, strong = f"{self.stacks}/s", rule("", "resourcequotas", "create")
+        self.call("POST", self.stacks, stack("s", role(strong)))
+        self.wait_reason(path, "Synced")
+        for request in (("DELETE", path), ("PATCH", path, {"spec": {"resources": [role()]}}),
+                        ("PATCH", path, MISSING_OWNER)):  # fmt: skip
+            self.forbidden("its current permissions", *request, user="ann")
+        outer = stack("outer", {"name": "s", "adopt": True, "object": stack("s", role())})
+        self.forbidden("adopts a stack", "POST", self.stacks, outer, user="ann")
+        # Extending the Role of a tenant's own Stack does not lock the tenant out.
+        own = stack("own", {**role(), "name": "own"}, driftPolicy="Report")
+        self.call("POST", self.stacks, own, "ann")
+        self.wait_reason(f"{self.stacks}/own", "Synced")
+        self.call("PATCH", f"{RBAC}/namespaces/{self.ns}/roles/own", {"rules": [strong]})
+        self.call("DELETE", f"{self.stacks}/own", user="ann")
+        # A tenant that may use the Stack's ServiceAccount already has its permissions.
+        self.grant("ci", strong, rule("rbac.authorization.k8s.io", "roles"),
+                   subject=self.account("ci"))  # fmt: skip
+        self.edit(path, "admin", serviceAccountName="ci")
+        self.edit(path, resources=[role()])
+
+    def test_denied_adoptions_share_the_work_of_a_pass(self):
+        self.grant_admin()
+        self.wait_tenants()
+        names = [f"n{i}" for i in range(6000)]
+        rules = [rule("", "configmaps", "get", resourceNames=names), rule("", "nodes", "get")]
+        empty = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": []}
+        for name in "ab":
+            self.call("POST", f"{RBAC}/namespaces/{self.ns}/roles", named(name, rules=rules))
+        entries = [{"name": name, "adopt": True, "object": empty} for name in "ab"]
+        self.call("POST", self.stacks, stack("s", *entries), "ann")
+        self.wait_reason(f"{self.stacks}/s", "Waiting")
+        resources = self.status(f"{self.stacks}/s")["resources"]
+        self.assertEqual(["too many" in r["message"] for r in resources], [False, True])
+
     def test_paused_nested_stack_causes_no_rollback(self):
         def resources(*names):
             inner = stack("inner", *map(config_map, names), serviceAccountName="inner")
             return [{"name": "inner", "object": inner}]
 
-        account = {"kind": "ServiceAccount", "name": "inner", "namespace": self.ns}
-        self.call("POST", f"/api/v1/namespaces/{self.ns}/serviceaccounts", named("inner"))
-        binding = self.grant("inner", rule("", "configmaps"), subject=account)
+        binding = self.grant("inner", rule("", "configmaps"), subject=self.account("inner"))
         path = f"{self.stacks}/outer"
         self.call("POST", self.stacks, stack("outer", *resources("a")))
         self.wait_reason(path, "Synced")

@@ -291,7 +291,8 @@ static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_ch
 }
 
 /* Reports whether the Stack would adopt a role that its identity may not change. Admission checks
- * only the rules in the manifest, and the role can appear after that. */
+ * only the rules in the manifest, and the role can appear after that. Denied adoptions are checked
+ * again in each pass, so they share its limit on work. */
 static bool awaits_permission(const struct stack_pass *stack, const struct tt_stack_change *change,
                               struct stack_state *state)
 {
@@ -299,11 +300,18 @@ static bool awaits_permission(const struct stack_pass *stack, const struct tt_st
         !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
         return false;
     }
+    const struct tt_deputy *deputy = stack->pass->deputy;
+    size_t *work = deputy != NULL ? admission_grant_work_in(deputy, state->ref.ns) : NULL;
     struct tt_admission admission = stack->identity.admission;
     admission.arena = stack->pass->arena; /* that of an attempt */
+    admission.grant_work = work != NULL ? *work : 0;
     struct tt_err cause;
     tt_err_init(&cause);
-    if (admission_authorize_role_removal(&admission, &state->ref, &cause) == TT_OK) {
+    int r = admission_authorize_role_removal(&admission, &state->ref, &cause);
+    if (work != NULL) {
+        *work = admission.grant_work;
+    }
+    if (r == TT_OK) {
         return false;
     }
     state->message = stack_printf(stack, "for permission to adopt it: %s", tt_err_cause(&cause));

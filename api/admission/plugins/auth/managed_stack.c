@@ -1,11 +1,15 @@
 /* Prevents privilege escalation through a Stack that a controller restores: an outer Stack, a
  * GitRepository or a Placement. A client could otherwise empty or release one of its roles, bind
- * that role, and wait for the repair. See ADR 0567.
+ * that role, and wait for the repair. The same holds for a tenant and the Stack of another author,
+ * who may apply it again. See ADR 0567.
  *
  * Happy path: the client has the permissions of each role in the inventories of the Stack and its
  * nested Stacks, or the verb escalate on it. Failure: 403 naming the first missing permission. */
+#include "api/admission/capacity.h"
+#include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/auth/roles.h"
+#include "api/admission/plugins/owners.h"
 #include "api/auth/rbac.h"
 #include "model/kinds/gitops/repository.h"
 #include "model/kinds/site/placed.h"
@@ -37,15 +41,38 @@ static bool is_managed(const struct tt_object *stack)
     return any;
 }
 
-static bool keeps_spec_and_manager(const struct tt_object *stack, const struct tt_object *old)
+static bool keeps_roles(const struct tt_admission *admission, const struct tt_object *stack,
+                        const struct tt_object *old)
 {
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
         if (!tt_str_eq(mark_of(stack, i), mark_of(old, i))) {
             return false;
         }
     }
-    return tt_json_equal(yyjson_mut_obj_get(stack->root, "spec"),
+    /* A new owner can delete the Stack, and a takeover would exempt the writer as its author. */
+    return !admission_has_new_owners(stack, old) &&
+           (is_managed(old) || !admission_is_reauthorized(admission, stack, old)) &&
+           tt_json_equal(yyjson_mut_obj_get(stack->root, "spec"),
                          yyjson_mut_obj_get(old->root, "spec"));
+}
+
+/* Reports whether the subject is a tenant that is not the Stack's author and may not use its
+ * ServiceAccount. Another user could lock those users out by extending a role. */
+static bool is_other_tenant(struct tt_admission *admission, const struct tt_object *stack)
+{
+    static const char *const verbs[] = {"update", "patch", "delete"};
+    const struct tt_object_ref everywhere = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
+                                             TT_STR(""), tt_object_name(stack)};
+    struct tt_str ns = tt_object_namespace(stack);
+    struct tt_str author = tt_json_mut_get_str(stack->root, "status.author.username");
+    struct tt_str account = tt_json_mut_get_str(stack->root, "spec.serviceAccountName");
+    bool is_tenant = tt_capacity_has_tenants(admission->version, ns) &&
+                     !tt_str_eq(author, admission->subject->user);
+    for (size_t i = 0; is_tenant && i < sizeof verbs / sizeof verbs[0]; i++) {
+        is_tenant = !admission_writer_may(admission, verbs[i], &everywhere);
+    }
+    return is_tenant &&
+           (account.len == 0 || tt_authorize_account(admission, ns, account, NULL) != TT_OK);
 }
 
 /* The Stack being changed, followed by the nested Stacks found so far. */
@@ -75,7 +102,8 @@ static int check_entry(struct tt_admission *admission, const struct tt_object_re
 static int check_roles(struct tt_admission *admission, const struct tt_object *stack,
                        struct tt_err *err)
 {
-    if (admission->subject == NULL || !is_managed(stack) || admission_is_superuser(admission)) {
+    if (admission->subject == NULL || admission_is_superuser(admission) ||
+        !(is_managed(stack) || is_other_tenant(admission, stack))) {
         return TT_OK;
     }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
@@ -96,9 +124,9 @@ static int check_roles(struct tt_admission *admission, const struct tt_object *s
 static int managed_update(struct tt_admission *admission, struct tt_object *stack,
                           const struct tt_object *old, struct tt_err *err)
 {
-    bool keeps_roles =
-        admission->subject == NULL || !is_managed(old) || keeps_spec_and_manager(stack, old);
-    return keeps_roles ? TT_OK : check_roles(admission, old, err);
+    return admission->subject == NULL || keeps_roles(admission, stack, old)
+               ? TT_OK
+               : check_roles(admission, old, err);
 }
 
 static int managed_delete(struct tt_admission *admission, struct tt_object *stack,

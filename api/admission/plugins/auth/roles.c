@@ -488,8 +488,7 @@ static bool changes_grant(const struct tt_object *object, const struct tt_object
     return is_changed;
 }
 
-/* Returns the work that the pass has spent on the grants in `ns`, or NULL if it is not counted. */
-static size_t *work_in(const struct tt_deputy *deputy, struct tt_str ns)
+size_t *admission_grant_work_in(const struct tt_deputy *deputy, struct tt_str ns)
 {
     size_t *work = deputy->grant_work != NULL ? tt_map_get(deputy->grant_work, ns) : NULL;
     if (deputy->grant_work != NULL && work == NULL) {
@@ -513,7 +512,7 @@ static int admit_controller(struct checker *checker, const struct tt_object *old
         return TT_OK;
     }
     const size_t compare_count = admission->compare_count;
-    size_t *work = work_in(deputy, checker->ref.ns);
+    size_t *work = admission_grant_work_in(deputy, checker->ref.ns);
     admission->grant_work = work != NULL ? *work : 0;
     admission->subject = &deputy->subject;
     admission->rbac = deputy->rbac;

@@ -24,6 +24,9 @@ int admission_reauthorize_grant(struct tt_admission *admission, const struct tt_
 int admission_authorize_role_removal(struct tt_admission *admission,
                                      const struct tt_object_ref *ref,
                                      struct tt_err *err) TT_MUST_USE;
+/* Returns the work that the pass of `deputy` has spent on the grants in `ns`, in units of
+ * admission->grant_work, or NULL if it is not counted. */
+size_t *admission_grant_work_in(const struct tt_deputy *deputy, struct tt_str ns);
 /* Reports whether admission->subject has every permission on resources that the stored `role`
  * grants in `ns` ("" for cluster-wide). Returns false if the request exceeds its work limit. */
 bool admission_holds_role(struct tt_admission *admission, const struct tt_item *role,
