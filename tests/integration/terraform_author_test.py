@@ -4,7 +4,7 @@
 Usage: terraform_author_test.py [--seed N] [unittest arguments]
 """
 from cluster import wait_for
-from deputy import INFRA, MERGE, RBAC, named, stack, takeover_of
+from deputy import INFRA, MERGE, RBAC, config_map, named, stack, takeover_of
 from terraform import GROUP, ProvidersTest, run
 
 SECRETS = "/api/v1/namespaces/default/secrets"
@@ -192,6 +192,42 @@ class Revocation(ProvidersTest):
         self.grant("no-secrets")
         annotate("other", "a")
         annotate("response", None, (403,))
+        # A tenant can make a Stack or kubectl remove the response, with a forged last-applied copy.
+        patch = {"metadata": {"annotations": {"terraform.tutti.dev/plan-response": None}}}
+        stored = self.send("PATCH", f"{GROUP}/{self.path}", patch)
+        self.assertNotIn("terraform.tutti.dev/plan-request", stored["metadata"]["annotations"])
+
+    def test_takeover_resumes_data_sources_and_manifests_with_nulls(self):
+        path, entry = f"{STACKS}/{self.name}", self.entry(self.name, self.name)
+        entry["object"]["spec"]["arguments"]["on"] = None
+        source = named("d", apiVersion="terraform.tutti.dev/v1", kind="DataFixtureFile", spec={
+            "provider": "fixture", "arguments": {"name": ""},
+            "argumentSecrets": [{"argument": "name", "secret": self.name, "key": "key"}]})
+        self.write("first-value", "x")
+        self.send("POST", STACKS, stack(self.name, entry, {"name": "d", "object": source}), "ann")
+        self.wait_stack(path)
+        self.revoke(self.path, "datafixturefiles/d")
+        self.send("PATCH", path, takeover_of(self.send("GET", path)))
+        wait_for("both resume", lambda: not self.is_paused()
+                 and not self.is_paused("datafixturefiles/d"))  # fmt: skip
+
+    def test_takeover_resumes_a_resource_that_awaits_replacement(self):
+        path = f"{STACKS}/{self.name}"
+        entry = self.entry(self.name, self.name, replace="WhenNeeded")
+        self.send("POST", STACKS, stack(self.name, entry), "ann")
+        self.wait_stack(path)
+        self.send("PATCH", path, {"spec": {"suspend": True}}, "ann")
+        self.wait_stack(path, "Suspended")
+        self.write(f"{self.name}.outdated", "")
+        wait_for("the plan", lambda: "ReplacementPending" in str(self.status(self.path)))
+        self.revoke()
+        resources = [entry, config_map(self.name + "-map")]
+        self.send("PATCH", path, {**takeover_of(self.send("GET", path)),
+                                  "spec": {"suspend": False, "resources": resources}})  # fmt: skip
+        wait_for("the ConfigMap", lambda: self.send(
+            "GET", f"/api/v1/namespaces/default/configmaps/{self.name}-map",
+            codes=(200, 404))["kind"] == "ConfigMap")  # fmt: skip
+        wait_for("the resumption", lambda: not self.is_paused())
 
 
 if __name__ == "__main__":

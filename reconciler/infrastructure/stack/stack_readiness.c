@@ -9,6 +9,7 @@
 
 #include "api/admission/capacity.h"
 #include "base/intmath.h"
+#include "lib/json/patch.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
@@ -328,12 +329,26 @@ static yyjson_val *find_pause(const struct tt_stack_change *change)
                : tt_condition_with_status(change->stored, TT_REASON_PAUSED, "True");
 }
 
-static bool specifies_destination(yyjson_val *manifest, yyjson_val *stored)
+/* Reports whether the manifest has the stored destination. It is applied as a patch, which omits
+ * its null members. */
+static bool specifies_destination(const struct stack_pass *stack,
+                                  const struct tt_stack_change *change)
 {
     static const char *const paths[] = {TT_SECRETS_DESTINATION};
-    bool is_same = true;
+    yyjson_mut_doc *doc = tt_json_new(stack->world.arena);
+    yyjson_doc *manifest = NULL;
+    yyjson_mut_val *applied = NULL;
+    if (doc == NULL ||
+        tt_renames_read(stack->world.arena, change->manifest, &manifest, NULL) != TT_OK) {
+        return false;
+    }
+    yyjson_mut_val *patch = yyjson_val_mut_copy(doc, yyjson_doc_get_root(manifest));
+    yyjson_mut_val *stored = yyjson_val_mut_copy(doc, change->stored);
+    bool is_same = patch != NULL && stored != NULL &&
+                   tt_json_merge_patch(doc, NULL, patch, &applied, NULL) == TT_OK;
     for (size_t i = 0; is_same && i < sizeof paths / sizeof paths[0]; i++) {
-        is_same = tt_json_iequal(tt_json_get(manifest, paths[i]), tt_json_get(stored, paths[i]));
+        is_same =
+            tt_json_equal(tt_json_mut_get(applied, paths[i]), tt_json_mut_get(stored, paths[i]));
     }
     return is_same;
 }
@@ -365,11 +380,10 @@ static int resume_resource(struct stack_pass *stack, const struct tt_stack_chang
                            struct tt_err *err)
 {
     const struct tt_object_ref *ref = &change->resource->ref;
-    yyjson_doc *manifest = NULL;
-    if (!tt_kind_is_managed(change->resource->kind) || stack->identity.deputy == NULL ||
-        change->unknown_count > 0 ||
-        tt_renames_read(stack->world.arena, change->manifest, &manifest, NULL) != TT_OK ||
-        !specifies_destination(yyjson_doc_get_root(manifest), change->stored)) {
+    if (!tt_str_eq_c(ref->group, TT_MANAGED_GROUP) || stack->identity.deputy == NULL ||
+        change->unknown_count > 0 || change->item == NULL ||
+        tt_pass_has_written(stack->pass, change->item->key) || /* a plan request */
+        !specifies_destination(stack, change)) {
         return TT_OK;
     }
     /* The writes of another namespace's users must not keep the pass from committing. */

@@ -184,17 +184,25 @@ static yyjson_mut_val *annotation_of(const struct tt_object *object, const char 
     return tt_json_member(tt_json_mut_get(object->root, "metadata.annotations"), tt_str_c(name));
 }
 
-/* Reports whether an update makes the provider plan, which passes arguments and Secrets to it like
- * a spec. Removing the response repeats the request. */
-static bool requests_plan(const struct tt_admission *admission, const struct tt_object *object,
-                          const struct tt_object *old)
+static bool changes_annotation(const struct tt_object *object, const struct tt_object *old,
+                               const char *name)
 {
-    yyjson_mut_val *request = annotation_of(object, TT_PLAN_REQUEST);
+    return !tt_json_equal(annotation_of(object, name), annotation_of(old, name));
+}
+
+/* Removes a plan request whose response the writer changes. The provider would otherwise serve it
+ * again, although the user who chose its arguments may have lost the Secrets. Returns true in that
+ * case, or if the update sets a request, which passes arguments and Secrets on like a spec. */
+static bool update_plan_request(const struct tt_admission *admission, struct tt_object *object,
+                                const struct tt_object *old)
+{
+    if (changes_annotation(object, old, TT_PLAN_REQUEST)) {
+        return annotation_of(object, TT_PLAN_REQUEST) != NULL;
+    }
     bool has_writer = admission->subject != NULL || admission->deputy != NULL;
-    return request != NULL &&
-           (!tt_json_equal(request, annotation_of(old, TT_PLAN_REQUEST)) ||
-            (has_writer && !tt_json_equal(annotation_of(object, TT_PLAN_RESPONSE),
-                                          annotation_of(old, TT_PLAN_RESPONSE))));
+    return has_writer && changes_annotation(object, old, TT_PLAN_RESPONSE) &&
+           tt_json_remove(tt_json_mut_get(object->root, "metadata.annotations"),
+                          TT_STR(TT_PLAN_REQUEST));
 }
 
 static int infrastructure_update(struct tt_admission *admission, struct tt_object *object,
@@ -209,7 +217,7 @@ static int infrastructure_update(struct tt_admission *admission, struct tt_objec
     if (!keep_imported_arguments(object, old)) {
         return TT_TOO_LARGE(err, "the request");
     }
-    return !requests_plan(admission, object, old) && admission_keeps_infra_spec(object, old)
+    return !update_plan_request(admission, object, old) && admission_keeps_infra_spec(object, old)
                ? TT_OK
                : infrastructure_create(admission, object, err);
 }
