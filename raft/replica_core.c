@@ -16,8 +16,10 @@
 #include "raft/storage/fence.h"
 
 enum { OP_DEADLINE_MS = 10000, LEADERLESS_MS = 5000 };
-/* A burst of writes does not compact changes this recent, which a busy thread has yet to read. */
-enum { RECENT_MS = 3000 };
+/* A burst of writes does not compact changes this recent, which a busy thread has yet to read.
+ * That boundary advances in small steps, so that new changes reuse the compacted ones' memory
+ * before the allocator returns it to the kernel. */
+enum { RECENT_MS = 3000, RECENT_STEP_MS = RECENT_MS / REPLICA_RECENT_STEPS };
 
 /* Responses. */
 
@@ -287,15 +289,15 @@ static void compaction_done(struct tt_propose_op *op)
 static void compact_when_due(struct replica_core *core)
 {
     uint64_t now_ms = tt_clock_ms(core->config.clock);
-    if (now_ms - core->sampled_ms >= RECENT_MS) {
-        core->recent_after = core->sampled_revision;
-        core->sampled_revision = published_revision(core);
+    if (now_ms - core->sampled_ms >= RECENT_STEP_MS) {
+        memmove(core->revisions, core->revisions + 1, REPLICA_RECENT_STEPS * sizeof(uint64_t));
+        core->revisions[REPLICA_RECENT_STEPS] = published_revision(core);
         core->sampled_ms = now_ms;
     }
     if (core->leading_term == 0 || core->compaction_pending) {
         return;
     }
-    uint64_t revision = tt_store_compaction_due(core->store, core->recent_after);
+    uint64_t revision = tt_store_compaction_due(core->store, core->revisions[0]);
     if (revision == 0) {
         return;
     }

@@ -29,6 +29,7 @@
 #include "raft/transport/peer_directory.h"
 
 enum { REPLICA_REPLY_BOXES_MAX = 64 }; /* distinct reply mailboxes per turn */
+enum { REPLICA_RECENT_STEPS = 6 };
 
 /* The environment, which production and simulation implement differently. */
 struct replica_env {
@@ -110,9 +111,9 @@ struct replica_core {
     struct tt_list parked;           /* snapshot jobs that a full pool rejected; retried */
     struct tt_propose_op compaction; /* at most one in flight */
     bool compaction_pending;
-    uint64_t sampled_revision; /* the published revision at sampled_ms */
-    uint64_t sampled_ms;
-    uint64_t recent_after;        /* the previous sample; later changes count as recent */
+    /* Samples of the published revision, oldest first. Changes after the first count as recent. */
+    uint64_t revisions[REPLICA_RECENT_STEPS + 1];
+    uint64_t sampled_ms;          /* of the last sample */
     struct tt_change_op transfer; /* leadership transfer on low disk space; at most one in flight */
     bool transfer_pending;
     uint64_t next_transfer_ms; /* earliest time of the next transfer */
