@@ -212,7 +212,10 @@ class NetworkTest(unittest.TestCase):
 
     def test_05_fragment_filters_are_added_after_an_upgrade_or_reported(self):
         node = self.nodes["n1"]
-        links = re.findall(r"dev (tutti\w+)", lan.sh("ip route", node.enter))
+        # The links of deleted pods can still be listed, and disappear at any time.
+        addresses = [self.get(f"{PODS}/{name}")["status"]["podIP"] for name in ("web", "client")]
+        links = [re.search(r"dev (tutti\w+)", lan.sh(f"ip route show {address}", node.enter))[1]
+                 for address in addresses]  # fmt: skip
         node.agent.kill()
         for link in links:
             lan.sh(f"tc qdisc delete dev {link} clsact", node.enter)

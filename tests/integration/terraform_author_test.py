@@ -4,7 +4,7 @@
 Usage: terraform_author_test.py [--seed N] [unittest arguments]
 """
 from cluster import wait_for
-from deputy import INFRA, MERGE, RBAC, config_map, named, stack, takeover_of
+from deputy import INFRA, MERGE, RBAC, named, stack, takeover_of
 from terraform import GROUP, ProvidersTest, run
 
 SECRETS = "/api/v1/namespaces/default/secrets"
@@ -221,13 +221,10 @@ class Revocation(ProvidersTest):
         self.write(f"{self.name}.outdated", "")
         wait_for("the plan", lambda: "ReplacementPending" in str(self.status(self.path)))
         self.revoke()
-        resources = [entry, config_map(self.name + "-map")]
-        self.send("PATCH", path, {**takeover_of(self.send("GET", path)),
-                                  "spec": {"suspend": False, "resources": resources}})  # fmt: skip
-        wait_for("the ConfigMap", lambda: self.send(
-            "GET", f"/api/v1/namespaces/default/configmaps/{self.name}-map",
-            codes=(200, 404))["kind"] == "ConfigMap")  # fmt: skip
-        wait_for("the resumption", lambda: not self.is_paused())
+        takeover = takeover_of(self.send("GET", path))
+        self.send("PATCH", path, {**takeover, "spec": {"suspend": False}})
+        self.wait_stack(path)
+        self.assertIsNone(self.read(f"{self.name}.outdated"), "the file was not replaced")
 
 
 if __name__ == "__main__":
