@@ -1,7 +1,7 @@
 /* Prevents privilege escalation through a Stack that a controller restores: an outer Stack, a
  * GitRepository or a Placement. A client could otherwise empty or release one of its roles, bind
- * that role, and wait for the repair. The same holds for a tenant and the Stack of another author,
- * who may apply it again. See ADR 0567.
+ * that role, and wait for the repair. A tenant could do the same with another author's Stack, and
+ * wait until that author applies it again. See ADR 0567.
  *
  * Happy path: the client has the permissions of each role in the inventories of the Stack and its
  * nested Stacks, or the verb escalate on it. Failure: 403 naming the first missing permission. */
@@ -41,6 +41,7 @@ static bool is_managed(const struct tt_object *stack)
     return any;
 }
 
+/* Reports whether the update leaves the roles and their management unchanged. */
 static bool keeps_roles(const struct tt_admission *admission, const struct tt_object *stack,
                         const struct tt_object *old)
 {
@@ -57,7 +58,7 @@ static bool keeps_roles(const struct tt_admission *admission, const struct tt_ob
 }
 
 /* Reports whether the subject is a tenant that is not the Stack's author and may not use its
- * ServiceAccount. Another user could lock those users out by extending a role. */
+ * ServiceAccount. Without these exemptions, extending a role would lock out the Stack's users. */
 static bool is_other_tenant(struct tt_admission *admission, const struct tt_object *stack)
 {
     static const char *const verbs[] = {"update", "patch", "delete"};

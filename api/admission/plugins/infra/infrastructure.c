@@ -191,8 +191,8 @@ static bool changes_annotation(const struct tt_object *object, const struct tt_o
 }
 
 /* Removes a plan request whose response the writer changes. The provider would otherwise serve it
- * again, although the user who chose its arguments may have lost the Secrets. Returns true in that
- * case, or if the update sets a request, which passes arguments and Secrets on like a spec. */
+ * again, although the user who chose its arguments may have lost access to the Secrets. Returns
+ * true if the update removes a request in this way or sets one, and thus needs authorization. */
 static bool update_plan_request(const struct tt_admission *admission, struct tt_object *object,
                                 const struct tt_object *old)
 {
