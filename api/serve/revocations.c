@@ -128,16 +128,20 @@ bool api_is_serial_revoked(struct tt_version *version, const char *serial)
     return serial[0] != '\0' && find_row(version, tt_str_c(serial), &found);
 }
 
+static bool is_chain_revoked(struct tt_version *version, const struct tt_peer_identity *peer)
+{
+    return api_is_serial_revoked(version, peer->serial) ||
+           api_is_serial_revoked(version, peer->intermediate_serial);
+}
+
 bool api_is_revoked(struct tt_version *version, const char *store_id,
                     const struct tt_peer_identity *peer)
 {
     char id[TT_REVOCATION_ID_SIZE];
     struct tt_revocation found;
     tt_revocation_id(peer->role, peer->name, id);
-    return api_is_serial_revoked(version, peer->serial) ||
-           api_is_serial_revoked(version, peer->intermediate_serial) ||
-           (find_row(version, tt_str_c(id), &found) &&
-            tt_revocation_covers(&found, store_id, peer));
+    return is_chain_revoked(version, peer) || (find_row(version, tt_str_c(id), &found) &&
+                                               tt_revocation_covers(&found, store_id, peer));
 }
 
 uint64_t api_revoked_at(struct tt_version *version, enum tt_role role, const char *name)
@@ -155,10 +159,11 @@ int api_certificate_confirm(struct api_request *rq, struct tt_version *version, 
     if (peer == NULL) {
         return TT_OK;
     }
-    if (api_revoked_at(version, peer->role, peer->name) > 0) { /* the ID is slow to compute */
+    bool has_row = api_revoked_at(version, peer->role, peer->name) > 0;
+    if (has_row) { /* the ID is slow to compute */
         api_store_id(rq->worker->api, version, store_id);
     }
-    return api_is_revoked(version, store_id, peer)
+    return (has_row ? api_is_revoked(version, store_id, peer) : is_chain_revoked(version, peer))
                ? TT_FAIL(err, TT_EUNAUTHORIZED,
                          "the certificate is revoked: an administrator must readmit its holder "
                          "(docs/ops/joining.md)")
