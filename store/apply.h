@@ -20,13 +20,14 @@ struct store_op_result {
 
 struct tt_store {
     struct store_slot slot; /* the published version; the only member that other threads access */
-    struct store_lineage *lineage;    /* shared with the versions; freed with the last one */
-    struct store_state state;         /* working copy, ahead of the published version */
-    struct store_tree_writer writer;  /* the open batch */
-    struct store_once *once;          /* owned; index over state.onces */
-    struct store_dedup *dedup;        /* owned; cache over state.streams */
-    struct store_usage *usage;        /* owned; the pointer never changes */
-    struct tt_write_rate *write_rate; /* owned; the pointer never changes */
+    struct store_lineage *lineage;         /* shared with the versions; freed with the last one */
+    struct store_state state;              /* working copy, ahead of the published version */
+    struct store_tree_writer writer;       /* the open batch */
+    struct store_once *once;               /* owned; index over state.onces */
+    struct store_dedup *dedup;             /* owned; cache over state.streams */
+    struct store_usage *usage;             /* owned; the pointer never changes */
+    struct tt_write_rate *write_rate;      /* owned; the pointer never changes */
+    struct store_watch_cache *watch_cache; /* likewise */
     struct store_decoder decoder;
     struct store_command command;                      /* the one being applied */
     struct store_op_result op_results[TT_TXN_OPS_MAX]; /* of `command` */

@@ -91,6 +91,19 @@ void tt_item_unref(const struct tt_item *item)
     }
 }
 
+struct tt_change store_change_ref(const struct tt_change *change)
+{
+    return (struct tt_change){.revision = change->revision,
+                              .item = change->item != NULL ? tt_item_ref(change->item) : NULL,
+                              .prev = change->prev != NULL ? tt_item_ref(change->prev) : NULL};
+}
+
+void store_change_unref(const struct tt_change *change)
+{
+    tt_item_unref(change->item);
+    tt_item_unref(change->prev);
+}
+
 /* All writers store the same value, so relaxed ordering suffices. */
 unsigned tt_item_note(const struct tt_item *item)
 {

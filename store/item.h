@@ -81,5 +81,8 @@ static inline uint64_t store_item_bytes(const struct tt_item *item)
 {
     return (uint64_t)item->key.len + item->value.key_id.len + item->value.bytes.len;
 }
+/* Takes a reference on each item of a change, and returns a copy that outlives its version. */
+struct tt_change store_change_ref(const struct tt_change *change);
+void store_change_unref(const struct tt_change *change);
 
 #endif

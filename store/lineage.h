@@ -31,20 +31,21 @@ struct store_lineage {
 /* The state that commands change: the writer's working copy, and an immutable copy in each
  * version. */
 struct store_state {
-    struct store_tree rows;           /* the ordered map */
-    struct store_tree onces;          /* exactly-once entries by sequence (once.h) */
-    struct store_tree streams;        /* stream_tree.h */
-    struct store_history history;     /* chunks are shared between versions */
-    struct store_usage *usage;        /* borrowed from the store; live, not replicated */
-    struct tt_write_rate *write_rate; /* likewise */
-    uint64_t index;                   /* last applied Raft index */
-    uint64_t time_ms;                 /* latest leader time */
-    uint64_t row_bytes;               /* size of live keys and values */
-    uint64_t history_bytes;           /* bytes retained only by the history */
-    uint64_t trimmed_bytes;           /* ever removed from streams; not replicated */
-    uint64_t once_sequence;           /* last sequence assigned */
-    uint64_t chain_hash;              /* hash.h */
-    uint64_t content_hash;            /* hash.h */
+    struct store_tree rows;                /* the ordered map */
+    struct store_tree onces;               /* exactly-once entries by sequence (once.h) */
+    struct store_tree streams;             /* stream_tree.h */
+    struct store_history history;          /* chunks are shared between versions */
+    struct store_usage *usage;             /* borrowed from the store; live, not replicated */
+    struct tt_write_rate *write_rate;      /* likewise */
+    struct store_watch_cache *watch_cache; /* likewise */
+    uint64_t index;                        /* last applied Raft index */
+    uint64_t time_ms;                      /* latest leader time */
+    uint64_t row_bytes;                    /* size of live keys and values */
+    uint64_t history_bytes;                /* bytes retained only by the history */
+    uint64_t trimmed_bytes;                /* ever removed from streams; not replicated */
+    uint64_t once_sequence;                /* last sequence assigned */
+    uint64_t chain_hash;                   /* hash.h */
+    uint64_t content_hash;                 /* hash.h */
     /* Revision of the newest change per marked prefix; not replicated. */
     uint64_t marked[TT_MARK_COUNT];
     uint32_t feature_level; /* highest level that commands may use; only increases */

@@ -15,7 +15,7 @@
 enum { TRIMMED_BYTES_MAX = 256 << 20 }; /* more than the history, as batches are usually on disk */
 
 struct overlay {
-    struct tt_str key;          /* borrowed from the version's history */
+    struct tt_str key;          /* borrowed from the version's history or from `changes` */
     const struct tt_item *prev; /* NULL: absent at the scan's revision */
     uint64_t revision;          /* revision of the change; the earliest per key wins */
 };
@@ -28,6 +28,8 @@ struct tt_scan {
     struct overlay *overlays;        /* owned; sorted by key; NULL at the version's own revision */
     size_t overlay_count;            /* one overlay per key */
     size_t overlay_next;             /* next overlay to merge */
+    struct tt_change *changes;       /* owned, with their references; from the watch cache */
+    size_t change_count;
 };
 
 static bool in_range(struct tt_str key, struct tt_str from, struct tt_str to)
@@ -44,6 +46,20 @@ static int overlay_cmp(const void *a, const void *b)
         return order;
     }
     return x->revision < y->revision ? -1 : 1;
+}
+
+/* Gives the scan the earliest overlay of each key, and takes ownership of `all`. */
+static void overlay_set(struct tt_scan *scan, struct overlay *all, size_t count)
+{
+    qsort(all, count, sizeof *all, overlay_cmp);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (kept == 0 || !tt_str_eq(all[kept - 1].key, all[i].key)) {
+            all[kept++] = all[i];
+        }
+    }
+    scan->overlays = tt_xrealloc(all, (kept + 1) * sizeof *all); /* a scan can stay open for long */
+    scan->overlay_count = kept;
 }
 
 static void overlay_build(struct tt_scan *scan, struct tt_str from, struct tt_str to,
@@ -65,15 +81,7 @@ static void overlay_build(struct tt_scan *scan, struct tt_str from, struct tt_st
         }
         all[count++] = (struct overlay){key, change->prev ? &change->prev->item : NULL, at};
     }
-    qsort(all, count, sizeof *all, overlay_cmp);
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || !tt_str_eq(all[kept - 1].key, all[i].key)) {
-            all[kept++] = all[i];
-        }
-    }
-    scan->overlays = tt_xrealloc(all, (kept + 1) * sizeof *all); /* a scan can stay open for long */
-    scan->overlay_count = kept;
+    overlay_set(scan, all, count);
 }
 
 static void step_tree(struct tt_scan *scan)
@@ -82,6 +90,35 @@ static void step_tree(struct tt_scan *scan)
     bool end = !item || (scan->to_size > 0 &&
                          store_key_cmp(item->item.key, tt_str(scan->to, scan->to_size)) >= 0);
     scan->ahead = end ? NULL : &item->item;
+}
+
+static struct tt_scan *scan_open(struct tt_version *version, struct tt_str from, struct tt_str to)
+{
+    struct tt_scan *scan = TT_NEW(struct tt_scan);
+    scan->version = tt_version_ref(version);
+    scan->to = tt_str_xdup(to);
+    scan->to_size = to.len;
+    store_tree_seek(&version->state.rows, from, &scan->cursor);
+    step_tree(scan);
+    return scan;
+}
+
+struct tt_scan *store_scan_before(struct tt_version *version, struct tt_str from, struct tt_str to,
+                                  struct tt_change *changes, size_t count)
+{
+    struct tt_scan *scan = scan_open(version, from, to);
+    struct overlay *all = tt_xmalloc((count + 1) * sizeof *all);
+    size_t used = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct tt_str key = changes[i].item ? changes[i].item->key : changes[i].prev->key;
+        if (in_range(key, from, to)) {
+            all[used++] = (struct overlay){key, changes[i].prev, changes[i].revision};
+        }
+    }
+    overlay_set(scan, all, used);
+    scan->changes = changes;
+    scan->change_count = count;
+    return scan;
 }
 
 int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to,
@@ -98,15 +135,10 @@ int tt_scan_new(struct tt_version *version, struct tt_str from, struct tt_str to
                        "revision %" PRIu64 " was compacted, history begins after %" PRIu64,
                        at_revision, history->compacted);
     }
-    struct tt_scan *scan = TT_NEW(struct tt_scan);
-    scan->version = tt_version_ref(version);
-    scan->to = tt_str_xdup(to);
-    scan->to_size = to.len;
+    struct tt_scan *scan = scan_open(version, from, to);
     if (at_revision != 0 && at_revision < history->revision) {
         overlay_build(scan, from, to, at_revision);
     }
-    store_tree_seek(&version->state.rows, from, &scan->cursor);
-    step_tree(scan);
     *ret_scan = scan;
     return 0;
 }
@@ -154,7 +186,8 @@ const struct tt_item *tt_scan_find(struct tt_scan *scan, struct tt_str key)
 
 size_t tt_scan_size(const struct tt_scan *scan)
 {
-    return scan->overlay_count * sizeof *scan->overlays;
+    return scan->overlay_count * sizeof *scan->overlays +
+           scan->change_count * sizeof *scan->changes;
 }
 
 bool tt_scan_is_expired(const struct tt_scan *scan, const struct tt_version *newest)
@@ -171,6 +204,10 @@ void tt_scan_free(struct tt_scan *scan)
     if (!scan) {
         return;
     }
+    for (size_t i = 0; i < scan->change_count; i++) {
+        store_change_unref(&scan->changes[i]);
+    }
+    tt_free(scan->changes);
     tt_free(scan->overlays);
     tt_free(scan->to);
     tt_version_unref(scan->version);

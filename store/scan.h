@@ -19,4 +19,9 @@ size_t tt_scan_size(const struct tt_scan *scan);
  * half of the store limit. The scan stays valid, but an untrusted reader must not keep it. */
 bool tt_scan_is_expired(const struct tt_scan *scan, const struct tt_version *newest);
 
+/* Creates a scan of [from, to) as it was before `changes`, which must contain all later changes to
+ * these keys up to `version`. Takes ownership of the array and its references. */
+struct tt_scan *store_scan_before(struct tt_version *version, struct tt_str from, struct tt_str to,
+                                  struct tt_change *changes, size_t count);
+
 #endif

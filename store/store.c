@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 #include "base/intmath.h"
+#include "store/cache/watch_cache.h"
 #include "store/hash.h"
 #include "store/streams/tree.h"
 #include "store/usage.h"
@@ -29,6 +30,7 @@ static void state_init(struct tt_store *store)
 {
     store->state = (struct store_state){.usage = store->usage,
                                         .write_rate = store->write_rate,
+                                        .watch_cache = store->watch_cache,
                                         .feature_level = STORE_FEATURE_LEVEL_FIRST};
     store_usage_clear(store->usage);
 }
@@ -38,6 +40,7 @@ struct tt_store *tt_store_new(void)
     struct tt_store *store = TT_NEW(struct tt_store);
     store->usage = store_usage_new();
     store->write_rate = tt_write_rate_new(TT_WRITE_BURST_MS, TT_WRITE_WAIT_MS_MAX);
+    store->watch_cache = store_watch_cache_new();
     state_init(store);
     tt_list_init(&store->listeners);
     store->once = store_once_new();
@@ -54,6 +57,7 @@ void tt_store_free(struct tt_store *store)
         return;
     }
     store_publish_quietly(store);
+    store_watch_cache_free(store->watch_cache);
     store_lineage_close(store->lineage, &store->slot);
     store_once_free(store->once);
     store_dedup_free(store->dedup);

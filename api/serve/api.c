@@ -5,7 +5,6 @@
 #include "api/browser/guard.h"
 #include "api/serve/audit/event.h"
 #include "api/serve/dialect.h"
-#include "api/serve/history/change_tracker.h"
 #include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/log.h"
@@ -167,7 +166,6 @@ struct tt_api *tt_api_new(const struct tt_api_config *config)
     api->listener.published = wake_workers;
     api_routing_init(&api->routing, config->features);
     api_rbac_init(api);
-    api->changes = tt_change_tracker_new();
     tt_store_listen(config->store, &api->listener);
     return api;
 }
@@ -179,7 +177,6 @@ void tt_api_free(struct tt_api *api)
     }
     tt_store_unlisten(api->config.store, &api->listener);
     api_rbac_fini(api);
-    tt_change_tracker_free(api->changes);
     tt_free(api);
 }
 

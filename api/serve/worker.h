@@ -36,7 +36,6 @@ struct tt_api {
     struct tt_store_listener listener; /* wakes every worker */
     struct api_routing routing;        /* immutable */
     struct api_rbac_cache rbac_cache;  /* RBAC cache, shared by all workers */
-    struct tt_change_tracker *changes; /* owned; shared by all workers */
     uint64_t started_ms;               /* wall clock, for metrics */
     _Atomic uint64_t first_read_index; /* the revision that a worker reached, plus 1; 0 = none */
 };

@@ -6,7 +6,7 @@
  * Listing and catching take bounded steps from a work list, so that a thousand resuming clients do
  * not stall the loop.
  * Compacted history ends a watch with ERROR 410, as does the expired scan (store/scan.h) of a
- * tenant's slow listing, unless the collection is unchanged (ADR 0622).
+ * tenant's slow listing, unless the watch cache has the collection's changes (ADR 0622).
  * Being blocked for STALL_MS ends it with a final BOOKMARK. A watch that is
  * cancelled during a list traversal is freed afterwards. */
 #include "api/watch/broadcaster.h"
@@ -18,6 +18,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/keys.h"
+#include "store/cache/watch_cache.h"
 #include "store/scan.h"
 
 enum {
@@ -297,39 +298,6 @@ static void make_runnable(struct tt_watch *watch)
     watch_shares_enqueue(watch->broadcaster->shares, &watch->member);
 }
 
-/* Seeks to the changes after revision. History treats 0 as "the oldest retained", but for a watch
- * it is an ordinary revision. */
-static int seek_after(const struct tt_version *version, uint64_t revision,
-                      struct tt_history_cursor *ret_cursor, struct tt_err *err)
-{
-    if (revision < tt_version_compacted(version)) {
-        return TT_FAIL(err, TT_EEXPIRED, "revision %llu was compacted",
-                       (unsigned long long)revision);
-    }
-    return tt_history_seek(version, revision, ret_cursor, err);
-}
-
-/* Advances the watch to `version` if its collection has not changed. Returns whether it did. */
-static bool skip_unchanged(struct tt_watch *watch, const struct tt_version *version)
-{
-    if (watch->sink.is_unchanged == NULL ||
-        !watch->sink.is_unchanged(watch->sink.ctx, version, watch->bucket->keys, watch->sent)) {
-        return false;
-    }
-    watch->sent = tt_version_revision(version);
-    return true;
-}
-
-/* Seeks to the changes that the watch has not processed. */
-static int seek_unsent(struct tt_watch *watch, const struct tt_version *version,
-                       struct tt_history_cursor *ret_cursor, struct tt_err *err)
-{
-    if (watch->sent < tt_version_compacted(version)) {
-        (void)skip_unchanged(watch, version); /* otherwise, the seek fails */
-    }
-    return seek_after(version, watch->sent, ret_cursor, err);
-}
-
 /* ---- live ---- */
 
 static void fall_behind(struct tt_watch *watch, uint64_t sent)
@@ -428,7 +396,8 @@ void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_versio
     struct tt_history_cursor cursor;
     if (broadcaster->count == 0) {
         /* no watches */
-    } else if (seek_after(version, broadcaster->revision, &cursor, NULL)) {
+    } else if (broadcaster->revision < tt_version_compacted(version) ||
+               tt_history_seek(version, broadcaster->revision, &cursor, NULL) != TT_OK) {
         all_catch_up(broadcaster);
     } else {
         struct tt_change change;
@@ -461,22 +430,15 @@ static void go_live(struct tt_watch *watch)
     tt_list_remove(&watch->member.in_work);
 }
 
-/* Catches up by one bounded step. The watch stays on the work list while changes remain. */
-static void step_catching(struct tt_watch *watch, struct tt_version *version)
+static void send_changes(struct tt_watch *watch, struct tt_change_reader *reader)
 {
     struct tt_broadcaster *broadcaster = watch->broadcaster;
     struct tt_str scope = watch->bucket->keys;
     bool exact = !tt_str_ends(scope, TT_STR("/"));
-    struct tt_history_cursor cursor;
-    if (seek_unsent(watch, version, &cursor, NULL)) {
-        expire(watch, tt_version_compacted(version));
-        return;
-    }
     struct tt_change change;
     for (size_t i = 0, size = 0; i < STEP_CHANGES && size < STEP_SIZE; i++) {
-        if (!tt_history_next(version, &cursor, &change)) {
-            /* The store is empty while a snapshot is being installed, so never move backwards. */
-            watch->sent = tt_u64_max(watch->sent, tt_version_revision(version));
+        if (!tt_change_reader_next(reader, &change)) {
+            watch->sent = reader->revision;
             if (watch->sent >= broadcaster->revision) {
                 go_live(watch);
             }
@@ -500,6 +462,18 @@ static void step_catching(struct tt_watch *watch, struct tt_version *version)
         }
     }
     watch->sent = change.revision;
+}
+
+/* Catches up by one bounded step. The watch stays on the work list while changes remain. */
+static void step_catching(struct tt_watch *watch, struct tt_version *version)
+{
+    struct tt_change_reader reader;
+    if (tt_change_reader_init(&reader, version, watch->bucket->keys, watch->sent, NULL) == TT_OK) {
+        send_changes(watch, &reader);
+    } else {
+        expire(watch, tt_version_compacted(version));
+    }
+    tt_change_reader_fini(&reader);
 }
 
 /* ---- listing ---- */
@@ -610,15 +584,16 @@ static int seek_start(struct tt_watch *watch, const struct tt_watch_config *conf
 {
     if (config->start == TT_WATCH_RESUME) {
         struct tt_version *version = tt_store_version(watch->broadcaster->store);
-        struct tt_history_cursor cursor;
+        struct tt_change_reader reader;
         watch->sent = config->revision;
-        int r = seek_unsent(watch, version, &cursor, err);
+        int r = tt_change_reader_init(&reader, version, watch->bucket->keys, watch->sent, err);
+        tt_change_reader_fini(&reader);
         tt_version_unref(version);
         return r;
     }
     struct tt_str keys = watch->bucket->keys;
     watch->sent = watch->list_revision = tt_version_revision(config->version);
-    return watch_scope_scan(keys, config->version, keys, &watch->scan, err);
+    return watch_scope_scan(keys, config->version, &watch->scan, err);
 }
 
 static int join(struct tt_watch *watch, const struct tt_watch_config *config, struct tt_err *err)
@@ -741,7 +716,8 @@ static bool reopen_scan(struct tt_watch *watch, struct tt_version *version)
     TT_AUTO(tt_scan) previous = TT_TAKE(watch->scan);
     const struct tt_item *next = watch->pending ? TT_TAKE(watch->pending) : tt_scan_next(previous);
     struct tt_str from = next != NULL ? next->key : TT_STR("");
-    return watch_scope_scan(watch->bucket->keys, version, from, &watch->scan, NULL) == TT_OK;
+    watch->scan = watch_scope_reopen(watch->bucket->keys, version, from, watch->list_revision);
+    return watch->scan != NULL;
 }
 
 static bool should_end(const struct tt_watch *watch, uint64_t now_ms)
@@ -755,8 +731,7 @@ static void tick_watch(struct tt_watch *watch, uint64_t now_ms)
 {
     if (watch->state == STATE_LISTING && now_ms >= watch->slow_ms) {
         TT_AUTO(tt_version) newest = tt_store_version(watch->broadcaster->store);
-        if (tt_scan_is_expired(watch->scan, newest) &&
-            !(skip_unchanged(watch, newest) && reopen_scan(watch, newest))) {
+        if (tt_scan_is_expired(watch->scan, newest) && !reopen_scan(watch, newest)) {
             expire(watch, tt_version_compacted(newest));
             return;
         }

@@ -13,7 +13,8 @@
  * Ownership: the broadcaster owns a watch from its start until `ended` is called; the caller owns
  * the sink's context.
  * Thread: that of the loop.
- * Errors: a compacted revision ends the watch with an ERROR event (410 Expired). */
+ * Errors: a revision that has left the history and the watch cache ends the watch with an ERROR
+ * event (410 Expired). */
 #ifndef API_WATCH_BROADCASTER_H
 #define API_WATCH_BROADCASTER_H
 
@@ -47,10 +48,6 @@ struct tt_watch_sink {
      * tt_convert_stored does. After TT_EPENDING, call tt_watch_drained once the webhook has
      * responded. Any other error ends the watch. Required only for kinds with such a webhook. */
     int (*convert)(void *ctx, struct tt_arena *arena, struct tt_str texts[2], struct tt_err *err);
-    /* Reports whether no key in `scope` has changed between `revision`, which may be compacted, and
-     * `version`. May be NULL. */
-    bool (*is_unchanged)(void *ctx, const struct tt_version *version, struct tt_str scope,
-                         uint64_t revision);
     /* Reports whether to end a watch that has sent all changes up to `revision`. May be NULL. */
     bool (*is_obsolete)(void *ctx, uint64_t revision);
     void *ctx; /* first argument of the callbacks */

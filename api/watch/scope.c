@@ -2,6 +2,7 @@
 #include "api/watch/scope.h"
 
 #include "model/object/keys.h"
+#include "store/cache/watch_cache.h"
 
 void watch_scope_add_node(struct tt_buf *scope, struct tt_str node)
 {
@@ -34,17 +35,34 @@ int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, s
     return r;
 }
 
-int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_str from,
-                     struct tt_scan **ret_scan, struct tt_err *err)
+/* Initializes `end` to the first key after the key or key prefix `keys`. */
+static void init_end(struct tt_buf *end, struct tt_str keys)
+{
+    tt_buf_init(end, TT_OBJECT_KEY_SIZE_MAX + 1);
+    if (tt_str_ends(keys, TT_STR("/"))) {
+        tt_key_prefix_end(keys, end);
+    } else {
+        tt_buf_str(end, keys);
+        tt_buf_char(end, '\0');
+    }
+}
+
+int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_scan **ret_scan,
+                     struct tt_err *err)
 {
     TT_AUTO_BUF struct tt_buf end;
-    tt_buf_init(&end, TT_OBJECT_KEY_SIZE_MAX + 1);
-    if (tt_str_ends(keys, TT_STR("/"))) {
-        tt_key_prefix_end(keys, &end);
-    } else {
-        tt_buf_str(&end, keys);
-        tt_buf_char(&end, '\0');
-    }
+    init_end(&end, keys);
+    return tt_scan_new(version, keys, tt_buf_view(&end), 0, ret_scan, err);
+}
+
+struct tt_scan *watch_scope_reopen(struct tt_str keys, struct tt_version *version,
+                                   struct tt_str from, uint64_t revision)
+{
+    TT_AUTO_BUF struct tt_buf end;
+    init_end(&end, keys);
     struct tt_str to = tt_buf_view(&end);
-    return tt_scan_new(version, from.len > 0 ? from : to, to, 0, ret_scan, err);
+    const struct tt_cached_range range = {keys, from.len > 0 ? from : to, to, revision,
+                                          TT_WATCH_CACHE_REOPEN_MAX};
+    struct tt_scan *scan;
+    return tt_watch_cache_scan(version, &range, &scan, NULL) == TT_OK ? scan : NULL;
 }

@@ -16,9 +16,13 @@ void watch_scope_add_node(struct tt_buf *scope, struct tt_str node);
  * scope is dropped, so large objects are not parsed just for their name. */
 int watch_scope_build(const struct tt_kind *kind, struct watch_filter *filter, struct tt_str ns,
                       struct tt_buf *scope, struct tt_err *err) TT_MUST_USE;
-/* Opens a scan of the key or key prefix `keys` that starts at the key `from`. If `from` is empty,
- * the scan is at its end. The caller owns the scan. */
-int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_str from,
-                     struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
+/* Opens a scan of the key or key prefix `keys`. The caller owns the scan. */
+int watch_scope_scan(struct tt_str keys, struct tt_version *version, struct tt_scan **ret_scan,
+                     struct tt_err *err) TT_MUST_USE;
+/* Continues a scan of `keys` at `revision` in the later `version`, from the key `from`. If `from`
+ * is empty, the scan is at its end. Returns the scan, which the caller owns, or NULL if the watch
+ * cache cannot serve it. */
+struct tt_scan *watch_scope_reopen(struct tt_str keys, struct tt_version *version,
+                                   struct tt_str from, uint64_t revision);
 
 #endif

@@ -18,6 +18,7 @@
 #include "reconciler/engine/engine.h"
 #include "reconciler/engine/streams/publish.h"
 #include "reconciler/events/object_event.h"
+#include "store/cache/watch_cache.h"
 
 enum {
     SOURCES_MAX = 1 << 20,
@@ -169,35 +170,48 @@ static bool resolve(struct source_controller *self, struct run *run, struct tt_i
            block(run, "TopicNotFound", tt_err_cause(&cause));
 }
 
-/* Collects the events after the cursor, and stores the last revision that it has read. */
-static int collect(struct run *run, uint64_t *ret_revision, struct tt_err *err)
+/* Adds the events for the changes that one pass may read, and stores the last revision of those. */
+static int add_changes(struct run *run, struct tt_change_reader *reader, uint64_t *ret_revision,
+                       struct tt_err *err)
 {
-    const struct tt_version *version = run->batch.pass->version;
-    uint64_t compacted = tt_version_compacted(version);
-    struct tt_history_cursor history;
-    struct tt_change change;
-    *ret_revision = tt_u64_max(run->cursor, compacted);
-    int r = run->cursor < compacted ? object_batch_add_gap(&run->batch, run->cursor, compacted, err)
-                                    : TT_OK;
-    if (r != TT_OK) {
-        return r;
-    }
-    r = tt_history_seek(version, *ret_revision, &history, err);
     uint64_t until_ns = tt_clock_ns(tt_clock_real()) + SLICE_NS;
-    for (size_t work = 0; r == TT_OK && tt_history_next(version, &history, &change);) {
+    struct tt_change change;
+    int r = TT_OK;
+    for (size_t work = 0; r == TT_OK && tt_change_reader_next(reader, &change);) {
         const struct tt_item *item = change.item != NULL ? change.item : change.prev;
-        if (work >= WORK_MAX || run->batch.records.len >= BATCH_SIZE ||
-            (work > 0 && tt_clock_ns(tt_clock_real()) > until_ns)) {
-            tt_pass_requeue_after(run->batch.pass, 1);
-            break;
-        }
-        if (item != NULL && tt_str_starts(item->key, tt_buf_view(&run->known->prefix))) {
+        if (tt_str_starts(item->key, tt_buf_view(&run->known->prefix))) {
             r = object_batch_add(&run->batch, &change, err);
             work += item->value.bytes.len;
         }
         work += CHANGE_WORK;
-        *ret_revision = change.revision;
+        if (work >= WORK_MAX || run->batch.records.len >= BATCH_SIZE ||
+            tt_clock_ns(tt_clock_real()) > until_ns) {
+            break;
+        }
     }
+    *ret_revision = reader->revision;
+    if (reader->revision < tt_version_revision(run->batch.pass->version)) {
+        tt_pass_requeue_after(run->batch.pass, 1);
+    }
+    return r;
+}
+
+/* Collects the events after the cursor, and stores the last revision that it has read. */
+static int collect(struct run *run, uint64_t *ret_revision, bool *ret_has_gap, struct tt_err *err)
+{
+    const struct tt_version *version = run->batch.pass->version;
+    struct tt_str scope = tt_buf_view(&run->known->prefix);
+    struct tt_change_reader reader;
+    int r = TT_OK;
+    *ret_has_gap = tt_change_reader_init(&reader, version, scope, run->cursor, NULL) != TT_OK;
+    if (*ret_has_gap) {
+        uint64_t compacted = tt_version_compacted(version);
+        tt_change_reader_fini(&reader);
+        r = object_batch_add_gap(&run->batch, run->cursor, compacted, err);
+        r = r != TT_OK ? r : tt_change_reader_init(&reader, version, scope, compacted, err);
+    }
+    r = r != TT_OK ? r : add_changes(run, &reader, ret_revision, err);
+    tt_change_reader_fini(&reader);
     return r;
 }
 
@@ -205,9 +219,10 @@ static int publish(struct run *run, struct tt_err *err)
 {
     struct tt_pass *pass = run->batch.pass;
     uint64_t revision = 0;
+    bool has_gap;
     struct tt_err cause;
     tt_err_init(&cause);
-    int r = collect(run, &revision, err);
+    int r = collect(run, &revision, &has_gap, err);
     if (r != TT_OK) {
         return r;
     }
@@ -221,7 +236,7 @@ static int publish(struct run *run, struct tt_err *err)
                     tt_err_cause(&cause));
         return TT_OK;
     }
-    run->has_gap = run->cursor < tt_version_compacted(pass->version);
+    run->has_gap = has_gap;
     run->cursor = revision;
     return TT_OK;
 }

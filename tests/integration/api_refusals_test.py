@@ -228,6 +228,7 @@ class Expiry(ApiTest):
         old, token = first["metadata"]["resourceVersion"], first["metadata"]["continue"]
         page = f"{CONFIGMAPS}?limit=2&continue={token}"
         self.assertEqual(self.call("GET", page).revision, old)
+        self.flood(CONFIGMAPS)
         newest = self.create("e9")["metadata"]["resourceVersion"]
         self.call("DELETE", CONFIGMAPS + "/e3")
         self.server.compact(newest)

@@ -44,6 +44,14 @@ class ApiTest(unittest.TestCase):
     def call(self, *args, **kwargs):
         return self.server.call(*args, **kwargs)
 
+    def flood(self, path):
+        """Evicts a namespace from the watch cache with updates of a ConfigMap in `path`."""
+        self.call("POST", path, {"metadata": {"name": "a-flood"}})
+        for i in range(40):
+            body = {"metadata": {"name": "a-flood"}, "data": {"a": str(i % 2) * 900_000}}
+            self.assertEqual(self.call("PUT", f"{path}/a-flood", body).code, 200)
+        self.call("DELETE", f"{path}/a-flood")
+
     def create(self, name, **data):
         response = self.call("POST", CONFIGMAPS, configmap(name, **data))
         self.assertEqual(response.code, 201, response.text)

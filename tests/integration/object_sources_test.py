@@ -2,6 +2,7 @@
 """ObjectSources: the events of objects, their permissions, and the failure of the leader."""
 import json
 
+from capacity_test import metric
 from cluster import HANG_S, run_tests, wait_for
 from topics_test import Base
 
@@ -112,21 +113,33 @@ class ObjectSourceTest(Sources):
         self.cluster.call("POST", f"{rbac}/rolebindings", binding, codes=(201, 409))
         self.assertEqual(self.wait_for_subject("a")[0]["tuttipublisher"], "eve")
 
-    def test_expired_changes_cause_a_gap_event(self):
-        self.source(topic="late")
-        self.wait_state("TopicNotFound")
-        self.put("missed")
-        path = "/api/v1/namespaces/default/configmaps"
-        first = self.cluster.call("GET", path)["metadata"]["resourceVersion"]
+    def flood(self, namespace):
+        """Writes in a namespace until the current revision has left the history."""
+        path = f"/api/v1/namespaces/{namespace}/configmaps"
         self.cluster.call("POST", path, {"metadata": {"name": "filler"}}, codes=(201, 409))
+        first = int(self.cluster.call("GET", path)["metadata"]["resourceVersion"])
 
         def is_compacted():
             for digit in "01":
                 self.cluster.call("PATCH", f"{path}/filler", {"data": {"n": digit * 900000}}, MERGE)
-            old = f"{path}?resourceVersion={first}&resourceVersionMatch=Exact&labelSelector=none"
-            return self.cluster.call("GET", old, codes=(200, 410)).get("code") == 410
+            return metric(self.cluster.leader(), "tutti_store_compacted_revision") > first
 
         wait_for("a compaction", is_compacted, 4 * HANG_S, 0)
+
+    def test_a_waiting_source_keeps_its_changes_during_a_flood_in_another_namespace(self):
+        self.source(topic="late")
+        self.wait_state("TopicNotFound")
+        self.put("kept")
+        self.flood("default")
+        self.create("topics", "late")
+        self.wait_state("Ready")
+        self.assertEqual([e["subject"] for e in self.stored("topics/late/events")], ["kept"])
+
+    def test_expired_changes_cause_a_gap_event(self):
+        self.source(topic="late", fieldSelector="metadata.name!=filler")
+        self.wait_state("TopicNotFound")
+        self.put("missed")
+        self.flood(self.ns)
         self.create("topics", "late")
         self.wait_state("Ready")
         self.assertEqual(self.stored("topics/late/events")[0]["type"], "dev.tutti.configmap.gap")

@@ -16,20 +16,20 @@
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
  * the current revision. A tenant's slow stream is aborted once its scan has expired
  * (store/scan.h), which bounds what the pinned versions retain together. Neither applies while the
- * collection is unchanged (ADR 0622). */
+ * watch cache has the collection's changes (ADR 0622). */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
 #include "api/serve/convert.h"
 #include "api/serve/encoding/encoding.h"
-#include "api/serve/history/change_tracker.h"
 #include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "api/watch/undecryptable.h"
 #include "lib/http/retained.h"
 #include "model/crd/conversion.h"
 #include "model/render/table.h"
+#include "store/cache/watch_cache.h"
 #include "store/scan.h"
 
 enum {
@@ -436,11 +436,22 @@ static int next_chunk(struct api_request *rq, struct list_op *op, struct tt_err 
 
 static int resume_list(struct api_request *rq, struct tt_version *version, struct tt_err *err);
 
+/* Opens a scan of the list's revision from the key `from`. */
+static int open_scan(const struct list_op *op, struct tt_str from, struct tt_scan **ret_scan,
+                     struct tt_err *err)
+{
+    if (op->revision >= tt_version_compacted(op->version)) {
+        return tt_scan_new(op->version, from, op->to, op->at_revision, ret_scan, err);
+    }
+    const struct tt_cached_range range = {op->whole.from, from, op->to, op->revision, SIZE_MAX};
+    return tt_watch_cache_scan(op->version, &range, ret_scan, err);
+}
+
 /* Calls the conversion webhook for op->pending and the objects that follow it. */
 static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_err *err)
 {
     struct tt_scan *scan = NULL;
-    int r = tt_scan_new(op->version, op->pending->key, op->to, op->at_revision, &scan, err);
+    int r = open_scan(op, op->pending->key, &scan, err);
     if (r) {
         return r;
     }
@@ -595,12 +606,6 @@ static struct api_candidates *find_candidates(struct api_request *rq, const stru
     return api_indexes_find(lister->indexes, &query);
 }
 
-static bool is_unchanged(const struct list_op *op, const struct tt_version *version)
-{
-    return tt_change_tracker_is_unchanged(op->rq->worker->api->changes, version, op->whole.from,
-                                          op->revision);
-}
-
 static int list_from(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct list_op *op = rq->op;
@@ -609,14 +614,10 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
         op->at_revision = 0;
     }
     op->revision = op->at_revision > 0 ? op->at_revision : current;
-    if (rq->query.continue_token.len > 0 && op->revision < tt_version_compacted(version) &&
-        is_unchanged(op, version)) {
-        op->at_revision = 0;
-    }
     op->version = version;
     tt_buf_init(&op->chunk, rq->is_yaml ? API_YAML_SOURCE_SIZE_MAX : PAGE_BYTES_MAX);
     rq->cleanup = list_cleanup;
-    int r = tt_scan_new(version, op->from, op->to, op->at_revision, &op->scan, err);
+    int r = open_scan(op, op->from, &op->scan, err);
     if (r == TT_EEXPIRED) {
         return expired(rq, op, err);
     }
@@ -720,11 +721,11 @@ static int lister_open(struct tt_api_worker *worker, void **ret_state, struct tt
     return TT_OK;
 }
 
-/* Continues the list of an unchanged collection in `version`, and releases the previous one.
+/* Continues the list in `version`, through the watch cache, and releases the previous one.
  * Returns false if the list cannot continue. A newestFirst page borrows all its items. */
 static bool reopen_scan(struct list_op *op, struct tt_version *version)
 {
-    if (op->newest != NULL || !is_unchanged(op, version)) {
+    if (op->newest != NULL) {
         return false;
     }
     bool is_pending = op->pending != NULL;
@@ -734,13 +735,18 @@ static bool reopen_scan(struct list_op *op, struct tt_version *version)
         const struct tt_item *next = next_item(op);
         from = next != NULL ? next->key : op->to;
     }
-    if (tt_scan_new(version, from, op->to, 0, &scan, NULL) != TT_OK) {
+    const struct tt_cached_range range = {op->whole.from, from, op->to, op->revision,
+                                          TT_WATCH_CACHE_REOPEN_MAX};
+    if (tt_watch_cache_scan(version, &range, &scan, NULL) != TT_OK) {
         return false;
+    }
+    if (op->at_revision == 0) { /* the new version cannot count the remaining objects */
+        op->expected = op->sent + tt_version_count_range(op->version, from, op->to);
+        op->at_revision = op->revision;
     }
     tt_scan_free(op->scan);
     op->scan = scan;
     op->version = version;
-    op->at_revision = 0;
     op->pending = is_pending ? tt_scan_next(scan) : NULL;
     return true;
 }
@@ -749,7 +755,7 @@ static void lister_tick(void *state, struct tt_version *version)
 {
     struct lister *lister = state;
     uint64_t now_ms = api_now_ms(lister->worker);
-    tt_change_tracker_tick(lister->worker->api->changes, version, now_ms);
+    tt_watch_cache_tick(version, now_ms);
     for (struct tt_list *node = lister->streams.next, *next; node != &lister->streams;
          node = next) {
         struct list_op *op = TT_CONTAINER_OF(node, struct list_op, link);

@@ -10,7 +10,6 @@
 
 #include "api/routes/features.h"
 #include "api/serve/convert.h"
-#include "api/serve/history/change_tracker.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -42,13 +41,6 @@ static int sink_write(void *ctx, const struct tt_http_part *part, enum tt_watch_
     int r = tt_http_stream_write(rq->ex, part, 1);
     rq->worker->metrics.events += r == TT_OK;
     return r;
-}
-
-static bool sink_is_unchanged(void *ctx, const struct tt_version *version, struct tt_str scope,
-                              uint64_t revision)
-{
-    const struct api_request *rq = ctx;
-    return tt_change_tracker_is_unchanged(rq->worker->api->changes, version, scope, revision);
 }
 
 /* Reports whether the spec of the watch's CustomResourceDefinition has changed. The watch first
@@ -208,7 +200,6 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
         .sink = {.write = sink_write,
                  .ended = sink_ended,
                  .convert = sink_convert,
-                 .is_unchanged = sink_is_unchanged,
                  .is_obsolete = rq->kind->schema != NULL ? sink_is_obsolete : NULL,
                  .ctx = rq},
     };
