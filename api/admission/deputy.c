@@ -216,6 +216,21 @@ struct tt_str admission_applied_text(const struct tt_admission *admission,
                : TT_STR("");
 }
 
+bool admission_is_complete_stack(const struct tt_admission *admission)
+{
+    return admission->subject == NULL && admission->deputy != NULL &&
+           admission->deputy->stack_name.len > 0 && admission->deputy->applied.len == 0;
+}
+
+struct tt_str admission_manifest_text(const struct tt_admission *admission,
+                                      const struct tt_object *object, const struct tt_object *old)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
+    return admission_is_complete_stack(admission)
+               ? tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_LAST_APPLIED))
+               : admission_applied_text(admission, object, old);
+}
+
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old)
 {
     return sets_annotation(object, old, TT_REAUTHORIZE_ANNOTATION);

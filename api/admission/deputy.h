@@ -60,6 +60,11 @@ int admission_record_writer(struct tt_admission *admission, struct tt_object *ob
  * last-applied-configuration that the update does not change, because any user can forge it. */
 struct tt_str admission_applied_text(const struct tt_admission *admission,
                                      const struct tt_object *object, const struct tt_object *old);
+/* Reports whether the writer is a Stack that ignores no field of the spec. */
+bool admission_is_complete_stack(const struct tt_admission *admission);
+/* Returns admission_applied_text or, for such a Stack, the annotation, which it always writes. */
+struct tt_str admission_manifest_text(const struct tt_admission *admission,
+                                      const struct tt_object *object, const struct tt_object *old);
 /* Reports whether an update changes the annotation TT_REAUTHORIZE_ANNOTATION to a value that is not
  * empty. */
 bool admission_requests_takeover(const struct tt_object *object, const struct tt_object *old);

@@ -16,6 +16,8 @@
 #include "store/version.h"
 
 #define TT_STACK_TABLE "stack-resources"
+/* Keeps a deleted Stack until it has deleted or released its objects. */
+#define TT_STACK_FINALIZER "infra.tutti.dev/resources"
 /* Annotates a nested Stack whose parent is rolling back, so that removals are not treated as
  * requested deletions. */
 #define TT_STACK_ROLLBACK "infra.tutti.dev/rolling-back"

@@ -180,7 +180,7 @@ static const char status_text[] =
     "{\"type\": \"object\", \"properties\": {\"warning\": {\"type\": \"string\", "
     "\"description\": \"Deprecated type or arguments that the object uses.\"},"
     "\"secretsAuthor\": {\"type\": \"object\", \"x-kubernetes-preserve-unknown-fields\": true, "
-    "\"description\": \"User who must be allowed to get the Secrets in argumentSecrets.\"},"
+    "\"description\": \"Users who must be allowed to get the Secrets that the spec names.\"},"
     "\"observedGeneration\": {\"type\": \"integer\", "
     "\"description\": \"Most recent generation observed by the controller.\"},\"pending\": "
     "{\"type\": \"string\", \"description\": \"Pending operation: Create, Update or "

@@ -3,6 +3,8 @@
 
 Usage: terraform_author_test.py [--seed N] [unittest arguments]
 """
+import json
+
 from cluster import wait_for
 from deputy import INFRA, MERGE, RBAC, named, stack, takeover_of
 from terraform import GROUP, ProvidersTest, run
@@ -160,6 +162,41 @@ class Revocation(ProvidersTest):
         entry["object"]["spec"]["arguments"]["on"] = True
         self.send("PATCH", path, {"spec": {"resources": [entry]}})
         self.wait_resumed()
+
+    def test_stack_keeps_a_user_responsible_after_a_repair(self):
+        path = f"{STACKS}/{self.name}"
+        entry = {**self.entry(self.name, self.name), "ignoreChanges": ["spec.arguments.on"]}
+        self.send("POST", STACKS, stack(self.name, entry))
+        self.wait_stack(path)
+        change = {"spec": {"arguments": {"on": True, "content": "decoy"}}}
+        self.send("PATCH", f"{GROUP}/{self.path}", change, "ann")
+        wait_for("the repair", lambda: self.status(self.path)["secretsAuthor"]["username"] != "ann")
+        self.revoke()
+        self.rotate()
+        self.assertEqual(self.read(self.name), "first-value")
+
+    def test_only_a_complete_manifest_replaces_the_earlier_authors(self):
+        def apply(**arguments):
+            manifest = named(self.name, **self.manifest(self.name))
+            manifest["spec"]["arguments"].update(arguments)
+            annotations = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps(manifest)}
+            patch = {"metadata": {"annotations": annotations}, "spec": manifest["spec"]}
+            author = self.send("PATCH", f"{GROUP}/{self.path}", patch)["status"]["secretsAuthor"]
+            return [earlier["username"] for earlier in author.get("earlier", [])]
+
+        self.create()
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"arguments": {"on": True}}}, "ann")
+        self.assertEqual(apply(content="a"), ["ann"])
+        self.assertEqual(apply(content="b"), ["ann"])
+        self.assertEqual(apply(content="c", on=True), [])
+
+    def test_revocation_pauses_a_pending_import(self):
+        manifest = named(self.name, **self.manifest(self.name, importSecret="created-later"))
+        del manifest["spec"]["argumentSecrets"]
+        self.send("POST", f"{GROUP}/fixturefiles", manifest, "ann")
+        wait_for("a status", lambda: self.status(self.path).get("conditions"))
+        self.revoke()
+        self.assertIn("spec.importSecret requires", str(self.status(self.path)))
 
     def test_paused_resource_in_a_nested_stack_causes_no_rollback(self):
         def outer(**spec):

@@ -385,10 +385,10 @@ int tt_delivered_check_local(const struct tt_kind *kind, yyjson_val *local, stru
 }
 
 /* Adds the permissions on addresses that the subject has for all names to admission->used_scope.
- * Only the site checks them, when it admits a Service. */
+ * Only the site checks them, when it admits a Service or an Ingress. */
 static void collect_address_permissions(struct tt_admission *admission)
 {
-    static const char *const resources[] = {"externalips", "hostports"};
+    static const char *const resources[] = {"externalips", "hostports", "wildcardhosts"};
     for (size_t i = 0; i < sizeof resources / sizeof resources[0]; i++) {
         const struct tt_object_ref all = {.group = TT_STR("network.tutti.dev"),
                                           .resource = tt_str_c(resources[i])};

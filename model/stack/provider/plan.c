@@ -2,7 +2,9 @@
  * Those of a new resource are its scalar arguments. A missing attribute is known after apply. */
 #include "model/stack/provider/plan.h"
 
+#include "lib/json/patch.h"
 #include "model/object/condition.h"
+#include "model/object/renames.h"
 
 bool tt_kind_is_managed(const struct tt_kind *kind)
 {
@@ -25,6 +27,34 @@ bool tt_managed_awaits_replacement(yyjson_val *stored)
                        TT_REASON_REPLACEMENT_PENDING) &&
            tt_json_get_i64(stored, "status.observedGeneration", 0) ==
                tt_json_get_i64(stored, "metadata.generation", -1);
+}
+
+bool tt_managed_is_same_destination(yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    static const char *const paths[] = {"spec.provider", "spec.arguments", "spec.argumentSecrets",
+                                        "spec.import", "spec.importSecret"};
+    bool is_same = true;
+    for (size_t i = 0; is_same && i < sizeof paths / sizeof paths[0]; i++) {
+        is_same = tt_json_equal(tt_json_mut_get(a, paths[i]), tt_json_mut_get(b, paths[i]));
+    }
+    return is_same;
+}
+
+bool tt_managed_specifies_destination(struct tt_arena *arena, struct tt_str manifest,
+                                      yyjson_mut_val *object, struct tt_str imported)
+{
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_doc *parsed = NULL;
+    yyjson_mut_val *applied = NULL;
+    if (doc == NULL || tt_renames_read(arena, manifest, &parsed, NULL) != TT_OK) {
+        return false;
+    }
+    /* The manifest is applied as a patch, which omits its null members. */
+    yyjson_mut_val *patch = yyjson_val_mut_copy(doc, yyjson_doc_get_root(parsed));
+    return patch != NULL && tt_json_merge_patch(doc, NULL, patch, &applied, NULL) == TT_OK &&
+           tt_managed_is_same_destination(applied, object) &&
+           (imported.len == 0 || tt_str_eq(imported, tt_json_mut_get_str(applied, "spec.import")) ||
+            tt_str_eq(imported, tt_json_mut_get_str(applied, "spec.importSecret")));
 }
 
 bool tt_stack_change_needs_provider(const struct tt_stack_change *change)

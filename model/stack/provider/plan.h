@@ -18,9 +18,10 @@
 #include "model/stack/change.h"
 
 #define TT_MANAGED_GROUP "terraform.tutti.dev"
-/* The fields that decide where a resource's Secrets are sent, and the user who chose them. */
-#define TT_SECRETS_DESTINATION "spec.provider", "spec.arguments", "spec.argumentSecrets"
-#define TT_SECRETS_AUTHOR      "status.secretsAuthor"
+/* The last user who chose a part of the destination of a resource's Secrets. Its member
+ * TT_SECRETS_EARLIER lists the other users whose choices may remain (ADR 0899). */
+#define TT_SECRETS_AUTHOR  "status.secretsAuthor"
+#define TT_SECRETS_EARLIER "earlier"
 /* Annotations of a managed resource. The first two hold JSON. */
 #define TT_PLAN_REQUEST  "terraform.tutti.dev/plan-request"  /* {id, arguments, mayReplace} */
 #define TT_PLAN_RESPONSE "terraform.tutti.dev/plan-response" /* {id, time, plan or error} */
@@ -37,6 +38,12 @@ struct tt_str tt_managed_annotation(yyjson_val *object, const char *name);
 /* Reports whether the stored object, which may be NULL, waits for its Stack to replace it: its
  * Ready condition has the reason ReplacementPending, and status.observedGeneration is current. */
 bool tt_managed_awaits_replacement(yyjson_val *stored);
+/* Reports whether two objects are equal in the fields that decide where their Secrets are sent. */
+bool tt_managed_is_same_destination(yyjson_mut_val *a, yyjson_mut_val *b);
+/* Reports whether the JSON `manifest` specifies the whole destination of the Secrets of `object`,
+ * including `imported`, its status.imported. Returns false if the arena is full. */
+bool tt_managed_specifies_destination(struct tt_arena *arena, struct tt_str manifest,
+                                      yyjson_mut_val *object, struct tt_str imported);
 /* Reports whether the change depends on a provider's plan: it creates or updates a managed
  * resource, or the resource waits for its replacement. */
 bool tt_stack_change_needs_provider(const struct tt_stack_change *change);

@@ -157,6 +157,11 @@ static inline bool stack_is_server(const struct tt_object_ref *ref)
  * belong to someone else. If so, sets `state`. */
 bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state);
+/* Reports whether the object has this Stack's annotation but no inventory row, as in an exported
+ * manifest, and is a role or Stack that the identity could not adopt. If so, makes the resource
+ * wait. It must not get a row, because the Stack could then prune the object. */
+bool stack_awaits_ownership(struct stack_pass *stack, const struct tt_stack_change *change,
+                            struct stack_state *state);
 /* Extends the `needs` of each entry to prune, in memory, with the entries of the pruned Secrets
  * without which its object cannot be finalized. */
 int stack_add_credential_needs(struct stack_pass *stack, struct tt_inventory *inventory,

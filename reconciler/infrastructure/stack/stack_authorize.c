@@ -290,14 +290,12 @@ static bool awaits_role(const struct stack_pass *stack, const struct tt_stack_ch
     return true;
 }
 
-/* Reports whether the Stack would adopt a role that its identity may not change. Admission checks
+/* Reports whether the adoption of a role waits, as the identity may not change it. Admission checks
  * only the rules in the manifest, and the role can appear after that. Denied adoptions are checked
  * again in each pass, so they share its limit on work. */
-static bool awaits_permission(const struct stack_pass *stack, const struct tt_stack_change *change,
-                              struct stack_state *state)
+static bool awaits_permission(const struct stack_pass *stack, struct stack_state *state)
 {
-    if (!change->is_adoption || !stack->identity.is_restricted ||
-        !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
+    if (!stack->identity.is_restricted || !tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) {
         return false;
     }
     const struct tt_deputy *deputy = stack->pass->deputy;
@@ -362,12 +360,47 @@ static bool awaits_server(struct stack_pass *stack, const struct tt_stack_change
 bool stack_awaits_target(struct stack_pass *stack, const struct tt_stack_change *change,
                          struct stack_state *state)
 {
-    if (!awaits_role(stack, change, state) && !awaits_permission(stack, change, state) &&
+    if (!awaits_role(stack, change, state) &&
+        !(change->is_adoption && awaits_permission(stack, state)) &&
         !awaits_server(stack, change, state)) {
         return false;
     }
     state->step = STACK_WAITING;
     state->is_deferred = true; /* the cache does not track the target */
+    return true;
+}
+
+/* Reports whether the inventory has a row for the resource's object, under any name. */
+static bool has_row(struct stack_pass *stack, const struct tt_stack_resource *resource)
+{
+    struct tt_version *version = stack->pass->version;
+    struct tt_inventory_entry entry;
+    struct tt_inventory rows = {0};
+    int r = tt_inventory_get(version, stack->world.arena, &stack->id, resource->name, &entry, NULL);
+    if (r == TT_OK && entry.item != NULL && tt_is_same_object(&entry.ref, &resource->ref)) {
+        return true;
+    }
+    r = tt_inventory_find(version, stack->world.arena, &stack->rows, &resource->ref, &rows, NULL);
+    return r == TT_OK && rows.count > 0;
+}
+
+bool stack_awaits_ownership(struct stack_pass *stack, const struct tt_stack_change *change,
+                            struct stack_state *state)
+{
+    bool is_stack = stack_is_stack(&state->ref);
+    if (change->item == NULL || !stack->identity.is_restricted ||
+        !(is_stack || tt_str_eq_c(state->ref.group, TT_RBAC_GROUP)) ||
+        !tt_is_marked_by(change->stored, &stack->id) || has_row(stack, change->resource)) {
+        return false;
+    }
+    if (is_stack) {
+        state->message = TT_STR("for the removal of a stack that names this stack as its owner, "
+                                "but was not created by it: only an administrator can adopt it");
+    } else if (!awaits_permission(stack, state)) {
+        return false;
+    }
+    state->step = STACK_WAITING;
+    state->is_deferred = state->is_stale = true;
     return true;
 }
 

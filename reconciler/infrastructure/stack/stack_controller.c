@@ -41,8 +41,6 @@ enum { RESYNC_MS = 30000, WRITES_PER_OBJECT = 4, SETTLED_SIZE_MAX = 1024 };
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 64 << 20 }; /* for one resource at a time */
 enum { LONG_MESSAGES_MAX = 128, TEARDOWN_POLL_MS = 500 };
 enum { CACHES_MAX = 16384, SEARCHES_MAX = 1 << 22, NAMESPACES_MAX = 1 << 22 };
-#define FINALIZER "infra.tutti.dev/resources"
-
 struct stack_controller {
     struct tt_controller base;            /* the embedded engine controller */
     struct stack_caches *caches;          /* owned; stack_memory.h */
@@ -125,7 +123,8 @@ static int add_finalizer(struct stack_pass *stack, bool *ret_changed, struct tt_
 {
     struct tt_object object;
     *ret_changed = false;
-    if (tt_view_has_finalizer(&stack->view, FINALIZER)) { /* avoids copying a large Stack */
+    if (tt_view_has_finalizer(&stack->view,
+                              TT_STACK_FINALIZER)) { /* avoids copying a large Stack */
         return TT_OK;
     }
     int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
@@ -133,20 +132,20 @@ static int add_finalizer(struct stack_pass *stack, bool *ret_changed, struct tt_
         return r;
     }
     *ret_changed = true;
-    return tt_pass_add_finalizer(stack->pass, &stack->view, &object, FINALIZER, err);
+    return tt_pass_add_finalizer(stack->pass, &stack->view, &object, TT_STACK_FINALIZER, err);
 }
 
 static int remove_finalizer(struct stack_pass *stack, struct tt_err *err)
 {
     struct tt_object object;
-    if (!tt_view_has_finalizer(&stack->view, FINALIZER)) {
+    if (!tt_view_has_finalizer(&stack->view, TT_STACK_FINALIZER)) {
         return TT_OK;
     }
     int r = tt_pass_edit(stack->pass, &stack->view, &object, err);
     if (r != TT_OK) {
         return r;
     }
-    return tt_pass_remove_finalizer(stack->pass, &stack->view, &object, FINALIZER, err);
+    return tt_pass_remove_finalizer(stack->pass, &stack->view, &object, TT_STACK_FINALIZER, err);
 }
 
 static int alloc_states(struct stack_pass *stack, struct tt_err *err)

@@ -9,7 +9,6 @@
 
 #include "api/admission/capacity.h"
 #include "base/intmath.h"
-#include "lib/json/patch.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
@@ -329,28 +328,14 @@ static yyjson_val *find_pause(const struct tt_stack_change *change)
                : tt_condition_with_status(change->stored, TT_REASON_PAUSED, "True");
 }
 
-/* Reports whether the manifest has the stored destination. It is applied as a patch, which omits
- * its null members. */
 static bool specifies_destination(const struct stack_pass *stack,
                                   const struct tt_stack_change *change)
 {
-    static const char *const paths[] = {TT_SECRETS_DESTINATION};
     yyjson_mut_doc *doc = tt_json_new(stack->world.arena);
-    yyjson_doc *manifest = NULL;
-    yyjson_mut_val *applied = NULL;
-    if (doc == NULL ||
-        tt_renames_read(stack->world.arena, change->manifest, &manifest, NULL) != TT_OK) {
-        return false;
-    }
-    yyjson_mut_val *patch = yyjson_val_mut_copy(doc, yyjson_doc_get_root(manifest));
-    yyjson_mut_val *stored = yyjson_val_mut_copy(doc, change->stored);
-    bool is_same = patch != NULL && stored != NULL &&
-                   tt_json_merge_patch(doc, NULL, patch, &applied, NULL) == TT_OK;
-    for (size_t i = 0; is_same && i < sizeof paths / sizeof paths[0]; i++) {
-        is_same =
-            tt_json_equal(tt_json_mut_get(applied, paths[i]), tt_json_mut_get(stored, paths[i]));
-    }
-    return is_same;
+    yyjson_mut_val *stored = doc != NULL ? yyjson_val_mut_copy(doc, change->stored) : NULL;
+    return stored != NULL &&
+           tt_managed_specifies_destination(stack->world.arena, change->manifest, stored,
+                                            tt_json_get_str(change->stored, "status.imported"));
 }
 
 static int write_author(struct stack_pass *stack, const struct tt_item *item, struct tt_err *err)

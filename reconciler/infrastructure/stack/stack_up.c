@@ -412,11 +412,8 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
     struct tt_inventory_entry entry;
     int r = get_row(stack, change->resource, &entry, err);
     if (r == TT_OK && stack->is_rollback && (entry.flags & TT_INVENTORY_ADOPTED)) {
-        set_step(
-            state, STACK_FAILED,
-            stack_printf(stack,
-                         "%s cannot be reverted, and a rollback does not replace an adopted object",
-                         change->why));
+        const char *why = "cannot be reverted, and a rollback does not replace an adopted object";
+        set_step(state, STACK_FAILED, stack_printf(stack, "%s %s", change->why, why));
         return sync_row(stack, change, err);
     }
     if (r == TT_OK) {
@@ -780,9 +777,12 @@ int stack_apply_resource(struct stack_pass *stack, const struct tt_stack_resourc
     struct tt_stack_change change;
     struct tt_str pending = TT_STR("");
     int r = tt_stack_change_find(&stack->world, resource, &change, err);
+    if (r != TT_OK || stack_awaits_ownership(stack, &change, state)) {
+        return r;
+    }
     bool is_owned = change.item != NULL && tt_is_marked_by(change.stored, &stack->id);
     state->owned_size = is_owned ? change.item->value.bytes.len : 0;
-    r = r ? r : stack_follow_decision(stack, &change, err);
+    r = stack_follow_decision(stack, &change, err);
     r = r ? r : stack_plan_protected(stack, &change, &pending, err);
     if (r != TT_OK || (r = resume_nested(stack, &change, state, err)) != TT_OK) {
         return r;

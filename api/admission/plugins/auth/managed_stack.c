@@ -3,6 +3,9 @@
  * that role, and wait for the repair. A tenant could do the same with another author's Stack, and
  * wait until that author applies it again. See ADR 0567.
  *
+ * A tenant also needs permission to delete the objects of another author's Stack to orphan them,
+ * because that Stack could no longer revoke what they grant.
+ *
  * Happy path: the client has the permissions of each role in the inventories of the Stack and its
  * nested Stacks, or the verb escalate on it. Failure: 403 naming the first missing permission. */
 #include "api/admission/capacity.h"
@@ -13,6 +16,7 @@
 #include "api/auth/rbac.h"
 #include "model/kinds/gitops/repository.h"
 #include "model/kinds/site/placed.h"
+#include "model/object/deletion.h"
 #include "model/patch/three_way.h"
 #include "model/stack/inventory.h"
 
@@ -122,9 +126,31 @@ static int check_roles(struct tt_admission *admission, const struct tt_object *s
     return r;
 }
 
+/* Reports whether the update makes a deletion of the Stack leave its objects behind. */
+static bool orphans_objects(const struct tt_object *stack, const struct tt_object *old)
+{
+    const struct tt_str own = TT_STR(TT_STACK_FINALIZER), orphan = TT_STR(TT_FINALIZER_ORPHAN);
+    return (tt_object_has_finalizer(old, own) && !tt_object_has_finalizer(stack, own)) ||
+           (tt_object_has_finalizer(stack, orphan) && !tt_object_has_finalizer(old, orphan));
+}
+
+static int check_orphaning(struct tt_admission *admission, const struct tt_object *stack,
+                           struct tt_err *err)
+{
+    int r = check_roles(admission, stack, err);
+    if (r != TT_OK || admission->subject == NULL || !is_other_tenant(admission, stack)) {
+        return r;
+    }
+    r = admission_stack_plugin.authorize_deletion(admission, stack, err);
+    return r == TT_OK ? r : TT_WRAP(err, r, "this request orphans the objects of another author");
+}
+
 static int managed_update(struct tt_admission *admission, struct tt_object *stack,
                           const struct tt_object *old, struct tt_err *err)
 {
+    if (orphans_objects(stack, old)) {
+        return check_orphaning(admission, old, err);
+    }
     return admission->subject == NULL || keeps_roles(admission, stack, old)
                ? TT_OK
                : check_roles(admission, old, err);
@@ -133,8 +159,10 @@ static int managed_update(struct tt_admission *admission, struct tt_object *stac
 static int managed_delete(struct tt_admission *admission, struct tt_object *stack,
                           const struct tt_delete_options *options, struct tt_err *err)
 {
-    (void)options; /* an orphan deletion releases the roles */
-    return check_roles(admission, stack, err);
+    bool is_orphaning =
+        options->propagation == TT_PROPAGATE_ORPHAN ||
+        tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
+    return (is_orphaning ? check_orphaning : check_roles)(admission, stack, err);
 }
 
 const struct tt_admission_plugin admission_managed_stack_plugin = {

@@ -40,23 +40,12 @@ static bool keeps_unlisted(yyjson_mut_val *value, yyjson_mut_val *stored, yyjson
     return false;
 }
 
-/* Reports whether the writer is a Stack that ignores no field of the spec. */
-static bool is_complete_stack(const struct tt_admission *admission)
-{
-    return admission->subject == NULL && admission->deputy != NULL &&
-           admission->deputy->stack_name.len > 0 && admission->deputy->applied.len == 0;
-}
-
 /* Returns the spec, with defaults, of the manifest that the write applies, or NULL if that is
  * unknown. It has the object's `replicas`, which needs no grant. */
 static yyjson_mut_val *applied_spec(const struct tt_admission *admission,
                                     const struct tt_object *object, const struct tt_object *old)
 {
-    yyjson_mut_val *annotations = tt_json_mut_get(object->root, "metadata.annotations");
-    /* A Stack always writes this annotation, so it can be trusted even if it is unchanged. */
-    struct tt_str text = is_complete_stack(admission)
-                             ? tt_json_mut_str_of(yyjson_mut_obj_get(annotations, TT_LAST_APPLIED))
-                             : admission_applied_text(admission, object, old);
+    struct tt_str text = admission_manifest_text(admission, object, old);
     struct tt_object manifest;
     struct tt_issues issues;
     tt_issues_init(&issues, admission->arena);
@@ -78,7 +67,7 @@ static int check_change(struct tt_admission *admission, struct tt_object *object
     bool has_new_override;
     int r = admission_authorize_overrides(admission, object, old, &has_new_override, err);
     if (r != TT_OK || (admission->subject == NULL && admission->deputy == NULL) ||
-        (is_complete_stack(admission) && !has_new_override)) {
+        (admission_is_complete_stack(admission) && !has_new_override)) {
         return r;
     }
     /* Only a client may confirm the spec, because a tenant can choose a workflow's input. The token

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""Tests that a tenant can neither detach objects from another author's Stack, nor take over the
+objects that have a Stack's annotation or the hosts below a wildcard.
+
+Usage: deputy_ownership_test.py [--seed N] [unittest arguments]
+"""
+from cluster import run_tests, wait_for
+from deputy import INFRA, RBAC, DeputyTest, config_map, named, rule, stack
+
+EMPTY_ROLE = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "rules": []}
+
+
+class Ownership(DeputyTest):
+    def setUp(self):
+        super().setUp()
+        self.grant_admin()
+        self.wait_tenants()
+
+    def create(self, name, *resources, user="admin", **spec):
+        self.call("POST", self.stacks, stack(name, *resources, **spec), user)
+        self.wait_reason(f"{self.stacks}/{name}", "Synced")
+        return f"{self.stacks}/{name}"
+
+    def marked(self, manifest, owner):
+        manifest["metadata"]["annotations"] = {f"{INFRA}/stack": f"{self.ns}/{owner}"}
+        return manifest
+
+    def test_orphaning_needs_permission_to_delete_the_objects(self):
+        path = self.create("s", config_map(self.ns, "kube-system"))
+        for request in (("DELETE", f"{path}?propagationPolicy=Orphan"),
+                        ("PATCH", path, {"metadata": {"finalizers": None}}),
+                        ("PATCH", path, {"metadata": {"finalizers": [
+                            f"{INFRA}/resources", "orphan"]}})):  # fmt: skip
+            self.forbidden("orphans the objects", *request, user="ann")
+        self.edit(path, "admin", deletionPolicy="Retain")
+        self.forbidden("orphans the objects", "DELETE", path, user="ann")
+        self.call("DELETE", path)
+        local = self.create("local", config_map("kept"))
+        self.call("DELETE", f"{local}?propagationPolicy=Orphan", user="ann")
+        wait_for("the deletion", lambda: not self.exists(local))
+        self.assertTrue(self.exists(f"{self.maps}/kept"))
+
+    def test_annotated_role_needs_the_permissions_of_an_adoption(self):
+        roles = f"{RBAC}/namespaces/{self.ns}/roles"
+        for name in "resourcequotas", "configmaps":
+            role = named(name, rules=[rule("", name, "create")])
+            self.call("POST", roles, self.marked(role, name))
+            self.call("POST", self.stacks, stack(name, {"name": name, "object": EMPTY_ROLE}), "ann")
+        self.wait_reason(f"{self.stacks}/configmaps", "Synced")
+        path = f"{self.stacks}/resourcequotas"
+        self.assertIn("its current permissions", self.wait_reason(path, "Waiting"))
+        self.call("DELETE", path, user="ann")
+        wait_for("the deletion", lambda: not self.exists(path))
+        self.assertEqual(len(self.call("GET", f"{roles}/resourcequotas")["rules"]), 1)
+
+    def test_annotated_stack_is_neither_changed_nor_pruned(self):
+        self.call("POST", self.stacks, self.marked(stack("s", config_map("a")), "outer"))
+        self.call("POST", self.stacks, stack("outer", {"name": "s", "object": stack("s")}), "ann")
+        path = f"{self.stacks}/outer"
+        self.assertIn("only an administrator", self.wait_reason(path, "Waiting"))
+        self.call("DELETE", path, user="ann")
+        wait_for("the deletion", lambda: not self.exists(path))
+        self.assertEqual(len(self.call("GET", f"{self.stacks}/s")["spec"]["resources"]), 1)
+
+    def test_wildcard_host_needs_a_grant(self):
+        def spec(*hosts):
+            return {"spec": {"rules": [{"host": host} for host in hosts]}}
+
+        ingresses = self.path("networking.k8s.io", "ingresses")
+        self.forbidden("wildcardhosts", "POST", ingresses, named("a", **spec("*.a.test")), "ann")
+        self.call("POST", ingresses, named("a", **spec("*.a.test")))
+        self.call("PATCH", f"{ingresses}/a", spec("x.b.test", "*.a.test"), "ann")
+        self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/a", spec("*.b.test"), "ann")
+        manifest = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", **spec("*.b.test")}
+        self.call("POST", self.stacks, stack("s", {"name": "b", "object": manifest}), "ann")
+        wait_for("the denial", lambda: "wildcardhosts" in str(self.status(f"{self.stacks}/s")))
+        use = rule("network.tutti.dev", "wildcardhosts", "use", resourceNames=["*.b.test"])
+        self.grant("b", use)
+        self.call("PATCH", f"{ingresses}/a", spec("*.b.test"), "ann")
+        self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/a", spec("*.c.test"), "ann")
+
+
+if __name__ == "__main__":
+    run_tests(__doc__)
