@@ -1,5 +1,5 @@
-/* Records who chose the destination of a Terraform resource's argumentSecrets. The controller sends
- * each new value of those Secrets there, so it checks that these users may still get them (ADR 0899).
+/* Records who chose the destination of a Terraform resource's Secrets. The controller sends each
+ * new value of those Secrets there, so it checks that these users may still get them (ADR 0899).
  * The Infrastructure plugin authorizes the write itself. Clients cannot write these statuses. */
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
