@@ -338,6 +338,7 @@ static void apply_compact(struct tt_store *store, uint64_t revision)
 {
     struct store_state *state = &store->state;
     if (revision > state->history.compacted && revision <= state->history.revision) {
+        store_watch_cache_catch_up(store->watch_cache, &state->history, revision);
         state->history_bytes -= store_history_compact(&state->history, &store->writer, revision);
         state->chain_hash = store_fold(store_fold(state->chain_hash, CHAIN_COMPACT), revision);
     }

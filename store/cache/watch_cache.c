@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/intmath.h"
 #include "base/map.h"
@@ -23,6 +24,7 @@ enum {
     SAMPLE_MS = 30000,
     BURST_MS = 1000,
     PREFETCH_CHANGES = 8,
+    BISECTIONS = 4,
 };
 enum { RESOURCE_SLASHES = 3, NAMESPACE_SLASHES = 4 }; /* o/GROUP/RESOURCE/NAMESPACE/NAME */
 
@@ -45,6 +47,8 @@ struct entry {
     struct collection *collection; /* the one in the object's namespace */
 };
 struct store_watch_cache {
+    /* `revision` at the last tick; UINT64_MAX before the first, as in a store without readers */
+    _Atomic uint64_t ticked;
     pthread_mutex_t lock;           /* guards the rest */
     struct tt_map *collections;     /* key prefix to an owned struct collection */
     struct tt_map *shares;          /* namespace or key prefix to an owned struct share */
@@ -63,6 +67,8 @@ struct store_watch_cache *store_watch_cache_new(void)
     struct store_watch_cache *cache = TT_NEW(struct store_watch_cache);
     int r = pthread_mutex_init(&cache->lock, NULL);
     TT_ASSERT(r == 0);
+    atomic_init(&cache->ticked, UINT64_MAX);
+    cache->size_max = CACHE_SIZE_MAX;
     cache->collections = tt_map_new(COLLECTIONS_MAX, tt_free);
     cache->shares = tt_map_new(COLLECTIONS_MAX, tt_free);
     return cache;
@@ -139,9 +145,12 @@ static uint64_t size_within(const struct store_watch_cache *cache, uint64_t shar
 /* Frees at least a quarter of the cache, so that the cost of an eviction is amortized. */
 static void make_room(struct store_watch_cache *cache)
 {
-    uint64_t share_max = cache->size_max / 2;
-    while (size_within(cache, share_max) > cache->size_max / 4 * 3) {
+    uint64_t share_max = cache->size_max, target = cache->size_max / 4 * 3;
+    while (size_within(cache, share_max) > target) {
         share_max /= 2;
+    }
+    for (uint64_t i = 0, step = share_max / 2; i < BISECTIONS; i++, step /= 2) {
+        share_max += size_within(cache, share_max + step) <= target ? step : 0;
     }
     evict(cache, share_max);
 }
@@ -262,22 +271,21 @@ static void prefetch_change(const struct store_history *history, uint64_t revisi
     }
 }
 
-static void read_history(struct store_watch_cache *cache, const struct tt_version *version)
+/* Reads the changes up to `last`, which `history` must have reached. */
+static void read_history(struct store_watch_cache *cache, const struct store_history *history,
+                         uint64_t last)
 {
-    struct tt_history_cursor cursor;
-    struct tt_change change;
     struct collection *collection = NULL;
-    struct tt_str prefix = TT_STR(""); /* of `collection`; borrowed from the version */
-    uint64_t limit = tt_usage_limits(version).total / STORE_LIMIT_DIVISOR;
-    cache->size_max = limit > 0 ? tt_u64_min(limit, CACHE_SIZE_MAX) : CACHE_SIZE_MAX;
-    if (cache->revision < tt_version_compacted(version)) {
-        cache->floor = cache->revision = tt_version_compacted(version);
+    struct tt_str prefix = TT_STR(""); /* of `collection`; borrowed from the history */
+    if (cache->revision < history->compacted) {
+        cache->floor = cache->revision = history->compacted;
     }
-    int r = tt_history_seek(version, cache->revision, &cursor, NULL);
-    while (r == TT_OK && tt_history_next(version, &cursor, &change)) {
-        prefetch_change(&version->state.history, change.revision + PREFETCH_CHANGES);
+    while (cache->revision < last) {
+        const struct store_change *next = store_history_get(history, ++cache->revision);
+        const struct tt_change change = {cache->revision, next->item,
+                                         next->prev != NULL ? &next->prev->item : NULL};
         struct tt_str key = change.item != NULL ? change.item->key : change.prev->key;
-        cache->revision = change.revision;
+        prefetch_change(history, change.revision + PREFETCH_CHANGES);
         if (!tt_str_starts(key, TT_STR("o/"))) {
             continue;
         }
@@ -300,12 +308,25 @@ void tt_watch_cache_tick(const struct tt_version *version, uint64_t now_ms)
         return; /* the holder reads the history */
     }
     cache->now_ms = tt_u64_max(cache->now_ms, now_ms);
-    read_history(cache, version);
+    uint64_t limit = tt_usage_limits(version).total / STORE_LIMIT_DIVISOR;
+    cache->size_max = limit > 0 ? tt_u64_min(limit, CACHE_SIZE_MAX) : CACHE_SIZE_MAX;
+    read_history(cache, &version->state.history, tt_version_revision(version));
+    atomic_store_explicit(&cache->ticked, cache->revision, memory_order_relaxed);
     if (now_ms >= cache->sample_ms) {
         cache->sample_ms = now_ms + SAMPLE_MS;
         take_sample(cache);
     }
     (void)pthread_mutex_unlock(&cache->lock); /* fails only for an invalid mutex */
+}
+
+void store_watch_cache_catch_up(struct store_watch_cache *cache,
+                                const struct store_history *history, uint64_t revision)
+{
+    if (atomic_load_explicit(&cache->ticked, memory_order_relaxed) < revision) {
+        (void)pthread_mutex_lock(&cache->lock); /* fails only for an invalid mutex */
+        read_history(cache, history, revision);
+        (void)pthread_mutex_unlock(&cache->lock);
+    }
 }
 
 /* ---- reading the cache ---- */
@@ -361,7 +382,7 @@ static bool read_cache(struct tt_change_reader *reader, struct tt_str scope, siz
         return false;
     }
     (void)pthread_mutex_lock(&cache->lock); /* fails only for an invalid mutex */
-    read_history(cache, reader->version);
+    read_history(cache, &reader->version->state.history, reader->end);
     const struct collection *collection =
         tt_map_get(cache->collections, prefix_of(scope, NAMESPACE_SLASHES));
     bool is_complete = cache->floor <= reader->revision &&

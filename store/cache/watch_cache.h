@@ -5,7 +5,7 @@
  * prefix of a collection, or one of its keys. The cache covers about 5 minutes and holds up to
  * 32 MiB, or an eighth of the store limit. When it is full, the namespaces that use most of it lose
  * their oldest changes. It is local to this server, and lacks the changes that were compacted
- * before it could read them, as after a restart, a snapshot installation or a restore.
+ * before a restart, a snapshot installation or a restore.
  *
  * Ownership: the store owns the cache. The functions reach it through a version, whose store must
  * still exist.
@@ -57,8 +57,13 @@ struct tt_cached_range {
 int tt_watch_cache_scan(struct tt_version *version, const struct tt_cached_range *range,
                         struct tt_scan **ret_scan, struct tt_err *err) TT_MUST_USE;
 
+struct store_history;
 struct store_watch_cache;
 struct store_watch_cache *store_watch_cache_new(void);
 void store_watch_cache_free(struct store_watch_cache *cache);
+/* Reads the changes that a compaction to `revision` is about to drop. Runs on the writer's thread,
+ * and has work only if a burst has filled the history since the last tick. */
+void store_watch_cache_catch_up(struct store_watch_cache *cache,
+                                const struct store_history *history, uint64_t revision);
 
 #endif

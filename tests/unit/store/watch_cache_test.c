@@ -1,4 +1,5 @@
 /* Tests the watch cache: which changes it keeps, and the readers and scans that it serves. */
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -186,11 +187,20 @@ static void revisions_expire_within_five_minutes(void **state)
     assert_in_range(seconds, 270, 300);
 }
 
-static void unread_revisions_are_expired(void **state)
+static void a_compaction_between_ticks_loses_nothing(void **state)
 {
     struct bench *bench = *state;
     uint64_t revision = put(bench, MAPS "a/x");
     compact(bench);
+    uint64_t deleted = store_fixture_delete(&bench->fixture, MAPS "a/x");
+    (void)store_fixture_apply(&bench->fixture, tt_command_compact(deleted));
+    assert_int_equal(count_changes(bench, MAPS "a/", revision), 1);
+}
+
+static void unread_revisions_are_expired(void **state)
+{
+    struct bench *bench = *state;
+    uint64_t revision = put(bench, MAPS "a/x");
     uint64_t deleted = store_fixture_delete(&bench->fixture, MAPS "a/x");
     (void)store_fixture_apply(&bench->fixture, tt_command_compact(deleted));
     assert_int_equal(count_changes(bench, MAPS "a/", revision), EXPIRED);
@@ -212,6 +222,48 @@ static void an_emptied_store_serves_no_scan(void **state)
     assert_int_equal(tt_watch_cache_scan(version, &range, &scan, NULL), TT_EEXPIRED);
 }
 
+enum { CONCURRENT_CHANGES = 500 };
+
+/* Follows the namespace "a" from the cache. Returns NULL if a change was missing. */
+static void *follow(void *store)
+{
+    uint64_t revision = 0, previous = 0;
+    bool ok = true;
+    for (uint64_t count = 0, now_ms = 0; ok && count < CONCURRENT_CHANGES;
+         now_ms += now_ms < 9999) {
+        TT_AUTO(tt_version) version = tt_store_version(store);
+        struct tt_change_reader reader;
+        struct tt_change change;
+        tt_watch_cache_tick(version, now_ms);
+        ok = tt_change_reader_init(&reader, version, TT_STR(MAPS "a/"), revision, NULL) == TT_OK;
+        while (ok && tt_change_reader_next(&reader, &change)) {
+            if (tt_str_eq_c(change.item->key, MAPS "a/x")) {
+                ok = count++ == 0 || change.prev->mod_revision == previous;
+                previous = change.revision;
+            }
+        }
+        revision = reader.revision;
+        tt_change_reader_fini(&reader);
+    }
+    return ok ? store : NULL;
+}
+
+static void a_concurrent_reader_misses_nothing(void **state)
+{
+    struct bench *bench = *state;
+    pthread_t thread;
+    void *result;
+    compact(bench);
+    assert_int_equal(pthread_create(&thread, NULL, follow, bench->fixture.store), 0);
+    for (int i = 0; i < CONCURRENT_CHANGES; i++) {
+        (void)put(bench, MAPS "a/x");
+        uint64_t newest = put_sized(bench, MAPS "ab/x", LARGE_SIZE);
+        (void)store_fixture_apply(&bench->fixture, tt_command_compact(newest));
+    }
+    assert_int_equal(pthread_join(thread, &result), 0);
+    assert_non_null(result);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 int main(void)
 {
@@ -222,7 +274,9 @@ int main(void)
         TEST(readers_continue_after_a_batch),
         TEST(scans_outlive_the_eviction_of_their_objects),
         TEST(revisions_expire_within_five_minutes),
+        TEST(a_compaction_between_ticks_loses_nothing),
         TEST(unread_revisions_are_expired),
+        TEST(a_concurrent_reader_misses_nothing),
         TEST(an_emptied_store_serves_no_scan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
