@@ -6,6 +6,8 @@
  * it. Age decides only among claims to a free host, because a user can add a host to an old
  * Ingress. A VirtualHost is deleted before it changes its namespace, so that nodes discard its
  * certificate. While its IngressClass is missing, it keeps its namespace but selects no node.
+ * So it does for GRACE_MS after its release, so that a tenant cannot take the host of an Ingress
+ * that is being recreated. A namespace without tenants need not wait, and precedes those with them.
  *
  * The index maps these terms to claims, which have the form "NAMESPACE/NAME HOST":
  *   all                  every claim
@@ -18,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "reconciler/containers/containers.h"
@@ -25,6 +28,7 @@
 #include "reconciler/containers/network/derived.h"
 #include "reconciler/engine/fanout/fanout.h"
 #include "reconciler/engine/index.h"
+#include "reconciler/engine/pass_capacity.h"
 
 enum {
     INDEX_MAX = 1 << 22,
@@ -35,7 +39,8 @@ enum {
     USES_MAX = 4,                  /* an index entry takes ten times the memory of its path */
     REFUSED_SIZE_MAX = 4 << 20,    /* of the Ingresses that one pass parses to report a refusal */
     ACCEPTED_SIZE_MAX = 8 << 20,   /* of the Ingresses that provide the routes of one host */
-    UNDECIDED_RETRY_MS = 5000
+    UNDECIDED_RETRY_MS = 5000,
+    GRACE_MS = 600000
 };
 #define NO_NODES "ingress.tutti.dev/no-class,!ingress.tutti.dev/no-class" /* a label selector */
 
@@ -51,6 +56,7 @@ struct claim {
     const struct tt_item *item;
     struct tt_str ns;
     const struct ingress_class *class; /* NULL: the claim is for another controller */
+    bool is_tenant;                    /* its namespace has tenants */
     char created[32];
     int rank; /* 2: has the host's namespace and class; 1: has its namespace; 0: neither */
 };
@@ -60,7 +66,8 @@ struct host_pass {
     struct tt_str ns, host;
     struct tt_view present;       /* the VirtualHost */
     struct tt_str wildcard_owner; /* namespace that owns the covering wildcard; "": none */
-    struct claim *claims;         /* in order of precedence after read_claims */
+    bool is_wildcard_released;
+    struct claim *claims; /* in order of precedence after read_claims */
     size_t count;
     bool has_class; /* the VirtualHost's IngressClass exists */
     size_t accepted_size, refused_size;
@@ -81,6 +88,11 @@ static struct tt_str uses_term(char out[TEXT_SIZE], struct tt_str ns, struct tt_
 
 /* ---- hosts ---- */
 
+static bool is_released(const struct tt_view *virtual_host)
+{
+    return tt_view_str(virtual_host, "spec.releaseTime").len > 0;
+}
+
 /* Collects a claim, unless it is another namespace's and the host already has an owner. */
 static void collect_claim(void *ctx, struct tt_str key)
 {
@@ -94,7 +106,8 @@ static void collect_claim(void *ctx, struct tt_str key)
 static int compare_claims(const void *left, const void *right)
 {
     const struct claim *a = left, *b = right;
-    int order = a->rank != b->rank ? b->rank - a->rank : strcmp(a->created, b->created);
+    int order = a->rank != b->rank ? b->rank - a->rank : a->is_tenant - b->is_tenant;
+    order = order != 0 ? order : strcmp(a->created, b->created);
     return order != 0 ? order : tt_str_cmp(a->key, b->key);
 }
 
@@ -116,6 +129,7 @@ static int read_claim(struct host_pass *rec, const struct ingress_class *classes
         tt_json_find_str(claim->item->value.bytes, TT_STR("metadata"), TT_STR("creationTimestamp"));
     yyjson_val *spec = rec->present.item != NULL ? tt_json_get(rec->present.root, "spec") : NULL;
     claim->ns = ref.ns;
+    claim->is_tenant = tt_pass_has_tenants(rec->pass, ref.ns);
     claim->class = ingress_class_of(classes, claim->item);
     (void)snprintf(claim->created, sizeof claim->created, "%.*s", TT_STR_ARG(created));
     if (claim->class != NULL && tt_str_eq(tt_json_get_str(spec, "namespace"), ref.ns)) {
@@ -140,6 +154,7 @@ static int read_claims(struct host_pass *rec, struct tt_err *err)
     }
     if (r == TT_OK && wildcard.item != NULL) {
         rec->wildcard_owner = tt_view_str(&wildcard, "spec.namespace");
+        rec->is_wildcard_released = is_released(&wildcard);
     }
     for (size_t i = 0; r == TT_OK && i < rec->count; i++) {
         r = read_claim(rec, classes, &rec->claims[i], err);
@@ -164,7 +179,8 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
 {
     char term[TEXT_SIZE];
     if (is_foreign(rec) || (owner != NULL && !tt_str_eq(claim->ns, owner->ns))) {
-        return "another namespace owns it";
+        return is_released(&rec->present) ? "another namespace released it less than 10 minutes ago"
+                                          : "another namespace owns it";
     }
     if (rec->accepted_size + claim->item->value.bytes.len > ACCEPTED_SIZE_MAX) {
         return "the Ingresses that name it exceed 8 MiB";
@@ -175,7 +191,8 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
     if (claim->rank > 0) {
         return NULL;
     }
-    if (rec->wildcard_owner.len > 0 && !tt_str_eq(rec->wildcard_owner, claim->ns)) {
+    if (rec->wildcard_owner.len > 0 && !tt_str_eq(rec->wildcard_owner, claim->ns) &&
+        (claim->is_tenant || !rec->is_wildcard_released)) {
         return "another namespace owns a wildcard that covers it";
     }
     if (tt_index_count(rec->self->claims, term_of(term, "owns", claim->ns)) >=
@@ -186,15 +203,33 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
     return NULL;
 }
 
+/* Writes the time at which the host was released, which is now unless it is stored. Returns false
+ * if the grace period has ended. */
+static bool reserve(struct host_pass *rec, char out[TT_TIME_TEXT_SIZE])
+{
+    uint64_t now_ms = rec->pass->now_ms, released_ms;
+    if (!tt_time_parse(tt_view_str(&rec->present, "spec.releaseTime"), &released_ms) ||
+        released_ms > now_ms) {
+        released_ms = now_ms;
+    }
+    if (now_ms - released_ms >= GRACE_MS) {
+        return false;
+    }
+    (void)tt_time_format(released_ms, out);
+    tt_pass_requeue_after(rec->pass, released_ms + GRACE_MS - now_ms);
+    return true;
+}
+
 static int write_virtual_host(struct host_pass *rec, const struct claim *owner,
                               const struct ingress_routes *routes, struct tt_err *err)
 {
     static const char *const members[2] = {"spec", NULL};
-    char name[TT_VIRTUAL_HOST_NAME_SIZE];
+    char name[TT_VIRTUAL_HOST_NAME_SIZE], released[TT_TIME_TEXT_SIZE] = "";
     const struct ingress_class missing = {.name = tt_view_str(&rec->present, "spec.className"),
                                           .node_selector = TT_STR(NO_NODES)};
     const struct claim reservation = {.ns = rec->ns, .class = &missing, .rank = 1};
-    if (owner == NULL && rec->present.item != NULL && rec->count > 0 && !rec->has_class) {
+    if (owner == NULL && rec->present.item != NULL &&
+        ((rec->count > 0 && !rec->has_class) || reserve(rec, released))) {
         owner = &reservation;
     }
     if (rec->present.item != NULL && (owner == NULL || owner->rank == 0)) {
@@ -208,10 +243,10 @@ static int write_virtual_host(struct host_pass *rec, const struct claim *owner,
     yyjson_mut_val *root = TT_JSON_BUILD(
         routes->doc,
         "{metadata: {name: %}, spec: {host: %, namespace: %, className: %, nodeSelector: %,"
-        " secretName: %, secretRevision: %, routes: %}}",
+        " secretName: %, secretRevision: %, routes: %, releaseTime: %?}}",
         TT_IN(ref.name), TT_IN(rec->host), TT_IN(owner->ns), TT_IN(owner->class->name),
         TT_IN(owner->class->node_selector), TT_IN(routes->secret_name),
-        TT_IN(routes->secret_revision), TT_IN(routes->routes));
+        TT_IN(routes->secret_revision), TT_IN(routes->routes), TT_IN(tt_str_c(released)));
     return write_derived(rec->pass, &ref, root, members, err);
 }
 
@@ -244,6 +279,9 @@ static int resolve_host(struct host_pass *rec, struct ingress_routes *routes, st
         struct tt_view view;
         if (claim->class == NULL) {
             continue;
+        }
+        if (is_foreign(rec) && is_released(&rec->present) && !claim->is_tenant) {
+            return tt_pass_delete(rec->pass, &rec->present, -1, err); /* enqueues the host again */
         }
         const char *refusal = refusal_of(rec, claim, owner);
         if (refusal != NULL) {
@@ -509,10 +547,11 @@ static void observe_virtual_host(struct ingress_controller *self, const struct t
         set_usage(self, host, i == 0 ? NULL : tt_json_get(view.root, "spec"));
         observe_host(observer, tt_view_str(&view, "spec.namespace"), host);
         tt_index_each(self->claims, term_of(term, "host", host), enqueue_ingress, observer);
-        if (change->prev == NULL || change->item == NULL) { /* the owner has changed */
+        bool is_free = change->item == NULL || (i == 1 && is_released(&view));
+        if (change->prev == NULL || is_free) { /* the owner has changed */
             tt_index_each(self->claims, term_of(term, "host", host), enqueue_host, observer);
         }
-        if (change->item == NULL) {
+        if (is_free) {
             tt_index_each(self->claims, term_of(term, "below", host), enqueue_free_host,
                           &(struct release){self, observer});
         }

@@ -3,47 +3,75 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/site/hub_tenants.h"
+#include "lib/json/find.h"
+#include "model/kinds/network/virtual_host.h"
 
+#define LEGACY_CLASS "kubernetes.io/ingress.class"
 enum { HOST_SIZE_MAX = 253 };
+
+/* Returns the host of a rule, which is "*" if the rule has none or is NULL. */
+static struct tt_str host_of(yyjson_mut_val *rule)
+{
+    struct tt_str host = tt_json_mut_get_str(rule, "host");
+    return host.len > 0 ? host : TT_STR("*");
+}
+
+static yyjson_mut_arr_iter rules_of(const struct tt_object *ingress)
+{
+    return yyjson_mut_arr_iter_with(tt_json_mut_get(ingress->root, "spec.rules"));
+}
 
 static bool names_host(const struct tt_object *ingress, struct tt_str host)
 {
-    yyjson_mut_arr_iter rules =
-        yyjson_mut_arr_iter_with(tt_json_mut_get(ingress->root, "spec.rules"));
-    for (yyjson_mut_val *rule; (rule = yyjson_mut_arr_iter_next(&rules)) != NULL;) {
-        if (tt_str_eq(tt_json_mut_get_str(rule, "host"), host)) {
+    yyjson_mut_arr_iter rules = rules_of(ingress);
+    yyjson_mut_val *rule = yyjson_mut_arr_iter_next(&rules);
+    do { /* an Ingress without rules has the host "*" */
+        if (tt_str_eq(host_of(rule), host)) {
             return true;
         }
-    }
+    } while ((rule = yyjson_mut_arr_iter_next(&rules)) != NULL);
     return false;
 }
 
-/* Authorizes the wildcards that `old`, which may be NULL, lacks. Ignores the class, because it can
- * change later. */
+/* Reports whether the Ingress names an existing class of another controller. */
+static bool has_foreign_class(struct tt_admission *admission, const struct tt_object *ingress)
+{
+    struct tt_object_ref ref = {TT_STR("networking.k8s.io"), TT_STR("ingressclasses"), TT_STR(""),
+                                tt_json_mut_get_str(ingress->root, "spec.ingressClassName")};
+    if (ref.name.len == 0) {
+        ref.name = tt_json_mut_str_of(tt_json_member(
+            tt_json_mut_get(ingress->root, "metadata.annotations"), TT_STR(LEGACY_CLASS)));
+    }
+    struct tt_str key = ref.name.len > 0 ? admission_key(admission, &ref) : TT_STR("");
+    const struct tt_item *class = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
+    return class != NULL &&
+           !tt_str_eq_c(tt_json_find_str(class->value.bytes, TT_STR("spec"), TT_STR("controller")),
+                        TT_INGRESS_CONTROLLER);
+}
+
+/* Authorizes the wildcards that `old`, which may be NULL, has not claimed. */
 static int authorize_wildcards(struct tt_admission *admission, struct tt_object *ingress,
                                const struct tt_object *old, struct tt_err *err)
 {
-    yyjson_mut_arr_iter rules =
-        yyjson_mut_arr_iter_with(tt_json_mut_get(ingress->root, "spec.rules"));
-    if (!admission_has_tenants(admission, ingress)) {
+    if (!admission_has_tenants(admission, ingress) || has_foreign_class(admission, ingress)) {
         return TT_OK;
     }
-    for (yyjson_mut_val *rule; (rule = yyjson_mut_arr_iter_next(&rules)) != NULL;) {
+    bool has_old_claims = old != NULL && !has_foreign_class(admission, old);
+    yyjson_mut_arr_iter rules = rules_of(ingress);
+    yyjson_mut_val *rule = yyjson_mut_arr_iter_next(&rules);
+    do {
         const struct tt_object_ref ref = {TT_STR("network.tutti.dev"), TT_STR("wildcardhosts"),
-                                          tt_object_namespace(ingress),
-                                          tt_json_mut_get_str(rule, "host")};
-        if (tt_str_starts(ref.name, TT_STR("*.")) &&
-            !admission_writer_may(admission, "use", &ref) &&
-            (old == NULL || !names_host(old, ref.name))) {
-            return TT_FAIL(
-                err, TT_EFORBIDDEN,
-                "%s is forbidden: a wildcard reserves its hosts in the whole cluster, so "
-                "the user needs permission to use wildcardhosts.network.tutti.dev "
-                "\"%.*s\" in the namespace %.*s",
-                admission_title(ingress, admission->arena),
-                TT_STR_ARG(tt_utf8_head(ref.name, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns));
+                                          tt_object_namespace(ingress), host_of(rule)};
+        if (ref.name.ptr[0] == '*' && !admission_writer_may(admission, "use", &ref) &&
+            !(has_old_claims && names_host(old, ref.name))) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "%s is forbidden: a wildcard or a rule without a host affects the whole "
+                           "cluster: name each host, or get permission to use "
+                           "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s",
+                           admission_title(ingress, admission->arena),
+                           TT_STR_ARG(tt_utf8_head(ref.name, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns));
         }
-    }
+    } while ((rule = yyjson_mut_arr_iter_next(&rules)) != NULL);
     return TT_OK;
 }
 
@@ -54,7 +82,7 @@ static int set_default_class(struct tt_admission *admission, struct tt_object *i
                                           .resource = TT_STR("ingressclasses")};
     struct tt_str name = TT_STR("");
     bool has_legacy_class = tt_json_member(tt_json_mut_get(ingress->root, "metadata.annotations"),
-                                           TT_STR("kubernetes.io/ingress.class")) != NULL;
+                                           TT_STR(LEGACY_CLASS)) != NULL;
     if (has_legacy_class || tt_json_mut_get(ingress->root, "spec.ingressClassName") != NULL) {
         return TT_OK;
     }
@@ -71,8 +99,8 @@ static int set_default_class(struct tt_admission *admission, struct tt_object *i
 static int ingress_create(struct tt_admission *admission, struct tt_object *ingress,
                           struct tt_err *err)
 {
-    int r = authorize_wildcards(admission, ingress, NULL, err);
-    return r == TT_OK ? set_default_class(admission, ingress, err) : r;
+    int r = set_default_class(admission, ingress, err);
+    return r == TT_OK ? authorize_wildcards(admission, ingress, NULL, err) : r;
 }
 
 const struct tt_admission_plugin admission_ingress_plugin = {

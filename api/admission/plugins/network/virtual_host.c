@@ -11,7 +11,8 @@ static int virtual_host_delete(struct tt_admission *admission, struct tt_object 
     TT_AUTO_FREE char *from = tt_xasprintf(INGRESSES_KEY "%.*s/", TT_STR_ARG(ns));
     TT_AUTO_FREE char *to = tt_xasprintf(INGRESSES_KEY "%.*s0", TT_STR_ARG(ns));
     (void)options;
-    if (tt_version_count_range(admission->version, tt_str_c(from), tt_str_c(to)) == 0) {
+    if (tt_json_mut_get(host->root, "spec.releaseTime") != NULL ||
+        tt_version_count_range(admission->version, tt_str_c(from), tt_str_c(to)) == 0) {
         return TT_OK;
     }
     return TT_FAIL(err, TT_ECONFLICT,

@@ -88,6 +88,62 @@ static void a_refused_namespace_takes_a_released_host(void **state)
     world_free(world);
 }
 
+static bool is_owner(struct world *world, const char *name, const char *ns)
+{
+    const struct tt_object_ref ref = world_ref("network.tutti.dev", "virtualhosts", "", name);
+    struct tt_view view;
+    world_settle(world);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    return tt_str_eq_c(tt_view_str(&view, "spec.namespace"), ns);
+}
+
+/* Creates a world in which "shop" has released `host`, and the tenant "evil" claims "h.zone". */
+static struct world *released_world(const char *host)
+{
+    struct world *world = ingress_world();
+    TT_AUTO_FREE char *rule = tt_xasprintf("{\"host\":\"%s\"}", host);
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"evil\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    add_ingress(world, "shop", 0, rule);
+    world_settle(world);
+    add_ingress(world, "evil", 0, "{\"host\":\"h.zone\"}");
+    world_settle(world);
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "shop", "i0"));
+    assert_false(is_owner(world, "h.zone", "evil"));
+    return world;
+}
+
+static void a_tenant_waits_for_the_grace_period_of_a_released_host(void **state)
+{
+    struct world *world = released_world("h.zone");
+    (void)state;
+    world->now_ms += 590000;
+    add_ingress(world, "shop", 0, "{\"host\":\"h.zone\"}");
+    assert_true(is_owner(world, "h.zone", "shop"));
+    world_delete(world, world_ref("networking.k8s.io", "ingresses", "shop", "i0"));
+    world_settle(world);
+    world->now_ms += 590000;
+    assert_true(is_owner(world, "h.zone", "shop"));
+    world->now_ms += 10000;
+    assert_true(is_owner(world, "h.zone", "evil"));
+    world_free(world);
+}
+
+static void a_namespace_without_tenants_precedes_an_older_claim(void **state)
+{
+    static const char *const hosts[] = {"h.zone", "*.zone"};
+    (void)state;
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        struct world *world = released_world(hosts[i]);
+        world->now_ms += 5000;
+        add_ingress(world, "moved", 0, "{\"host\":\"h.zone\"}");
+        assert_true(is_owner(world, "h.zone", "moved"));
+        world_free(world);
+    }
+}
+
 static void a_released_wildcard_enqueues_only_free_hosts(void **state)
 {
     struct world *world = ingress_world();
@@ -409,6 +465,8 @@ int main(void)
         cmocka_unit_test(routes_are_limited_to_a_fraction_of_the_share),
         cmocka_unit_test(every_pass_belongs_to_the_namespace_that_caused_it),
         cmocka_unit_test(a_refused_namespace_takes_a_released_host),
+        cmocka_unit_test(a_tenant_waits_for_the_grace_period_of_a_released_host),
+        cmocka_unit_test(a_namespace_without_tenants_precedes_an_older_claim),
         cmocka_unit_test(a_released_wildcard_enqueues_only_free_hosts),
         cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
         cmocka_unit_test(long_claims_are_limited_by_the_memory),
