@@ -31,14 +31,22 @@ class Ownership(DeputyTest):
                         ("PATCH", path, {"metadata": {"finalizers": None}}),
                         ("PATCH", path, {"metadata": {"finalizers": [
                             f"{INFRA}/resources", "orphan"]}})):  # fmt: skip
-            self.forbidden("orphans the objects", *request, user="ann")
+            self.forbidden("orphans the stack", *request, user="ann")
         self.edit(path, "admin", deletionPolicy="Retain")
-        self.forbidden("orphans the objects", "DELETE", path, user="ann")
+        self.forbidden("orphans the stack", "DELETE", path, user="ann")
         self.call("DELETE", path)
         local = self.create("local", config_map("kept"))
         self.call("DELETE", f"{local}?propagationPolicy=Orphan", user="ann")
         wait_for("the deletion", lambda: not self.exists(local))
         self.assertTrue(self.exists(f"{self.maps}/kept"))
+
+    def test_new_author_cannot_orphan_objects_that_await_pruning(self):
+        path = self.create("s", config_map(self.ns, "kube-system"))
+        self.edit(path, "admin", resources=[], suspend=True)
+        self.edit(path, resources=[config_map("own")])
+        self.assertEqual(self.status(path)["author"]["username"], "ann")
+        orphan = f"{path}?propagationPolicy=Orphan"
+        self.forbidden("orphans the stack", "DELETE", orphan, user="ann")
 
     def test_annotated_role_needs_the_permissions_of_an_adoption(self):
         roles = f"{RBAC}/namespaces/{self.ns}/roles"
@@ -68,6 +76,15 @@ class Ownership(DeputyTest):
 
         ingresses = self.path("networking.k8s.io", "ingresses")
         self.forbidden("wildcardhosts", "POST", ingresses, named("a", **spec("*.a.test")), "ann")
+        backend = {"defaultBackend": {"service": {"name": "s", "port": {"number": 80}}}}
+        for hostless in spec(""), {"spec": backend}:
+            self.forbidden("wildcardhosts", "POST", ingresses, named("a", **hostless), "ann")
+        self.call("POST", "/apis/networking.k8s.io/v1/ingressclasses",
+                  named("other", spec={"controller": "example.com/other"}))  # fmt: skip
+        foreign = named("o", spec={**backend, "ingressClassName": "other"})
+        self.call("POST", ingresses, foreign, "ann")
+        self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/o",
+                       {"spec": {"ingressClassName": None}}, "ann")  # fmt: skip
         self.call("POST", ingresses, named("a", **spec("*.a.test")))
         self.call("PATCH", f"{ingresses}/a", spec("x.b.test", "*.a.test"), "ann")
         self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/a", spec("*.b.test"), "ann")

@@ -190,6 +190,14 @@ class Revocation(ProvidersTest):
         self.assertEqual(apply(content="b"), ["ann"])
         self.assertEqual(apply(content="c", on=True), [])
 
+    def test_author_without_secrets_remains_after_their_addition(self):
+        manifest = named(self.name, **self.manifest(self.name))
+        secrets = manifest["spec"].pop("argumentSecrets")
+        self.send("POST", f"{GROUP}/fixturefiles", manifest, "ann")
+        self.wait_ready(self.path)
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"argumentSecrets": secrets}})
+        self.revoke()
+
     def test_revocation_pauses_a_pending_import(self):
         manifest = named(self.name, **self.manifest(self.name, importSecret="created-later"))
         del manifest["spec"]["argumentSecrets"]

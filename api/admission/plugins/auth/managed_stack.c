@@ -3,8 +3,9 @@
  * that role, and wait for the repair. A tenant could do the same with another author's Stack, and
  * wait until that author applies it again. See ADR 0567.
  *
- * A tenant also needs permission to delete the objects of another author's Stack to orphan them,
- * because that Stack could no longer revoke what they grant.
+ * A tenant also needs permission to delete the objects of any Stack to orphan them, because the
+ * Stack could no longer revoke what they grant. An edit can make the tenant its author before the
+ * Stack has pruned them.
  *
  * Happy path: the client has the permissions of each role in the inventories of the Stack and its
  * nested Stacks, or the verb escalate on it. Failure: 403 naming the first missing permission. */
@@ -61,23 +62,28 @@ static bool keeps_roles(const struct tt_admission *admission, const struct tt_ob
                          yyjson_mut_obj_get(old->root, "spec"));
 }
 
-/* Reports whether the subject is a tenant that is not the Stack's author and may not use its
- * ServiceAccount. Without these exemptions, extending a role would lock out the Stack's users. */
-static bool is_other_tenant(struct tt_admission *admission, const struct tt_object *stack)
+/* Reports whether the subject may change the Stack only as a tenant of its namespace. */
+static bool is_tenant(struct tt_admission *admission, const struct tt_object *stack)
 {
     static const char *const verbs[] = {"update", "patch", "delete"};
     const struct tt_object_ref everywhere = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
                                              TT_STR(""), tt_object_name(stack)};
-    struct tt_str ns = tt_object_namespace(stack);
+    bool is_local = tt_capacity_has_tenants(admission->version, tt_object_namespace(stack));
+    for (size_t i = 0; is_local && i < sizeof verbs / sizeof verbs[0]; i++) {
+        is_local = !admission_writer_may(admission, verbs[i], &everywhere);
+    }
+    return is_local;
+}
+
+/* Reports whether the subject is a tenant that is not the Stack's author and may not use its
+ * ServiceAccount. Without these exemptions, extending a role would lock out the Stack's users. */
+static bool is_other_tenant(struct tt_admission *admission, const struct tt_object *stack)
+{
     struct tt_str author = tt_json_mut_get_str(stack->root, "status.author.username");
     struct tt_str account = tt_json_mut_get_str(stack->root, "spec.serviceAccountName");
-    bool is_tenant = tt_capacity_has_tenants(admission->version, ns) &&
-                     !tt_str_eq(author, admission->subject->user);
-    for (size_t i = 0; is_tenant && i < sizeof verbs / sizeof verbs[0]; i++) {
-        is_tenant = !admission_writer_may(admission, verbs[i], &everywhere);
-    }
-    return is_tenant &&
-           (account.len == 0 || tt_authorize_account(admission, ns, account, NULL) != TT_OK);
+    return !tt_str_eq(author, admission->subject->user) && is_tenant(admission, stack) &&
+           (account.len == 0 ||
+            tt_authorize_account(admission, tt_object_namespace(stack), account, NULL) != TT_OK);
 }
 
 /* The Stack being changed, followed by the nested Stacks found so far. */
@@ -138,11 +144,11 @@ static int check_orphaning(struct tt_admission *admission, const struct tt_objec
                            struct tt_err *err)
 {
     int r = check_roles(admission, stack, err);
-    if (r != TT_OK || admission->subject == NULL || !is_other_tenant(admission, stack)) {
+    if (r != TT_OK || admission->subject == NULL || !is_tenant(admission, stack)) {
         return r;
     }
     r = admission_stack_plugin.authorize_deletion(admission, stack, err);
-    return r == TT_OK ? r : TT_WRAP(err, r, "this request orphans the objects of another author");
+    return r == TT_OK ? r : TT_WRAP(err, r, "this request orphans the stack's objects");
 }
 
 static int managed_update(struct tt_admission *admission, struct tt_object *stack,

@@ -7,14 +7,10 @@
 
 enum { EARLIER_MAX = 8 };
 
+/* Records the writer even if the resource has no Secrets, because another user may add some. */
 static int record_author(struct tt_admission *admission, struct tt_object *object,
                          struct tt_err *err)
 {
-    if (yyjson_mut_arr_size(tt_json_mut_get(object->root, "spec.argumentSecrets")) == 0 &&
-        tt_json_mut_get_str(object->root, "spec.importSecret").len == 0) {
-        (void)tt_json_remove_path(object->root, TT_SECRETS_AUTHOR); /* may be absent */
-        return TT_OK;
-    }
     return admission_record_writer(admission, object, TT_SECRETS_AUTHOR, err);
 }
 
