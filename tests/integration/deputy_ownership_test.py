@@ -47,6 +47,10 @@ class Ownership(DeputyTest):
         self.assertEqual(self.status(path)["author"]["username"], "ann")
         orphan = f"{path}?propagationPolicy=Orphan"
         self.forbidden("orphans the stack", "DELETE", orphan, user="ann")
+        self.forbidden("orphans the stack", "PATCH", path, {"spec": {"deletionPolicy": "Retain"}},
+                       user="ann")  # fmt: skip
+        self.call("DELETE", f"/api/v1/namespaces/kube-system/configmaps/{self.ns}")
+        self.call("DELETE", orphan, user="ann")
 
     def test_annotated_role_needs_the_permissions_of_an_adoption(self):
         roles = f"{RBAC}/namespaces/{self.ns}/roles"
@@ -83,6 +87,7 @@ class Ownership(DeputyTest):
                   named("other", spec={"controller": "example.com/other"}))  # fmt: skip
         foreign = named("o", spec={**backend, "ingressClassName": "other"})
         self.call("POST", ingresses, foreign, "ann")
+        self.call("DELETE", "/apis/networking.k8s.io/v1/ingressclasses/other")
         self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/o",
                        {"spec": {"ingressClassName": None}}, "ann")  # fmt: skip
         self.call("POST", ingresses, named("a", **spec("*.a.test")))

@@ -396,8 +396,7 @@ class Tenants(PlacementTest):
     def test_deleting_an_overridden_stack_is_held(self):
         call = self.place_foreign_secret(
             [{"sites": {}, "spec": {"deletionPolicy": "Delete"}}], deletionPolicy="Retain")
-        self.assertEqual(call("DELETE", self.path("Stack", "shop")).code, 403)
-        self.hub.call("DELETE", self.path("Stack", "shop"), codes=(200, 202))
+        self.assertLess(call("DELETE", self.path("Stack", "shop")).code, 300)
         self.wait_condition("Held", "objects of other namespaces")
         self.assertTrue(self.has_foreign_secret())
 

@@ -173,24 +173,10 @@ static bool is_foreign(const struct host_pass *rec)
            !tt_str_eq(tt_view_str(&rec->present, "spec.namespace"), rec->ns);
 }
 
-/* Returns why a claim is refused, or NULL. `owner` is the first accepted claim, or NULL. */
-static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
-                              const struct claim *owner)
+/* Returns why a claim could not take the host if it were free, or NULL. */
+static const char *refusal_of_new(struct host_pass *rec, const struct claim *claim)
 {
     char term[TEXT_SIZE];
-    if (is_foreign(rec) || (owner != NULL && !tt_str_eq(claim->ns, owner->ns))) {
-        return is_released(&rec->present) ? "another namespace released it less than 10 minutes ago"
-                                          : "another namespace owns it";
-    }
-    if (rec->accepted_size + claim->item->value.bytes.len > ACCEPTED_SIZE_MAX) {
-        return "the Ingresses that name it exceed 8 MiB";
-    }
-    if (owner != NULL) {
-        return claim->class != owner->class ? "an Ingress of another class has it" : NULL;
-    }
-    if (claim->rank > 0) {
-        return NULL;
-    }
     if (rec->wildcard_owner.len > 0 && !tt_str_eq(rec->wildcard_owner, claim->ns) &&
         (claim->is_tenant || !rec->is_wildcard_released)) {
         return "another namespace owns a wildcard that covers it";
@@ -201,6 +187,23 @@ static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
         return "the namespace has reached its limit of 1000 hosts";
     }
     return NULL;
+}
+
+/* Returns why a claim is refused, or NULL. `owner` is the first accepted claim, or NULL. */
+static const char *refusal_of(struct host_pass *rec, const struct claim *claim,
+                              const struct claim *owner)
+{
+    if (is_foreign(rec) || (owner != NULL && !tt_str_eq(claim->ns, owner->ns))) {
+        return is_released(&rec->present) ? "another namespace released it less than 10 minutes ago"
+                                          : "another namespace owns it";
+    }
+    if (rec->accepted_size + claim->item->value.bytes.len > ACCEPTED_SIZE_MAX) {
+        return "the Ingresses that name it exceed 8 MiB";
+    }
+    if (owner != NULL) {
+        return claim->class != owner->class ? "an Ingress of another class has it" : NULL;
+    }
+    return claim->rank > 0 ? NULL : refusal_of_new(rec, claim);
 }
 
 /* Writes the time at which the host was released, which is now unless it is stored. Returns false
@@ -280,7 +283,8 @@ static int resolve_host(struct host_pass *rec, struct ingress_routes *routes, st
         if (claim->class == NULL) {
             continue;
         }
-        if (is_foreign(rec) && is_released(&rec->present) && !claim->is_tenant) {
+        if (is_foreign(rec) && is_released(&rec->present) && !claim->is_tenant &&
+            refusal_of_new(rec, claim) == NULL) {
             return tt_pass_delete(rec->pass, &rec->present, -1, err); /* enqueues the host again */
         }
         const char *refusal = refusal_of(rec, claim, owner);

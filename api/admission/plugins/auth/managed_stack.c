@@ -92,31 +92,27 @@ struct tree {
     size_t count;
 };
 
-static int check_entry(struct tt_admission *admission, const struct tt_object_ref *ref,
-                       struct tree *tree, struct tt_err *err)
+typedef int entry_check(struct tt_admission *admission, const struct tt_inventory_entry *entry,
+                        struct tt_err *err);
+
+static int add_nested(const struct tt_object_ref *ref, struct tree *tree, struct tt_err *err)
 {
-    if (tt_str_eq_c(ref->group, TT_RBAC_GROUP)) {
-        return admission_authorize_role_removal(admission, ref, err);
-    }
     if (!tt_str_eq_c(ref->group, TT_STACK_GROUP) || !tt_str_eq_c(ref->resource, TT_STACK_PLURAL)) {
         return TT_OK;
     }
     if (tree->count == STACKS_MAX) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "stacks." TT_STACK_GROUP ": the Stack has too many nested Stacks to check "
-                       "their roles: change the object that manages it instead");
+                       "their objects: change the object that manages it instead");
     }
     tree->stacks[tree->count++] = (struct tt_stack_id){ref->ns, ref->name};
     return TT_OK;
 }
 
-static int check_roles(struct tt_admission *admission, const struct tt_object *stack,
-                       struct tt_err *err)
+/* Runs `check` on the inventories of the Stack and its nested Stacks. */
+static int check_entries(struct tt_admission *admission, const struct tt_object *stack,
+                         entry_check *check, struct tt_err *err)
 {
-    if (admission->subject == NULL || admission_is_superuser(admission) ||
-        !(is_managed(stack) || is_other_tenant(admission, stack))) {
-        return TT_OK;
-    }
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO_FREE struct tree *tree = TT_NEW(struct tree);
     int r = TT_OK;
@@ -126,10 +122,33 @@ static int check_roles(struct tt_admission *admission, const struct tt_object *s
         struct tt_inventory rows = {0};
         r = tt_inventory_read(admission->version, scratch, &tree->stacks[at], &rows, err);
         for (size_t i = 0; r == TT_OK && i < rows.count; i++) {
-            r = check_entry(admission, &rows.items[i].ref, tree, err);
+            r = check(admission, &rows.items[i], err);
+            r = r == TT_OK ? add_nested(&rows.items[i].ref, tree, err) : r;
         }
     }
     return r;
+}
+
+static int check_role(struct tt_admission *admission, const struct tt_inventory_entry *entry,
+                      struct tt_err *err)
+{
+    return tt_str_eq_c(entry->ref.group, TT_RBAC_GROUP)
+               ? admission_authorize_role_removal(admission, &entry->ref, err)
+               : TT_OK;
+}
+
+static int check_roles(struct tt_admission *admission, const struct tt_object *stack,
+                       struct tt_err *err)
+{
+    return admission->subject == NULL || admission_is_superuser(admission) ||
+                   !(is_managed(stack) || is_other_tenant(admission, stack))
+               ? TT_OK
+               : check_entries(admission, stack, check_role, err);
+}
+
+static bool is_retaining(const struct tt_object *stack)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
 }
 
 /* Reports whether the update makes a deletion of the Stack leave its objects behind. */
@@ -137,18 +156,47 @@ static bool orphans_objects(const struct tt_object *stack, const struct tt_objec
 {
     const struct tt_str own = TT_STR(TT_STACK_FINALIZER), orphan = TT_STR(TT_FINALIZER_ORPHAN);
     return (tt_object_has_finalizer(old, own) && !tt_object_has_finalizer(stack, own)) ||
-           (tt_object_has_finalizer(stack, orphan) && !tt_object_has_finalizer(old, orphan));
+           (tt_object_has_finalizer(stack, orphan) && !tt_object_has_finalizer(old, orphan)) ||
+           (is_retaining(stack) && !is_retaining(old));
 }
 
+/* Skips an absent object, whose namespace may have been deleted with the tenant's permissions. */
+static int check_orphan(struct tt_admission *admission, const struct tt_inventory_entry *entry,
+                        struct tt_err *err)
+{
+    if (entry->is_retained || admission_writer_may(admission, "delete", &entry->ref)) {
+        return TT_OK;
+    }
+    struct tt_str key = admission_key(admission, &entry->ref);
+    return key.len > 0 && tt_version_get(admission->version, key) == NULL
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "stacks." TT_STACK_GROUP ": this request orphans the stack's objects, and "
+                         "requires permission to delete its resource %.*s",
+                         TT_STR_ARG(entry->name));
+}
+
+struct orphaning {
+    struct tt_admission *admission;
+    const struct tt_object *stack;
+};
+
+static int check_orphans(void *ctx, struct tt_err *err)
+{
+    const struct orphaning *orphaning = ctx;
+    return check_entries(orphaning->admission, orphaning->stack, check_orphan, err);
+}
+
+/* Authorizes a tenant with its own permissions, or else those of the Stack's ServiceAccount. */
 static int check_orphaning(struct tt_admission *admission, const struct tt_object *stack,
                            struct tt_err *err)
 {
+    struct orphaning orphaning = {admission, stack};
     int r = check_roles(admission, stack, err);
-    if (r != TT_OK || admission->subject == NULL || !is_tenant(admission, stack)) {
-        return r;
-    }
-    r = admission_stack_plugin.authorize_deletion(admission, stack, err);
-    return r == TT_OK ? r : TT_WRAP(err, r, "this request orphans the stack's objects");
+    return r != TT_OK || admission->subject == NULL || !is_tenant(admission, stack) ||
+                   check_orphans(&orphaning, NULL) == TT_OK
+               ? r
+               : admission_run_as(admission, stack, check_orphans, &orphaning, err);
 }
 
 static int managed_update(struct tt_admission *admission, struct tt_object *stack,
@@ -165,9 +213,7 @@ static int managed_update(struct tt_admission *admission, struct tt_object *stac
 static int managed_delete(struct tt_admission *admission, struct tt_object *stack,
                           const struct tt_delete_options *options, struct tt_err *err)
 {
-    bool is_orphaning =
-        options->propagation == TT_PROPAGATE_ORPHAN ||
-        tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
+    bool is_orphaning = options->propagation == TT_PROPAGATE_ORPHAN || is_retaining(stack);
     return (is_orphaning ? check_orphaning : check_roles)(admission, stack, err);
 }
 

@@ -33,15 +33,19 @@ static bool names_host(const struct tt_object *ingress, struct tt_str host)
     return false;
 }
 
+static struct tt_str class_of(const struct tt_object *ingress)
+{
+    struct tt_str name = tt_json_mut_get_str(ingress->root, "spec.ingressClassName");
+    yyjson_mut_val *annotations = tt_json_mut_get(ingress->root, "metadata.annotations");
+    return name.len > 0 ? name
+                        : tt_json_mut_str_of(tt_json_member(annotations, TT_STR(LEGACY_CLASS)));
+}
+
 /* Reports whether the Ingress names an existing class of another controller. */
 static bool has_foreign_class(struct tt_admission *admission, const struct tt_object *ingress)
 {
-    struct tt_object_ref ref = {TT_STR("networking.k8s.io"), TT_STR("ingressclasses"), TT_STR(""),
-                                tt_json_mut_get_str(ingress->root, "spec.ingressClassName")};
-    if (ref.name.len == 0) {
-        ref.name = tt_json_mut_str_of(tt_json_member(
-            tt_json_mut_get(ingress->root, "metadata.annotations"), TT_STR(LEGACY_CLASS)));
-    }
+    const struct tt_object_ref ref = {TT_STR("networking.k8s.io"), TT_STR("ingressclasses"),
+                                      TT_STR(""), class_of(ingress)};
     struct tt_str key = ref.name.len > 0 ? admission_key(admission, &ref) : TT_STR("");
     const struct tt_item *class = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
     return class != NULL &&
@@ -49,14 +53,14 @@ static bool has_foreign_class(struct tt_admission *admission, const struct tt_ob
                         TT_INGRESS_CONTROLLER);
 }
 
-/* Authorizes the wildcards that `old`, which may be NULL, has not claimed. */
+/* Authorizes the wildcards that `old`, which may be NULL, does not have in the same class. */
 static int authorize_wildcards(struct tt_admission *admission, struct tt_object *ingress,
                                const struct tt_object *old, struct tt_err *err)
 {
     if (!admission_has_tenants(admission, ingress) || has_foreign_class(admission, ingress)) {
         return TT_OK;
     }
-    bool has_old_claims = old != NULL && !has_foreign_class(admission, old);
+    bool has_old_claims = old != NULL && tt_str_eq(class_of(old), class_of(ingress));
     yyjson_mut_arr_iter rules = rules_of(ingress);
     yyjson_mut_val *rule = yyjson_mut_arr_iter_next(&rules);
     do {

@@ -144,6 +144,17 @@ static void a_namespace_without_tenants_precedes_an_older_claim(void **state)
     }
 }
 
+static void a_refused_claim_does_not_end_the_grace_period(void **state)
+{
+    struct world *world = released_world("h.zone");
+    (void)state;
+    add_ingress(world, "zone", 0, "{\"host\":\"*.zone\"}");
+    world_settle(world);
+    add_ingress(world, "other", 0, "{\"host\":\"h.zone\"}");
+    assert_true(is_owner(world, "h.zone", "shop"));
+    world_free(world);
+}
+
 static void a_released_wildcard_enqueues_only_free_hosts(void **state)
 {
     struct world *world = ingress_world();
@@ -467,6 +478,7 @@ int main(void)
         cmocka_unit_test(a_refused_namespace_takes_a_released_host),
         cmocka_unit_test(a_tenant_waits_for_the_grace_period_of_a_released_host),
         cmocka_unit_test(a_namespace_without_tenants_precedes_an_older_claim),
+        cmocka_unit_test(a_refused_claim_does_not_end_the_grace_period),
         cmocka_unit_test(a_released_wildcard_enqueues_only_free_hosts),
         cmocka_unit_test(an_ingress_with_many_backends_depends_on_all_services),
         cmocka_unit_test(long_claims_are_limited_by_the_memory),
