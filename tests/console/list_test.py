@@ -120,7 +120,7 @@ class Lists(ListTest):
         def is_expired():
             self.cluster.call("PUT", f"{MAPS}/filler", {
                 "metadata": {"name": "filler"}, "data": {"a": f"{next(count)}" + "x" * 900_000}})
-            page = f"/api/v1/limitranges?resourceVersion={revision}&resourceVersionMatch=Exact"
+            page = f"{MAPS}?resourceVersion={revision}&resourceVersionMatch=Exact&labelSelector=no"
             return self.cluster.call("GET", page, codes=(200, 410)).get("code") == 410
 
         wait_for("the revision to expire", is_expired)

@@ -377,6 +377,9 @@ class IngressTest(unittest.TestCase):
         self.assertEqual(self.request(hosts[0], "/", [own])["name"], "a")
         self.assertEqual(self.request(hosts[1], "/", [wildcard])["name"], "untrusted")
         self.put("rsa", rules[0], tls=tls)
+        path = f"/apis/network.tutti.dev/v1/virtualhosts/{hosts[1]}"
+        wait_for("the release", lambda: "releaseTime" in self.cluster.call("GET", path)["spec"])
+        self.cluster.call("DELETE", path)
         self.wait_served("evil", hosts[1], "/", [wildcard])
         self.assertEqual(self.request(hosts[0], "/", [own])["name"], "a")
         self.assertIn(f"\nPid: {before}\n", self.admin("show info"))
@@ -458,11 +461,12 @@ class IngressTest(unittest.TestCase):
         self.add_service("first", "evil")
         path = "/api/v1/namespaces/evil/services/first"
         address = self.cluster.call("GET", path)["spec"]["clusterIP"]
-        # The controller does not update a host without an Ingress, and the finalizer preserves it.
+        # The controller deletes a host that was released long ago, but the finalizer preserves it.
         hosts = "/apis/network.tutti.dev/v1/virtualhosts"
         self.cluster.call("POST", hosts, {
             "metadata": {"name": "frozen.test", "finalizers": ["example.com/keep"]},
-            "spec": {"host": "frozen.test", "namespace": "evil", "className": "tutti", "routes": [
+            "spec": {"host": "frozen.test", "namespace": "evil", "className": "tutti",
+                     "releaseTime": "2020-01-01T00:00:00Z", "routes": [
                 {"match": "Default", "address": address, "port": 80}]}}, codes=(201,))  # fmt: skip
         self.addCleanup(self.cluster.call, "PATCH", f"{hosts}/frozen.test",
                         {"metadata": {"finalizers": None}}, MERGE)  # fmt: skip

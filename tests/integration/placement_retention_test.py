@@ -479,14 +479,16 @@ class PendingRetention(PlacementTest):
 
     def test_outer_stack_cannot_prune_a_repository(self):
         request = self.as_user(OPERATOR)
-        self.create(stack("shop", repository_resource()))
-        self.wait_repository()
-        mark = {"annotations": {"infra.tutti.dev/stack": f"{self.namespace}/outer"}}
-        self.assertEqual(request("PATCH", self.path("Stack", "shop"), {"metadata": mark}), 403)
-        self.patch("Stack", "shop", metadata=mark)
-        outer = stack("outer", {"name": "shop", "object": stack("shop")})
+        outer = stack("outer", {"name": "shop", "object": stack("shop")}, driftPolicy="Report")
         self.assertEqual(request("POST", self.path("Stack"), outer), 201)
-        self.wait_condition("Paused", "impersonate", kind="Stack", name="shop")
+        self.wait_condition("Synced", "", kind="Stack", name="outer")
+        meta = self.hub.call("GET", self.path("Stack", "shop"))["metadata"]
+        takeover = {"tutti.dev/reauthorize": f"{meta['uid']}/{meta['generation']}"}
+        self.patch("Stack", "shop", metadata={"annotations": takeover},
+                   spec={"resources": [repository_resource()]})  # fmt: skip
+        self.wait_repository()
+        mark = {"annotations": {"infra.tutti.dev/stack": f"{self.namespace}/other"}}
+        self.assertEqual(request("PATCH", self.path("Stack", "shop"), {"metadata": mark}), 403)
         self.assertEqual(request("DELETE", self.path("Stack", "outer")), 403)
         self.hub.call("GET", self.path("GitRepository", "app"))
 
