@@ -282,6 +282,7 @@ static void read_history(struct store_watch_cache *cache, const struct store_his
     }
     while (cache->revision < last) {
         const struct store_change *next = store_history_get(history, ++cache->revision);
+        TT_ASSERT(next->item != NULL || next->prev != NULL);
         const struct tt_change change = {cache->revision, next->item,
                                          next->prev != NULL ? &next->prev->item : NULL};
         struct tt_str key = change.item != NULL ? change.item->key : change.prev->key;
