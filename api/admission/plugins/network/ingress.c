@@ -3,11 +3,12 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/site/hub_tenants.h"
+#include "base/map.h"
 #include "lib/json/find.h"
 #include "model/kinds/network/virtual_host.h"
 
 #define LEGACY_CLASS "kubernetes.io/ingress.class"
-enum { HOST_SIZE_MAX = 253 };
+enum { HOST_SIZE_MAX = 253, WILDCARDS_MAX = 1 << 16 };
 
 /* Returns the host of a rule, which is "*" if the rule has none or is NULL. */
 static struct tt_str host_of(yyjson_mut_val *rule)
@@ -16,21 +17,19 @@ static struct tt_str host_of(yyjson_mut_val *rule)
     return host.len > 0 ? host : TT_STR("*");
 }
 
-static yyjson_mut_arr_iter rules_of(const struct tt_object *ingress)
+/* Adds the distinct wildcards of an Ingress to `wildcards`. Returns false if they do not fit. */
+static bool collect_wildcards(const struct tt_object *ingress, struct tt_map *wildcards)
 {
-    return yyjson_mut_arr_iter_with(tt_json_mut_get(ingress->root, "spec.rules"));
-}
-
-static bool names_host(const struct tt_object *ingress, struct tt_str host)
-{
-    yyjson_mut_arr_iter rules = rules_of(ingress);
+    yyjson_mut_arr_iter rules =
+        yyjson_mut_arr_iter_with(tt_json_mut_get(ingress->root, "spec.rules"));
     yyjson_mut_val *rule = yyjson_mut_arr_iter_next(&rules);
     do { /* an Ingress without rules has the host "*" */
-        if (tt_str_eq(host_of(rule), host)) {
-            return true;
+        struct tt_str host = host_of(rule);
+        if (host.ptr[0] == '*' && tt_map_set(wildcards, host, wildcards, NULL) != TT_OK) {
+            return false;
         }
     } while ((rule = yyjson_mut_arr_iter_next(&rules)) != NULL);
-    return false;
+    return true;
 }
 
 static struct tt_str class_of(const struct tt_object *ingress)
@@ -53,6 +52,21 @@ static bool has_foreign_class(struct tt_admission *admission, const struct tt_ob
                         TT_INGRESS_CONTROLLER);
 }
 
+static int authorize_wildcard(struct tt_admission *admission, const struct tt_object *ingress,
+                              struct tt_str host, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR("network.tutti.dev"), TT_STR("wildcardhosts"),
+                                      tt_object_namespace(ingress), host};
+    return admission_writer_may(admission, "use", &ref)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "%s is forbidden: a wildcard or a rule without a host affects the whole "
+                         "cluster: name each host, or get permission to use "
+                         "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s",
+                         admission_title(ingress, admission->arena),
+                         TT_STR_ARG(tt_utf8_head(host, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns));
+}
+
 /* Authorizes the wildcards that `old`, which may be NULL, does not have in the same class. */
 static int authorize_wildcards(struct tt_admission *admission, struct tt_object *ingress,
                                const struct tt_object *old, struct tt_err *err)
@@ -60,23 +74,22 @@ static int authorize_wildcards(struct tt_admission *admission, struct tt_object 
     if (!admission_has_tenants(admission, ingress) || has_foreign_class(admission, ingress)) {
         return TT_OK;
     }
-    bool has_old_claims = old != NULL && tt_str_eq(class_of(old), class_of(ingress));
-    yyjson_mut_arr_iter rules = rules_of(ingress);
-    yyjson_mut_val *rule = yyjson_mut_arr_iter_next(&rules);
-    do {
-        const struct tt_object_ref ref = {TT_STR("network.tutti.dev"), TT_STR("wildcardhosts"),
-                                          tt_object_namespace(ingress), host_of(rule)};
-        if (ref.name.ptr[0] == '*' && !admission_writer_may(admission, "use", &ref) &&
-            !(has_old_claims && names_host(old, ref.name))) {
-            return TT_FAIL(err, TT_EFORBIDDEN,
-                           "%s is forbidden: a wildcard or a rule without a host affects the whole "
-                           "cluster: name each host, or get permission to use "
-                           "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s",
-                           admission_title(ingress, admission->arena),
-                           TT_STR_ARG(tt_utf8_head(ref.name, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns));
+    struct tt_map *before = tt_map_new(WILDCARDS_MAX, NULL);
+    struct tt_map *after = tt_map_new(WILDCARDS_MAX, NULL);
+    if (old != NULL && tt_str_eq(class_of(old), class_of(ingress))) {
+        (void)collect_wildcards(old, before); /* an omitted one needs the permission */
+    }
+    int r = collect_wildcards(ingress, after) ? TT_OK : TT_TOO_LARGE(err, "the request");
+    struct tt_str host;
+    void *value;
+    for (size_t cursor = 0; r == TT_OK && tt_map_next(after, &cursor, &host, &value);) {
+        if (tt_map_get(before, host) == NULL) {
+            r = authorize_wildcard(admission, ingress, host, err);
         }
-    } while ((rule = yyjson_mut_arr_iter_next(&rules)) != NULL);
-    return TT_OK;
+    }
+    tt_map_free(before);
+    tt_map_free(after);
+    return r;
 }
 
 static int set_default_class(struct tt_admission *admission, struct tt_object *ingress,
