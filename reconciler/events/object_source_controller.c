@@ -202,13 +202,10 @@ static int collect(struct run *run, uint64_t *ret_revision, bool *ret_has_gap, s
     const struct tt_version *version = run->batch.pass->version;
     struct tt_str scope = tt_buf_view(&run->known->prefix);
     struct tt_change_reader reader;
-    int r = TT_OK;
-    *ret_has_gap = tt_change_reader_init(&reader, version, scope, run->cursor, NULL) != TT_OK;
+    int r = tt_change_reader_init_oldest(&reader, version, scope, run->cursor, err);
+    *ret_has_gap = r == TT_OK && reader.revision > run->cursor;
     if (*ret_has_gap) {
-        uint64_t compacted = tt_version_compacted(version);
-        tt_change_reader_fini(&reader);
-        r = object_batch_add_gap(&run->batch, run->cursor, compacted, err);
-        r = r != TT_OK ? r : tt_change_reader_init(&reader, version, scope, compacted, err);
+        r = object_batch_add_gap(&run->batch, run->cursor, reader.revision, err);
     }
     r = r != TT_OK ? r : add_changes(run, &reader, ret_revision, err);
     tt_change_reader_fini(&reader);

@@ -372,8 +372,9 @@ static void copy_changes(const struct store_watch_cache *cache, const struct col
 }
 
 /* Fills a reader, whose version and revision are set, from the cache. Returns false if the cache
- * lacks one of the changes. */
-static bool read_cache(struct tt_change_reader *reader, struct tt_str scope, size_t count_max)
+ * lacks one of the changes, unless it can skip them by advancing up to the revision `skip_max`. */
+static bool read_cache(struct tt_change_reader *reader, struct tt_str scope, size_t count_max,
+                       uint64_t skip_max)
 {
     struct store_watch_cache *cache = reader->version->state.watch_cache;
     reader->is_cached = true;
@@ -386,8 +387,9 @@ static bool read_cache(struct tt_change_reader *reader, struct tt_str scope, siz
     read_history(cache, &reader->version->state.history, reader->end);
     const struct collection *collection =
         tt_map_get(cache->collections, prefix_of(scope, NAMESPACE_SLASHES));
-    bool is_complete = cache->floor <= reader->revision &&
-                       (collection == NULL || collection->evicted <= reader->revision);
+    uint64_t oldest = tt_u64_max(cache->floor, collection != NULL ? collection->evicted : 0);
+    reader->revision = tt_u64_max(reader->revision, tt_u64_min(oldest, skip_max));
+    bool is_complete = oldest <= reader->revision;
     if (is_complete && collection != NULL) {
         copy_changes(cache, collection, count_max, reader);
     }
@@ -407,7 +409,17 @@ int tt_change_reader_init(struct tt_change_reader *reader, const struct tt_versi
     if (after >= tt_version_compacted(version)) {
         return tt_history_seek(version, after, &reader->history, err);
     }
-    return read_cache(reader, scope, TT_CHANGE_READER_CACHED_MAX) ? TT_OK : expired(after, err);
+    return read_cache(reader, scope, TT_CHANGE_READER_CACHED_MAX, 0) ? TT_OK : expired(after, err);
+}
+
+int tt_change_reader_init_oldest(struct tt_change_reader *reader, const struct tt_version *version,
+                                 struct tt_str scope, uint64_t after, struct tt_err *err)
+{
+    uint64_t compacted = tt_version_compacted(version);
+    *reader = (struct tt_change_reader){.revision = after, .version = version};
+    return after < compacted && read_cache(reader, scope, TT_CHANGE_READER_CACHED_MAX, compacted)
+               ? TT_OK
+               : tt_change_reader_init(reader, version, scope, tt_u64_max(after, compacted), err);
 }
 
 bool tt_change_reader_next(struct tt_change_reader *reader, struct tt_change *ret_change)
@@ -437,7 +449,7 @@ int tt_watch_cache_scan(struct tt_version *version, const struct tt_cached_range
                         struct tt_scan **ret_scan, struct tt_err *err)
 {
     struct tt_change_reader reader = {.revision = range->revision, .version = version};
-    if (!read_cache(&reader, range->scope, range->changes_max) ||
+    if (!read_cache(&reader, range->scope, range->changes_max, 0) ||
         reader.end < tt_version_revision(version)) {
         tt_change_reader_fini(&reader);
         return expired(range->revision, err);

@@ -43,6 +43,11 @@ struct tt_change_reader {
  * Borrows `version`. The caller calls tt_change_reader_fini, even after an error. */
 int tt_change_reader_init(struct tt_change_reader *reader, const struct tt_version *version,
                           struct tt_str scope, uint64_t after, struct tt_err *err) TT_MUST_USE;
+/* Opens a reader like tt_change_reader_init, but skips the changes that have expired. If it has
+ * skipped any, reader->revision exceeds `after`. */
+int tt_change_reader_init_oldest(struct tt_change_reader *reader, const struct tt_version *version,
+                                 struct tt_str scope, uint64_t after,
+                                 struct tt_err *err) TT_MUST_USE;
 /* Stores the next change, which is borrowed from the reader, or returns false at the end. */
 bool tt_change_reader_next(struct tt_change_reader *reader, struct tt_change *ret_change);
 void tt_change_reader_fini(struct tt_change_reader *reader);

@@ -121,6 +121,36 @@ static void a_namespace_is_cached_again_after_a_burst(void **state)
     assert_int_equal(count_changes(bench, MAPS "ab/", revision), 20);
 }
 
+/* Returns the revision after which a reader continues if it may skip expired changes. */
+static uint64_t oldest(struct bench *bench, const char *scope, uint64_t after)
+{
+    TT_AUTO(tt_version) version = tt_store_version(bench->fixture.store);
+    struct tt_change_reader reader;
+    assert_int_equal(tt_change_reader_init_oldest(&reader, version, tt_str_c(scope), after, NULL),
+                     TT_OK);
+    tt_change_reader_fini(&reader);
+    return reader.revision;
+}
+
+static void a_reader_skips_only_the_expired_changes(void **state)
+{
+    struct bench *bench = *state;
+    uint64_t first = put(bench, MAPS "a/x");
+    flood(bench, 4, 20);
+    uint64_t skipped = oldest(bench, MAPS "ab/", first);
+    assert_int_equal(count_changes(bench, MAPS "ab/", skipped - 1), EXPIRED);
+    assert_true(count_changes(bench, MAPS "ab/", skipped) > 0);
+    assert_int_equal(oldest(bench, MAPS "a/", first), first);
+
+    uint64_t compacted = put(bench, MAPS "a/x");
+    compact(bench);
+    for (int i = 0; i < 20; i++) { /* the cache evicts changes that the history still has */
+        (void)put_sized(bench, MAPS "ab/x", LARGE_SIZE);
+    }
+    assert_int_equal(oldest(bench, MAPS "ab/", first), compacted);
+    assert_int_equal(oldest(bench, MAPS "ab/", compacted + 1), compacted + 1);
+}
+
 static void many_namespaces_stay_within_the_size(void **state)
 {
     enum { NAMESPACES = 8, ROUNDS = 20 };
@@ -270,6 +300,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_flood_evicts_only_its_own_changes),
         TEST(a_namespace_is_cached_again_after_a_burst),
+        TEST(a_reader_skips_only_the_expired_changes),
         TEST(many_namespaces_stay_within_the_size),
         TEST(readers_continue_after_a_batch),
         TEST(scans_outlive_the_eviction_of_their_objects),
