@@ -177,6 +177,11 @@ static size_t finalizer_index(yyjson_mut_val *list, struct tt_str finalizer)
     return yyjson_mut_arr_size(list);
 }
 
+bool tt_object_retains(const struct tt_object *object)
+{
+    return tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain");
+}
+
 bool tt_object_has_finalizer(const struct tt_object *object, struct tt_str finalizer)
 {
     yyjson_mut_val *list = tt_json_mut_get(object->root, "metadata.finalizers");

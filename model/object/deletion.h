@@ -53,6 +53,8 @@ int tt_object_prepare_delete(struct tt_object *object, const struct tt_deletion_
 bool tt_object_deletion_complete(const struct tt_object *object);
 /* Reports whether the object has a deletionTimestamp. */
 bool tt_object_is_deleting(const struct tt_object *object);
+/* Reports whether the object has spec.deletionPolicy: Retain, so that its resources outlive it. */
+bool tt_object_retains(const struct tt_object *object);
 bool tt_object_has_finalizer(const struct tt_object *object, struct tt_str finalizer);
 /* Adds a finalizer unless it is already present. Returns false if the arena is full. */
 bool tt_object_add_finalizer(struct tt_object *object, struct tt_str finalizer) TT_MUST_USE;

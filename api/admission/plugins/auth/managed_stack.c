@@ -146,18 +146,13 @@ static int check_roles(struct tt_admission *admission, const struct tt_object *s
                : check_entries(admission, stack, check_role, err);
 }
 
-static bool is_retaining(const struct tt_object *stack)
-{
-    return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
-}
-
 /* Reports whether the update makes a deletion of the Stack leave its objects behind. */
 static bool orphans_objects(const struct tt_object *stack, const struct tt_object *old)
 {
     const struct tt_str own = TT_STR(TT_STACK_FINALIZER), orphan = TT_STR(TT_FINALIZER_ORPHAN);
     return (tt_object_has_finalizer(old, own) && !tt_object_has_finalizer(stack, own)) ||
            (tt_object_has_finalizer(stack, orphan) && !tt_object_has_finalizer(old, orphan)) ||
-           (is_retaining(stack) && !is_retaining(old));
+           (tt_object_retains(stack) && !tt_object_retains(old));
 }
 
 /* Skips an absent object, whose namespace may have been deleted with the tenant's permissions. */
@@ -213,7 +208,7 @@ static int managed_update(struct tt_admission *admission, struct tt_object *stac
 static int managed_delete(struct tt_admission *admission, struct tt_object *stack,
                           const struct tt_delete_options *options, struct tt_err *err)
 {
-    bool is_orphaning = options->propagation == TT_PROPAGATE_ORPHAN || is_retaining(stack);
+    bool is_orphaning = options->propagation == TT_PROPAGATE_ORPHAN || tt_object_retains(stack);
     return (is_orphaning ? check_orphaning : check_roles)(admission, stack, err);
 }
 

@@ -35,11 +35,6 @@ bool tt_retention_is_counted(struct tt_version *version, const struct tt_object_
             search.is_found);
 }
 
-static bool is_retained(const struct tt_object *object)
-{
-    return tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain");
-}
-
 int admission_check_retention(struct tt_admission *admission, struct tt_object *object,
                               const struct tt_object *old, struct tt_err *err)
 {
@@ -50,7 +45,7 @@ int admission_check_retention(struct tt_admission *admission, struct tt_object *
         return TT_OK;
     }
     /* A manifest for a new object of the same name would otherwise delete the resource. */
-    if (tt_object_is_deleting(old) && is_retained(old) && !is_retained(object)) {
+    if (tt_object_is_deleting(old) && tt_object_retains(old) && !tt_object_retains(object)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "%s is forbidden: the object is being deleted, so spec.deletionPolicy must "
                        "remain Retain",

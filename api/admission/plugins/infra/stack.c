@@ -155,11 +155,6 @@ static bool is_unchanged(const struct tt_admission *admission, const struct tt_o
            (!admission->subject || tt_str_eq(owner_of(object), owner_of(old)));
 }
 
-static bool is_retaining(const struct tt_object *stack)
-{
-    return tt_str_eq_c(tt_json_mut_get_str(stack->root, "spec.deletionPolicy"), "Retain");
-}
-
 /* Authorizes a request that can make the sites of a placed stack delete or retain its objects. */
 static int authorize_withdrawal(struct tt_admission *admission, const struct tt_object *stack,
                                 struct tt_err *err)
@@ -179,7 +174,7 @@ static bool is_rolling_back(const struct tt_object *stack)
 static int authorize_later_deletion(struct tt_admission *admission, const struct tt_object *object,
                                     const struct tt_object *old, struct tt_err *err)
 {
-    bool ends_retention = is_retaining(old) && !is_retaining(object);
+    bool ends_retention = tt_object_retains(old) && !tt_object_retains(object);
     bool has_new_outer = owner_of(object).len > 0 && !tt_str_eq(owner_of(object), owner_of(old));
     if (admission->subject &&
         (ends_retention || has_new_outer || admission_has_new_owners(object, old) ||
@@ -209,7 +204,7 @@ static int stack_update(struct tt_admission *admission, struct tt_object *object
                         const struct tt_object *old, struct tt_err *err)
 {
     /* Its deletion was admitted without a check of permissions or protection. */
-    if (old && tt_object_is_deleting(old) && is_retaining(old) && !is_retaining(object)) {
+    if (old && tt_object_is_deleting(old) && tt_object_retains(old) && !tt_object_retains(object)) {
         return TT_FAIL(err, TT_EFORBIDDEN,
                        "stacks." TT_STACK_GROUP
                        ": the stack is being deleted, so spec.deletionPolicy must remain Retain");
@@ -270,7 +265,7 @@ int admission_stack_edit(struct tt_admission *admission, struct tt_object *objec
 /* Admits an orphan deletion, which retains the stack's objects, including those at its sites. */
 static int retain(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
-    int r = !is_retaining(object) && admission_may_be_placed(admission, object)
+    int r = !tt_object_retains(object) && admission_may_be_placed(admission, object)
                 ? admission_authorize_withdrawal(admission, object, authorize_withdrawal, err)
                 : TT_OK;
     if (r != TT_OK) {
@@ -286,7 +281,7 @@ static int stack_delete(struct tt_admission *admission, struct tt_object *object
     if (options->propagation == TT_PROPAGATE_ORPHAN && !tt_object_is_deleting(object)) {
         return retain(admission, object, err);
     }
-    if (!admission->subject || is_retaining(object)) {
+    if (!admission->subject || tt_object_retains(object)) {
         return TT_OK; /* none of its objects is deleted */
     }
     TT_AUTO_BUF struct tt_buf releases;

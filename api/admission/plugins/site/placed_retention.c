@@ -45,7 +45,7 @@ static int retention_delete(struct tt_admission *admission, struct tt_object *ob
         !admission_may_be_placed(admission, object)) {
         return TT_OK;
     }
-    if (tt_str_eq_c(tt_json_mut_get_str(object->root, "spec.deletionPolicy"), "Retain")) {
+    if (tt_object_retains(object)) {
         return add_finalizer(object, err);
     }
     if (!tt_object_is_stateful(object->kind, admission_freeze(admission, object->root))) {
