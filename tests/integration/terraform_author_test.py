@@ -271,6 +271,17 @@ class Revocation(ProvidersTest):
         self.wait_stack(path)
         self.assertIsNone(self.read(f"{self.name}.outdated"), "the file was not replaced")
 
+    def test_stack_explains_a_replacement_for_an_argument_that_it_ignores(self):
+        path = f"{STACKS}/{self.name}"
+        entry = {**self.entry(self.name, self.name, replace="WhenNeeded"),
+                 "ignoreChanges": ["spec.arguments.name"]}  # fmt: skip
+        self.send("POST", STACKS, stack(self.name, entry), "ann")
+        self.wait_stack(path)
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"arguments": {"name": "edited"}}})
+        wait_for("the explanation", lambda: "does not manage" in str(self.send("GET", path)))
+        self.send("PATCH", f"{GROUP}/{self.path}", {"spec": {"arguments": {"name": self.name}}})
+        self.wait_stack(path)
+
 
 if __name__ == "__main__":
     run(__doc__)

@@ -395,6 +395,19 @@ static int handle_pause(struct stack_pass *stack, const struct tt_stack_change *
     return resume_resource(stack, change, err);
 }
 
+/* Explains a replacement that may never happen, because the Stack plans only with its manifest. */
+static void explain_replacement(struct stack_pass *stack, const struct tt_stack_change *change,
+                                struct stack_state *state)
+{
+    if (state->step == STACK_PROGRESSING && change->kind == TT_STACK_UNCHANGED &&
+        tt_kind_is_managed(change->resource->kind) &&
+        tt_managed_awaits_replacement(change->stored) && !specifies_destination(stack, change)) {
+        state->message = TT_STR("the provider requires a replacement (see status.changes); if an "
+                                "argument that the stack does not manage forces it, declare that "
+                                "argument in the stack or revert it in the object");
+    }
+}
+
 int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_change *change,
                              struct stack_state *state, bool *ret_is_stable, struct tt_err *err)
 {
@@ -433,5 +446,6 @@ int stack_evaluate_readiness(struct stack_pass *stack, const struct tt_stack_cha
                                           : "");
     }
     refine_state(stack, change, state);
+    explain_replacement(stack, change, state);
     return handle_pause(stack, change, state, ret_is_stable, err);
 }
