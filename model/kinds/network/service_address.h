@@ -124,6 +124,35 @@ static inline bool tt_address_pool_contains(yyjson_val *spec, uint32_t address)
     return false;
 }
 
+/* Reports whether an AddressPool may assign `address`, which must not end in .0 or .255. */
+static inline bool tt_address_is_assignable(uint32_t address)
+{
+    return (address & 255) != 0 && (address & 255) != 255;
+}
+
+/* Returns the number of assignable addresses below `end`. */
+static inline uint64_t tt_addresses_assignable_below(uint64_t end)
+{
+    return end / 256 * 254 + (end % 256 > 0 ? end % 256 - 1 : 0);
+}
+
+/* Returns the number of assignable addresses of the AddressPool with this spec. */
+static inline uint64_t tt_address_pool_size(yyjson_val *spec)
+{
+    size_t index, count;
+    yyjson_val *range;
+    uint32_t first, last;
+    uint64_t size = 0;
+    yyjson_arr_foreach(yyjson_obj_get(spec, "addresses"), index, count, range)
+    {
+        if (tt_address_range_parse(tt_json_str_of(range), &first, &last)) {
+            size += tt_addresses_assignable_below((uint64_t)last + 1) -
+                    tt_addresses_assignable_below(first);
+        }
+    }
+    return size;
+}
+
 /* Reports whether the AddressPool with this spec applies to the namespace `ns`. */
 static inline bool tt_address_pool_serves(yyjson_val *spec, struct tt_str ns)
 {

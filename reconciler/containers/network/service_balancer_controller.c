@@ -5,7 +5,8 @@
  * then writes those that change in one namespace, together with a row that serializes the passes.
  * Namespaces take turns, so that one whose writes keep conflicting cannot block the others. A
  * Service keeps what it has for as long as that is valid, but a namespace with tenants receives no
- * more than its share. Failure: the condition TT_BALANCER_CONDITION is false. See ADR 0442. */
+ * more than its share, and nothing that is reserved for another (holders.h). Failure: the condition
+ * TT_BALANCER_CONDITION is false. See ADR 0442. */
 #include <stdio.h>
 
 #include "base/map.h"
@@ -15,13 +16,15 @@
 #include "model/kinds/core/service_range.h"
 #include "model/kinds/network/service_address.h"
 #include "reconciler/containers/containers.h"
+#include "reconciler/containers/network/holders.h"
 #include "reconciler/containers/network/service_cache.h"
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/pass_capacity.h"
 
 /* The prefix gives the pass a CPU account of its own, because tenants choose how long it takes. */
-#define KEY "*/all"
+#define KEY        "*/all"
+#define GRACE_NOTE "; a released one stays reserved for its namespace for 10 minutes"
 
 enum {
     FAILURES_MAX = 2, /* per namespace and pass; every pass repeats a failed update */
@@ -42,11 +45,14 @@ struct balancer_controller {
     bool needs_endpoints;      /* it saw one on the nodes with externalTrafficPolicy: Local */
     char turn[TURN_SIZE];      /* key prefix of the namespace that had the last turn */
     struct tt_map *services;   /* owned; see service_cache.h */
+    struct holders *holders;   /* owned */
 };
 struct pool {
     yyjson_val *spec;
-    size_t range;  /* where the search for a free address continues */
-    uint64_t next; /* the address in `range` where that search continues */
+    size_t range;           /* where the search for a free address continues */
+    uint64_t next;          /* the address in `range` where that search continues */
+    size_t reservation;     /* the cursor of find_reserved */
+    struct tt_str searcher; /* the namespace of both searches; borrowed from the version */
     uint64_t size, held_count, tenant_count; /* addresses; valid while there is a `tenant` */
 };
 struct balancer_pass {
@@ -95,26 +101,30 @@ static struct tt_str port_key(yyjson_val *port, char out[CLAIM_SIZE])
 static bool is_free(const struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
 {
     const struct tt_item *holder = tt_map_get(rec->held, key);
-    return holder == NULL || holder == user->item;
+    struct tt_str reserved = holders_reserved_for(rec->self->holders, key);
+    return holder != NULL ? holder == user->item
+                          : reserved.len == 0 || tt_str_eq(reserved, user->ref.ns) ||
+                                !tt_pass_has_tenants(rec->pass, user->ref.ns);
 }
 
-static bool is_assignable(uint32_t address)
+/* Reports whether the share of the Service's namespace already includes `key`. */
+static bool is_counted(const struct balancer_pass *rec, struct tt_str key,
+                       const struct tt_view *user)
 {
-    return (address & 255) != 0 && (address & 255) != 255;
+    return tt_map_get(rec->held, key) == user->item ||
+           tt_str_eq(holders_reserved_for(rec->self->holders, key), user->ref.ns);
 }
 
 static bool pool_contains(const struct pool *pool, uint32_t address)
 {
-    return is_assignable(address) && tt_address_pool_contains(pool->spec, address);
+    return tt_address_is_assignable(address) && tt_address_pool_contains(pool->spec, address);
 }
 
-/* Counts the address or port `key` of `holder` toward the shares. */
-static void count_holding(struct balancer_pass *rec, struct tt_str key,
-                          const struct tt_item *holder)
+/* Counts the address or port `key` of the namespace `ns` toward the shares. */
+static void count_holding(struct balancer_pass *rec, struct tt_str key, struct tt_str ns)
 {
-    struct tt_object_ref ref;
     uint32_t address;
-    bool is_tenants = tt_key_parse(holder->key, &ref) && tt_str_eq(ref.ns, rec->tenant);
+    bool is_tenants = tt_str_eq(ns, rec->tenant);
     if (!tt_ipv4_parse(key, &address)) {
         rec->tenant_ports += is_tenants;
         return;
@@ -132,40 +142,20 @@ static bool hold(struct balancer_pass *rec, struct tt_str key, const struct tt_v
     if (tt_map_get(rec->held, key) != NULL) {
         return is_free(rec, key, user);
     }
-    if (rec->tenant.len > 0) {
-        count_holding(rec, key, user->item);
+    if (rec->tenant.len > 0 && holders_reserved_for(rec->self->holders, key).len == 0) {
+        count_holding(rec, key, user->ref.ns);
     }
     return tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
 }
 
 /* ---- shares ---- */
 
-/* Returns the number of assignable addresses below `end`. */
-static uint64_t assignable_below(uint64_t end)
-{
-    return end / 256 * 254 + (end % 256 > 0 ? end % 256 - 1 : 0);
-}
-
-static uint64_t pool_size(const struct pool *pool)
-{
-    size_t index, count;
-    yyjson_val *range;
-    uint32_t first, last;
-    uint64_t size = 0;
-    yyjson_arr_foreach(yyjson_obj_get(pool->spec, "addresses"), index, count, range)
-    {
-        if (tt_address_range_parse(tt_json_str_of(range), &first, &last)) {
-            size += assignable_below((uint64_t)last + 1) - assignable_below(first);
-        }
-    }
-    return size;
-}
-
-/* Reports whether `ns` has tenants, and then counts what it holds. Services are visited by
- * namespace, so the result is kept until another one is passed. */
+/* Reports whether `ns` has tenants, and then counts what it holds or has reserved. Services are
+ * visited by namespace, so the result is kept until another one is passed. */
 static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
 {
-    struct tt_str key;
+    struct tt_str key, reserved;
+    struct tt_object_ref ref;
     void *holder;
     if (tt_str_eq(ns, rec->checked)) {
         return rec->tenant.len > 0;
@@ -177,11 +167,17 @@ static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
     }
     rec->tenant_ports = 0;
     for (size_t i = 0; i < rec->pool_count; i++) {
-        rec->pools[i].size = pool_size(&rec->pools[i]);
+        rec->pools[i].size = tt_address_pool_size(rec->pools[i].spec);
         rec->pools[i].held_count = rec->pools[i].tenant_count = 0;
     }
     for (size_t at = 0; tt_map_next(rec->held, &at, &key, &holder);) {
-        count_holding(rec, key, holder);
+        count_holding(rec, key,
+                      tt_key_parse(((struct tt_item *)holder)->key, &ref) ? ref.ns : TT_STR(""));
+    }
+    for (size_t at = 0; holders_next_reservation(rec->self->holders, &at, &key, &reserved);) {
+        if (tt_map_get(rec->held, key) == NULL) {
+            count_holding(rec, key, reserved);
+        }
     }
     return true;
 }
@@ -275,20 +271,19 @@ static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service,
     if (!tt_ipv4_parse(text, &address)) {
         return false;
     }
-    bool is_held = tt_map_get(rec->held, text) == service->item;
     for (size_t i = 0; i < rec->pool_count; i++) {
         const struct pool *pool = &rec->pools[i];
         if (pool_contains(pool, address) && pool_serves(pool, service) &&
-            (is_held || has_room(rec, pool, service->ref.ns))) {
+            (is_counted(rec, text, service) || has_room(rec, pool, service->ref.ns))) {
             return true;
         }
     }
     return false;
 }
 
-/* Writes the pool's lowest free address to `out`. Returns false if it has none. */
+/* Writes the pool's lowest address that is free for the Service to `out`, or returns false. */
 static bool find_free(const struct balancer_pass *rec, struct pool *pool,
-                      char out[TT_IPV4_TEXT_SIZE])
+                      const struct tt_view *service, char out[TT_IPV4_TEXT_SIZE])
 {
     yyjson_val *ranges = yyjson_obj_get(pool->spec, "addresses");
     for (; pool->range < yyjson_arr_size(ranges); pool->range++, pool->next = 0) {
@@ -300,10 +295,27 @@ static bool find_free(const struct balancer_pass *rec, struct pool *pool,
         for (pool->next = pool->next > first ? pool->next : first; pool->next <= last;
              pool->next++) {
             tt_ipv4_format((uint32_t)pool->next, out);
-            if (is_assignable((uint32_t)pool->next) &&
-                tt_map_get(rec->held, tt_str_c(out)) == NULL) {
+            if (tt_address_is_assignable((uint32_t)pool->next) &&
+                tt_map_get(rec->held, tt_str_c(out)) == NULL &&
+                is_free(rec, tt_str_c(out), service)) {
                 return true;
             }
+        }
+    }
+    return false;
+}
+
+/* Writes a free address of the pool that is reserved for `ns` to `out`, or returns false. */
+static bool find_reserved(const struct balancer_pass *rec, struct pool *pool, struct tt_str ns,
+                          char out[TT_IPV4_TEXT_SIZE])
+{
+    struct tt_str key, reserved;
+    uint32_t address;
+    while (holders_next_reservation(rec->self->holders, &pool->reservation, &key, &reserved)) {
+        if (tt_str_eq(reserved, ns) && tt_map_get(rec->held, key) == NULL &&
+            tt_ipv4_parse(key, &address) && pool_contains(pool, address)) {
+            tt_ipv4_format(address, out);
+            return true;
         }
     }
     return false;
@@ -317,11 +329,18 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
     struct tt_str address = requested.len > 0
                                 ? requested
                                 : tt_json_get_str(yyjson_arr_get_first(ingress_of(service)), "ip");
-    bool has_address = is_in_pool(rec, service, address) && hold(rec, address, service);
+    bool has_address = is_in_pool(rec, service, address) && is_free(rec, address, service) &&
+                       hold(rec, address, service);
     for (size_t i = 0; !has_address && requested.len == 0 && i < rec->pool_count; i++) {
         struct pool *pool = &rec->pools[i];
-        if (pool_serves(pool, service) && find_free(rec, pool, found) &&
-            has_room(rec, pool, service->ref.ns)) {
+        if (!tt_str_eq(pool->searcher, service->ref.ns)) { /* other reservations apply */
+            pool->searcher = service->ref.ns;
+            pool->range = pool->reservation = pool->next = 0;
+        }
+        if (pool_serves(pool, service) &&
+            (has_room(rec, pool, service->ref.ns)
+                 ? find_free(rec, pool, service, found)
+                 : find_reserved(rec, pool, service->ref.ns, found))) {
             address = tt_str_c(found);
             has_address = hold(rec, address, service);
         }
@@ -333,13 +352,13 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
         return;
     }
     out->reason = requested.len > 0 ? "AddressUnavailable" : "PoolExhausted";
-    (void)snprintf(
-        out->message, sizeof out->message, "%s",
-        requested.len > 0
-            ? "spec.loadBalancerIP is not a free address of an AddressPool that this "
-              "namespace can use within its share; choose another address or omit the field"
-            : "all addresses of this namespace's AddressPools, or of its share of them, "
-              "are assigned; add addresses or delete another load balancer");
+    (void)snprintf(out->message, sizeof out->message, "%s",
+                   requested.len > 0
+                       ? "spec.loadBalancerIP is not a free address of an AddressPool that this "
+                         "namespace can use within its share; choose another address or omit the "
+                         "field" GRACE_NOTE
+                       : "all addresses of this namespace's AddressPools, or of its share of them, "
+                         "are assigned; add addresses or delete another load balancer" GRACE_NOTE);
 }
 
 /* ---- nodes ---- */
@@ -365,10 +384,11 @@ static bool check_port(const struct balancer_pass *rec, const struct tt_view *se
     if ((number >= TT_NODE_PORT_FIRST && number <= TT_NODE_PORT_LAST) ||
         !is_free(rec, port_key(port, key), service)) {
         out->reason = "PortUnavailable";
-        (void)snprintf(out->message, sizeof out->message,
-                       "port %d of the nodes belongs to another load balancer or to the node port "
-                       "range; choose another port, or ask an administrator for an AddressPool",
-                       number);
+        (void)snprintf(
+            out->message, sizeof out->message,
+            "port %d of the nodes belongs to another load balancer or to the node port "
+            "range; choose another port, or ask an administrator for an AddressPool" GRACE_NOTE,
+            number);
         return false;
     }
     return true;
@@ -380,14 +400,14 @@ static bool check_port_limit(struct balancer_pass *rec, const struct tt_view *se
                              yyjson_val *port, size_t *added, struct assignment *out)
 {
     char key[CLAIM_SIZE];
-    if (tt_map_get(rec->held, port_key(port, key)) != NULL || !has_tenants(rec, service->ref.ns) ||
+    if (is_counted(rec, port_key(port, key), service) || !has_tenants(rec, service->ref.ns) ||
         rec->tenant_ports + ++*added <= TENANT_PORTS_MAX) {
         return true;
     }
     out->reason = "PortLimitExceeded";
     (void)snprintf(out->message, sizeof out->message,
                    "the load balancers of this namespace can have at most %d ports of the nodes; "
-                   "delete another one, or ask an administrator for an AddressPool",
+                   "delete another one, or ask an administrator for an AddressPool" GRACE_NOTE,
                    TENANT_PORTS_MAX);
     return false;
 }
@@ -676,6 +696,7 @@ static int assign_all(struct balancer_pass *rec, struct tt_err *err)
                                         .resource = TT_STR("addresspools")};
     struct tt_map *services = rec->self->services;
     int r = service_cache_each(services, rec->pass, read_holdings, rec, err);
+    r = r == TT_OK ? holders_update(rec->self->holders, rec->pass, rec->held, err) : r;
     if (r != TT_OK || !rec->self->needs_nodes) {
         return r;
     }
@@ -706,6 +727,9 @@ static int reconcile_balancers(struct tt_controller *base, struct tt_pass *pass,
     rec.nodes = yyjson_mut_arr(rec.doc);
     rec.self->needs_nodes = rec.self->needs_endpoints = false;
     int r = assign_all(&rec, err);
+    if (r == TT_OK) { /* otherwise another pass follows */
+        r = holders_save(rec.self->holders, pass, rec.held, err);
+    }
     tt_map_free(rec.held);
     tt_map_free(rec.names);
     return r;
@@ -735,11 +759,13 @@ static void reset(struct tt_controller *base)
     struct balancer_controller *self = TT_CONTAINER_OF(base, struct balancer_controller, base);
     tt_map_free(self->services);
     self->services = service_cache_new();
+    holders_invalidate(self->holders);
 }
 
 static void free_controller(struct tt_controller *base)
 {
     tt_map_free(TT_CONTAINER_OF(base, struct balancer_controller, base)->services);
+    holders_free(TT_CONTAINER_OF(base, struct balancer_controller, base)->holders);
     tt_free(base);
 }
 
@@ -761,5 +787,6 @@ struct tt_controller *tt_service_balancer_controller_new(void)
     struct balancer_controller *self = TT_NEW(struct balancer_controller);
     tt_controller_init(&self->base, &declaration);
     self->services = service_cache_new();
+    self->holders = holders_new();
     return &self->base;
 }

@@ -328,6 +328,90 @@ static void tenant_gets_a_limited_number_of_ports(void **state)
     expect(world, "b", "x", "NodeAddresses 192.0.2.1");
 }
 
+static void delete_service(struct world *world, const char *ns, const char *name)
+{
+    world_delete(world, world_ref("", "services", ns, name));
+}
+
+/* Replaces the controller, as a change of the leader does. */
+static void restart(struct world *world)
+{
+    tt_controller_free(world->controllers[0]);
+    world->controllers[0] = tt_service_balancer_controller_new();
+    world_edit(world, world_ref("", "nodes", "", "n"), fail_node);
+    world_edit(world, world_ref("", "nodes", "", "n"), start_node);
+    assert_true(tt_key_queue_add(world->queues[0], TT_STR("*/all"), world->now_ms));
+}
+
+static void released_port_is_reserved_for_ten_minutes(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "NodeAddresses 192.0.2.1");
+    add_service(world, "a", "waiting", "");
+    delete_service(world, "b", "x");
+    expect(world, "a", "waiting", "PortUnavailable ");
+    add_service(world, "b", "y", "");
+    expect(world, "b", "y", "NodeAddresses 192.0.2.1");
+
+    world->now_ms += 300000; /* the second release starts a new grace period */
+    delete_service(world, "b", "y");
+    expect(world, "a", "waiting", "PortUnavailable ");
+    restart(world);
+    world->now_ms += 590000;
+    expect(world, "a", "waiting", "PortUnavailable ");
+    world->now_ms += 10000;
+    expect(world, "a", "waiting", "NodeAddresses 192.0.2.1");
+
+    delete_service(world, "a", "waiting");
+    add_service(world, "b", "z", ""); /* a namespace without tenants does not wait */
+    expect(world, "b", "z", "NodeAddresses 192.0.2.1");
+}
+
+static void add_common_pool(struct world *world)
+{
+    world_create(
+        world, "network.tutti.dev/v1", "AddressPool", "",
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"addresses\":[\"192.0.2.2-192.0.2.5\"]}}");
+}
+
+static void released_address_is_reserved(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    add_common_pool(world);
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "AddressPool 192.0.2.2");
+    delete_service(world, "b", "x");
+    add_service(world, "a", "any", "");
+    add_service(world, "a", "named", ",\"loadBalancerIP\":\"192.0.2.2\"");
+    expect(world, "a", "any", "AddressPool 192.0.2.3");
+    expect(world, "a", "named", "AddressUnavailable ");
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "AddressPool 192.0.2.2");
+}
+
+static void reservations_count_toward_the_share(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    add_common_pool(world);
+    for (int last = 5; last > 2; last--) {
+        TT_AUTO_FREE char *request = tt_xasprintf(",\"loadBalancerIP\":\"192.0.2.%d\"", last);
+        TT_AUTO_FREE char *expected = tt_xasprintf("AddressPool 192.0.2.%d", last);
+        add_service(world, "a", "x", request);
+        expect(world, "a", "x", expected);
+        delete_service(world, "a", "x");
+    }
+    add_service(world, "a", "fourth", ",\"loadBalancerIP\":\"192.0.2.2\"");
+    expect(world, "a", "fourth", "AddressUnavailable ");
+    add_service(world, "a", "x", ",\"loadBalancerIP\":\"192.0.2.3\"");
+    add_service(world, "a", "y", ",\"loadBalancerIP\":\"192.0.2.5\"");
+    add_service(world, "a", "z", "");
+    expect(world, "a", "z", "AddressPool 192.0.2.4"); /* although 192.0.2.2 is lower */
+}
+
 static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state)
 {
     struct world *world = *state;
@@ -373,6 +457,9 @@ int main(void)
         TEST(tenant_gets_a_share_of_a_common_pool),
         TEST(tenant_can_use_all_of_its_own_pool),
         TEST(tenant_gets_a_limited_number_of_ports),
+        TEST(released_port_is_reserved_for_ten_minutes),
+        TEST(released_address_is_reserved),
+        TEST(reservations_count_toward_the_share),
         TEST(namespace_beyond_its_write_rate_waits_for_its_addresses),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
