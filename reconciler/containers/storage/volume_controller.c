@@ -55,6 +55,7 @@ struct volume {
     struct tt_str phase;           /* status.phase */
     struct tt_str claim;           /* key of the bound or pre-bound claim; "": none */
     struct tt_str claim_uid;       /* "": only pre-bound */
+    struct tt_str previous_ns;     /* see TT_VOLUME_PREVIOUS_NAMESPACE */
     yyjson_doc *labels;            /* in `lists`; NULL: not parsed yet */
     struct storage capacity;
     bool is_provisioned; /* tutti provisioned its directory */
@@ -87,6 +88,7 @@ struct volume_pass {
     struct usage overflow;          /* of the namespaces that do not fit in `usage` */
     struct tt_map *rates;           /* borrowed */
     uint64_t work;    /* in this turn, apart from pods and the arena; see work_rate.h */
+    bool is_tenant;   /* the namespace that has the turn has tenants */
     bool is_depleted; /* rejected volumes have spent the pass's budget for admission */
     bool is_full;     /* `lists` is full, so the lists are incomplete */
 };
@@ -148,6 +150,7 @@ static int collect_volume(void *ctx, const struct tt_view *view, struct tt_err *
         .claim = claim.len > 0 ? join(rec, tt_json_get_str(spec, "claimRef.namespace"), claim)
                                : TT_STR(""),
         .claim_uid = copy(rec, tt_json_get_str(spec, "claimRef.uid")),
+        .previous_ns = copy(rec, storage_previous_namespace(view)),
         .capacity = storage_read(view, "capacity.storage"),
         .is_provisioned = tt_volume_is_provisioned(spec, view->ref.name),
         .is_external = external_owns(view),
@@ -290,11 +293,14 @@ static int matches_selector(struct volume_pass *rec, const struct claim *claim,
     return r;
 }
 
-/* Reports whether the volume is unclaimed or pre-bound to this claim. */
-static bool is_free_for(const struct volume *volume, const struct claim *claim)
+/* Reports whether the volume is pre-bound to this claim, or unclaimed and open to its namespace. */
+static bool is_free_for(const struct volume_pass *rec, const struct volume *volume,
+                        const struct claim *claim)
 {
+    bool is_open = !rec->is_tenant || volume->previous_ns.len == 0 ||
+                   tt_str_eq(volume->previous_ns, claim->ns);
     return !volume->is_deleting && !volume->is_written &&
-           (volume->claim.len == 0 ||
+           ((volume->claim.len == 0 && is_open) ||
             (tt_str_eq(volume->claim, claim->key) &&
              (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid))));
 }
@@ -312,7 +318,7 @@ static int find(struct volume_pass *rec, const struct claim *claim, struct volum
         bool is_better = best == NULL || volume->capacity.size < best->capacity.size;
         bool has_labels = false;
         rec->work += CANDIDATE_WORK;
-        if (is_better && is_free_for(volume, claim) &&
+        if (is_better && is_free_for(rec, volume, claim) &&
             storage_fits(&claim->request, &volume->capacity)) {
             r = matches_selector(rec, claim, volume, &selector, &has_labels, err);
             best = has_labels ? volume : best;
@@ -496,7 +502,7 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
             bool is_lost = volume == NULL || !tt_str_eq(volume->claim, claim->key);
             return is_lost ? mark_lost(rec, claim, err) : TT_OK;
         }
-        bool is_fine = volume != NULL && is_free_for(volume, claim) &&
+        bool is_fine = volume != NULL && is_free_for(rec, volume, claim) &&
                        storage_fits(&claim->request, &volume->capacity);
         return is_fine ? bind(rec, claim, volume, err) : TT_OK;
     }
@@ -545,6 +551,7 @@ static int reconcile_claims(struct volume_pass *rec, const struct claim *first, 
         return TT_OK;
     }
     rec->work = 0;
+    rec->is_tenant = tt_pass_has_tenants(rec->pass, first->ns);
     size_t start = tt_arena_used(rec->pass->arena);
     int r = TT_OK;
     for (const struct claim *claim = first;
@@ -579,6 +586,7 @@ static int write_phase(struct volume_pass *rec, const struct volume *volume, str
     }
     const struct claim *claim = tt_map_get(rec->claims_by_key, volume->claim);
     bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase) &&
+              storage_record_release(&object) &&
               (!volume->needs_ref || tt_json_set(object.doc, object.root, "spec.claimRef",
                                                  storage_claim_ref(object.doc, claim)));
     if (ok && tt_str_eq_c(phase, "Failed")) {
