@@ -112,6 +112,12 @@ int admission_run_as(struct tt_admission *admission, const struct tt_object *obj
     return r;
 }
 
+const struct tt_subject *admission_writer(const struct tt_admission *admission)
+{
+    return admission->subject == NULL && admission->deputy != NULL ? &admission->deputy->subject
+                                                                   : admission->subject;
+}
+
 bool admission_writer_allowed(struct tt_admission *admission, const struct tt_rbac_request *request)
 {
     const struct tt_subject *writer = admission->subject;

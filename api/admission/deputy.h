@@ -41,6 +41,8 @@ bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier);
 int admission_run_as(struct tt_admission *admission, const struct tt_object *object,
                      int (*check)(void *ctx, struct tt_err *err), void *ctx,
                      struct tt_err *err) TT_MUST_USE;
+/* Returns the writer, a client or admission->deputy, or NULL for the control plane itself. */
+const struct tt_subject *admission_writer(const struct tt_admission *admission);
 /* Reports whether the writer is authorized for `request`; see admission_writer_may. */
 bool admission_writer_allowed(struct tt_admission *admission,
                               const struct tt_rbac_request *request);

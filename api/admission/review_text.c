@@ -84,13 +84,6 @@ static yyjson_mut_val *resource_of(struct builder *b, const struct tt_kind *kind
     return object;
 }
 
-/* Returns the client, or the identity on whose behalf a controller writes, or else NULL. */
-static const struct tt_subject *writer_of(const struct tt_admission *admission)
-{
-    return admission->subject == NULL && admission->deputy != NULL ? &admission->deputy->subject
-                                                                   : admission->subject;
-}
-
 static yyjson_mut_val *user_of(struct builder *b, const struct tt_subject *subject)
 {
     const struct tt_str group = TT_STR("system:authenticated");
@@ -168,7 +161,7 @@ yyjson_mut_val *review_attributes(const struct review_request *request,
     put(&b, root, "name", text_of(&b, review->name));
     put(&b, root, "namespace", text_of(&b, review->ns));
     put(&b, root, "operation", yyjson_mut_str(b.doc, tt_review_operation_name(review->operation)));
-    put(&b, root, "userInfo", user_of(&b, writer_of(admission)));
+    put(&b, root, "userInfo", user_of(&b, admission_writer(admission)));
     put(&b, root, "dryRun", yyjson_mut_bool(b.doc, admission->reviews->is_dry_run));
     put(&b, root, "options", options_of(&b, review));
     return b.ok ? root : NULL;
@@ -179,7 +172,7 @@ static void write_attributes(struct tt_json_writer *w, const struct review_reque
 {
     TT_AUTO(tt_arena) arena = tt_arena_new(ATTRIBUTES_CHUNK, ATTRIBUTES_SIZE_MAX);
     const struct tt_admission scratch = {
-        .arena = arena, .subject = writer_of(admission), .reviews = admission->reviews};
+        .arena = arena, .subject = admission_writer(admission), .reviews = admission->reviews};
     yyjson_mut_val *attributes = review_attributes(request, &scratch), *key, *value;
     size_t i, n;
     w->buf->failed |= attributes == NULL;

@@ -101,6 +101,29 @@ class Ownership(DeputyTest):
         self.call("PATCH", f"{ingresses}/a", spec("*.b.test"), "ann")
         self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/a", spec("*.c.test"), "ann")
 
+    def test_wildcard_keeps_its_grant_when_a_client_omits_the_default_class(self):
+        ingresses = self.path("networking.k8s.io", "ingresses")
+        classes = "/apis/networking.k8s.io/v1/ingressclasses"
+        default = {"annotations": {"ingressclass.kubernetes.io/is-default-class": "true"}}
+        rules = [{"host": "*.kept.test"}]
+        self.call("POST", ingresses, named("own", spec={"rules": rules}))
+        for name in None, "tutti":
+            self.call("PATCH", f"{ingresses}/own", {"spec": {"ingressClassName": name}}, "ann")
+
+        # Of two default classes, tutti's serves an Ingress without a class.
+        self.call("POST", classes, {"metadata": {"name": "nginx", **default},
+                                    "spec": {"controller": "example.com/nginx"}})  # fmt: skip
+        self.addCleanup(self.call, "DELETE", f"{classes}/nginx")
+        foreign = named("foreign", spec={"rules": rules, "ingressClassName": "nginx"})
+        self.call("POST", ingresses, foreign, "ann")
+        omit = {"spec": {"ingressClassName": None}}
+        self.forbidden('"ann"', "PATCH", f"{ingresses}/foreign", omit, "ann")
+        self.call("PATCH", f"{classes}/tutti", {"metadata": {"annotations": None}})
+        self.addCleanup(self.call, "PATCH", f"{classes}/tutti", {"metadata": default})
+        self.call("PATCH", f"{ingresses}/foreign", omit, "ann")
+        self.forbidden("wildcardhosts", "PATCH", f"{ingresses}/foreign",
+                       {"spec": {"ingressClassName": "tutti"}}, "ann")  # fmt: skip
+
 
 if __name__ == "__main__":
     run_tests(__doc__)

@@ -26,6 +26,11 @@ def balancer(name, *ports, **spec):
     return manifest("Service", name, spec={"type": "LoadBalancer", "ports": ports, **spec})
 
 
+def ingress(host):
+    return manifest("Ingress", "web", apiVersion="networking.k8s.io/v1",
+                    spec={"rules": [{"host": host}]})  # fmt: skip
+
+
 class Tenants(PlacementTest):
     def grant(self, verb, group, resource, *names):
         """Grants a cluster-wide permission to the tenant."""
@@ -60,6 +65,7 @@ class Tenants(PlacementTest):
         delivered = self.deliveries()
         for one, message in ((deployment("web", affinity=ANTI_AFFINITY), "CrossNamespace"),
                              (service(externalIPs=["198.51.100.7"]), "externalips"),
+                             (ingress("*.victim.test"), "wildcardhosts"),
                              (deployment("web", priorityClassName="high"), "not granted")):
             self.patch_as_tenant("Stack", "shop", resources=resources(one))
             self.wait_condition("Paused", message)
@@ -89,6 +95,33 @@ class Tenants(PlacementTest):
         self.create(placement("admin", overrides=overrides))
         wait_for("an administrator's override is delivered",
                  lambda: "'top'" in str(self.deliveries()))
+
+    def test_wildcard_in_an_override(self):
+        path = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/ingresses"
+        self.hub.call("POST", path, ingress("*.own.test"), codes=(201,))
+        harmless = {"sites": {}, "spec": {"tls": [{"secretName": "web"}]}}
+        self.place_as_tenant(kinds=["Ingress"], overrides=[harmless])
+        wait_for("the stored wildcard is delivered", lambda: "*.own.test" in str(self.deliveries()))
+        overrides = [{"sites": {}, "spec": ingress("*.victim.test")["spec"]}]
+        self.patch_as_tenant("Placement", "all", overrides=overrides)
+        self.wait_condition("Paused", "wildcardhosts")
+        self.assertNotIn("victim", str(self.deliveries()))
+
+    def test_wildcard_in_a_whole_stack(self):
+        def containing(name):
+            one = ingress(f"*.{name}.test")
+            one["metadata"]["name"] = name
+            return stack(name, {"name": "web", "object": one}, suspend=True)
+
+        self.create_as_tenant(containing("tenant"))
+        self.create(containing("admin"))
+        self.wait_tenants()
+        self.create(placement(kinds=["Stack"]))
+        wait_for("the site refuses the tenant's wildcard",
+                 lambda: "outside the scope" in str(self.placed("Stack", "tenant")))
+        path = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/ingresses"
+        hosts = wait_for("the administrator's Ingress", lambda: self.site.call("GET", path)["items"])
+        self.assertEqual([one["metadata"]["name"] for one in hosts], ["admin"])
 
     def wait_claims(self, name, ports, *authorized):
         """Waits until the site's Service has the ports, and checks which are authorized."""
@@ -396,7 +429,8 @@ class Tenants(PlacementTest):
     def test_deleting_an_overridden_stack_is_held(self):
         call = self.place_foreign_secret(
             [{"sites": {}, "spec": {"deletionPolicy": "Delete"}}], deletionPolicy="Retain")
-        self.assertLess(call("DELETE", self.path("Stack", "shop")).code, 300)
+        self.assertEqual(call("DELETE", self.path("Stack", "shop")).code, 403)
+        self.hub.call("DELETE", self.path("Stack", "shop"), codes=(200, 202))
         self.wait_condition("Held", "objects of other namespaces")
         self.assertTrue(self.has_foreign_secret())
 

@@ -242,14 +242,17 @@ static int run_plugin(struct tt_admission *admission, const struct tt_admission_
     return admit_copy(admission, plugin, delivered, stored, &copy, err);
 }
 
-/* Authorizes the restricted fields of a Service, a Pod or a workload. Unlike a rule, this does not
- * apply to what a whole Stack or a workflow writes, which only a tutti site runs and admits. */
+/* Authorizes the restricted fields of a Service, an Ingress, a Pod or a workload. Unlike a rule, it
+ * skips what a whole Stack or a workflow writes, which only a tutti site runs and admits. */
 static int authorize_restricted_fields(struct tt_admission *admission,
                                        const struct delivered *object, yyjson_val *stored,
                                        struct tt_err *err)
 {
     if (admission_plugin_applies(&admission_service_address_plugin, object->kind)) {
         return run_plugin(admission, &admission_service_address_plugin, object, stored, err);
+    }
+    if (admission_plugin_applies(&admission_ingress_plugin, object->kind)) {
+        return run_plugin(admission, &admission_ingress_plugin, object, stored, err);
     }
     int r = run_plugin(admission, &admission_template_priority_plugin, object, stored, err);
     return r == TT_OK ? run_plugin(admission, &admission_pod_affinity_plugin, object, stored, err)
@@ -369,6 +372,7 @@ bool tt_delivered_needs_authorization(struct tt_str group, struct tt_str plural)
 bool tt_delivered_has_restricted_fields(struct tt_str group, struct tt_str plural)
 {
     return admission_plugin_matches(&admission_service_address_plugin, group, plural) ||
+           admission_plugin_matches(&admission_ingress_plugin, group, plural) ||
            admission_plugin_matches(&admission_pod_affinity_plugin, group, plural);
 }
 

@@ -179,7 +179,9 @@ static const char *refusal_of_new(struct host_pass *rec, const struct claim *cla
     char term[TEXT_SIZE];
     if (rec->wildcard_owner.len > 0 && !tt_str_eq(rec->wildcard_owner, claim->ns) &&
         (claim->is_tenant || !rec->is_wildcard_released)) {
-        return "another namespace owns a wildcard that covers it";
+        return rec->is_wildcard_released
+                   ? "another namespace released a wildcard that covers it less than 10 minutes ago"
+                   : "another namespace owns a wildcard that covers it";
     }
     if (tt_index_count(rec->self->claims, term_of(term, "owns", claim->ns)) >=
         INGRESS_NAMESPACE_HOSTS_MAX) {

@@ -14,6 +14,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/auth/roles.h"
 #include "api/admission/plugins/owners.h"
+#include "api/admission/plugins/site/withdrawal.h"
 #include "api/auth/rbac.h"
 #include "model/kinds/gitops/repository.h"
 #include "model/kinds/site/placed.h"
@@ -188,10 +189,17 @@ static int check_orphaning(struct tt_admission *admission, const struct tt_objec
 {
     struct orphaning orphaning = {admission, stack};
     int r = check_roles(admission, stack, err);
-    return r != TT_OK || admission->subject == NULL || !is_tenant(admission, stack) ||
-                   check_orphans(&orphaning, NULL) == TT_OK
-               ? r
-               : admission_run_as(admission, stack, check_orphans, &orphaning, err);
+    if (r != TT_OK || admission->subject == NULL || !is_tenant(admission, stack)) {
+        return r;
+    }
+    if (check_orphans(&orphaning, NULL) != TT_OK) {
+        r = admission_run_as(admission, stack, check_orphans, &orphaning, err);
+    }
+    /* The hub has no inventory of the objects at the sites, so the spec decides for those. */
+    return r == TT_OK && admission_may_be_placed(admission, stack)
+               ? admission_authorize_withdrawal(admission, stack,
+                                                admission_stack_plugin.authorize_deletion, err)
+               : r;
 }
 
 static int managed_update(struct tt_admission *admission, struct tt_object *stack,

@@ -3,11 +3,16 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/site/hub_tenants.h"
+#include "api/auth/scope.h"
 #include "base/map.h"
 #include "lib/json/find.h"
 #include "model/kinds/network/virtual_host.h"
 
-#define LEGACY_CLASS "kubernetes.io/ingress.class"
+#define LEGACY_CLASS  "kubernetes.io/ingress.class"
+#define DEFAULT_CLASS "ingressclass.kubernetes.io/is-default-class"
+#define CLASSES                                                                                    \
+    ((const struct tt_object_ref){.group = TT_STR("networking.k8s.io"),                            \
+                                  .resource = TT_STR("ingressclasses")})
 enum { HOST_SIZE_MAX = 253, WILDCARDS_MAX = 1 << 16 };
 
 /* Returns the host of a rule, which is "*" if the rule has none or is NULL. */
@@ -40,16 +45,37 @@ static struct tt_str class_of(const struct tt_object *ingress)
                         : tt_json_mut_str_of(tt_json_member(annotations, TT_STR(LEGACY_CLASS)));
 }
 
-/* Reports whether the Ingress names an existing class of another controller. */
-static bool has_foreign_class(struct tt_admission *admission, const struct tt_object *ingress)
+/* The controllers of the classes that an Ingress selects. Several classes can be the default. */
+struct controllers {
+    struct tt_str class; /* empty: the default */
+    bool has_own, has_foreign;
+};
+
+static int visit_class(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
-    const struct tt_object_ref ref = {TT_STR("networking.k8s.io"), TT_STR("ingressclasses"),
-                                      TT_STR(""), class_of(ingress)};
-    struct tt_str key = ref.name.len > 0 ? admission_key(admission, &ref) : TT_STR("");
-    const struct tt_item *class = key.len > 0 ? tt_version_get(admission->version, key) : NULL;
-    return class != NULL &&
-           !tt_str_eq_c(tt_json_find_str(class->value.bytes, TT_STR("spec"), TT_STR("controller")),
+    struct controllers *found = ctx;
+    struct tt_str metadata = tt_json_find_value(item->value.bytes, TT_STR("metadata"));
+    struct tt_str mark = tt_json_find_str(metadata, TT_STR("annotations"), TT_STR(DEFAULT_CLASS));
+    struct tt_object_ref ref;
+    (void)err; /* cannot fail */
+    if (found->class.len == 0
+            ? tt_str_eq_c(mark, "true")
+            : tt_key_parse(item->key, &ref) && tt_str_eq(ref.name, found->class)) {
+        bool is_own =
+            tt_str_eq_c(tt_json_find_str(item->value.bytes, TT_STR("spec"), TT_STR("controller")),
                         TT_INGRESS_CONTROLLER);
+        found->has_own |= is_own;
+        found->has_foreign |= !is_own;
+    }
+    return TT_OK;
+}
+
+/* Finds no controller after an error, so that the wildcards need the permission. */
+static struct controllers controllers_of(struct tt_admission *admission,
+                                         const struct tt_object *ingress)
+{
+    struct controllers none = {.class = class_of(ingress)}, found = none;
+    return admission_each(admission, &CLASSES, visit_class, &found, NULL) == TT_OK ? found : none;
 }
 
 static int authorize_wildcard(struct tt_admission *admission, const struct tt_object *ingress,
@@ -57,26 +83,39 @@ static int authorize_wildcard(struct tt_admission *admission, const struct tt_ob
 {
     const struct tt_object_ref ref = {TT_STR("network.tutti.dev"), TT_STR("wildcardhosts"),
                                       tt_object_namespace(ingress), host};
-    return admission_writer_may(admission, "use", &ref)
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN,
-                         "%s is forbidden: a wildcard or a rule without a host affects the whole "
-                         "cluster: name each host, or get permission to use "
-                         "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s",
-                         admission_title(ingress, admission->arena),
-                         TT_STR_ARG(tt_utf8_head(host, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns));
+    /* A scope includes every request in its namespaces, but a wildcard affects all of them. */
+    const struct tt_rbac_request everywhere = {
+        .verb = TT_STR("use"), .group = ref.group, .resource = ref.resource};
+    const struct tt_subject *writer = admission_writer(admission);
+    bool is_in_scope = writer == NULL || tt_scope_includes(writer->scope, &everywhere);
+    if (writer == NULL || (is_in_scope && admission_writer_may(admission, "use", &ref))) {
+        return TT_OK;
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is forbidden: a wildcard or a rule without a host affects the whole "
+                   "cluster: name each host, or permit the user \"%.*s\" to use "
+                   "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s%s",
+                   admission_title(ingress, admission->arena), TT_STR_ARG(writer->user),
+                   TT_STR_ARG(tt_utf8_head(host, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns),
+                   is_in_scope ? "" : ", which is outside the scope of its author");
 }
 
-/* Authorizes the wildcards that `old`, which may be NULL, does not have in the same class. */
+/* Authorizes the wildcards that `old`, which may be NULL, has neither in the same class nor in one
+ * of tutti's. Clients remove and restore the class that an Ingress has received by default. */
 static int authorize_wildcards(struct tt_admission *admission, struct tt_object *ingress,
                                const struct tt_object *old, struct tt_err *err)
 {
-    if (!admission_has_tenants(admission, ingress) || has_foreign_class(admission, ingress)) {
+    if (!admission_has_tenants(admission, ingress)) {
+        return TT_OK;
+    }
+    const struct controllers controllers = controllers_of(admission, ingress);
+    if (controllers.has_foreign && !controllers.has_own) {
         return TT_OK;
     }
     struct tt_map *before = tt_map_new(WILDCARDS_MAX, NULL);
     struct tt_map *after = tt_map_new(WILDCARDS_MAX, NULL);
-    if (old != NULL && tt_str_eq(class_of(old), class_of(ingress))) {
+    if (old != NULL &&
+        (tt_str_eq(class_of(old), controllers.class) || controllers_of(admission, old).has_own)) {
         (void)collect_wildcards(old, before); /* an omitted one needs the permission */
     }
     int r = collect_wildcards(ingress, after) ? TT_OK : TT_TOO_LARGE(err, "the request");
@@ -95,16 +134,13 @@ static int authorize_wildcards(struct tt_admission *admission, struct tt_object 
 static int set_default_class(struct tt_admission *admission, struct tt_object *ingress,
                              struct tt_err *err)
 {
-    const struct tt_object_ref classes = {.group = TT_STR("networking.k8s.io"),
-                                          .resource = TT_STR("ingressclasses")};
     struct tt_str name = TT_STR("");
     bool has_legacy_class = tt_json_member(tt_json_mut_get(ingress->root, "metadata.annotations"),
                                            TT_STR(LEGACY_CLASS)) != NULL;
     if (has_legacy_class || tt_json_mut_get(ingress->root, "spec.ingressClassName") != NULL) {
         return TT_OK;
     }
-    int r = admission_default_class(admission, &classes,
-                                    "ingressclass.kubernetes.io/is-default-class", &name, err);
+    int r = admission_default_class(admission, &CLASSES, DEFAULT_CLASS, &name, err);
     if (r != TT_OK || name.len == 0) {
         return r;
     }
