@@ -120,8 +120,8 @@ class Tenants(PlacementTest):
         wait_for("the site refuses the tenant's wildcard",
                  lambda: "outside the scope" in str(self.placed("Stack", "tenant")))
         path = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/ingresses"
-        hosts = wait_for("the administrator's Ingress", lambda: self.site.call("GET", path)["items"])
-        self.assertEqual([one["metadata"]["name"] for one in hosts], ["admin"])
+        found = wait_for("the other Ingress", lambda: self.site.call("GET", path)["items"])
+        self.assertEqual([one["metadata"]["name"] for one in found], ["admin"])
 
     def wait_claims(self, name, ports, *authorized):
         """Waits until the site's Service has the ports, and checks which are authorized."""
