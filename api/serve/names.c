@@ -10,6 +10,8 @@
 #include <stdio.h>
 
 #include "api/serve/worker.h"
+#include "model/kinds/core/dedicated_node.h"
+#include "model/kinds/core/system_namespace.h"
 #include "model/object/keys.h"
 #include "model/schema/format.h"
 #include "store/txn.h"
@@ -85,7 +87,8 @@ static bool is_member(struct api_request *rq, const char *name)
     return found;
 }
 
-static bool is_revoked(struct tt_version *version, const char *name)
+/* Reports whether a server or agent with this name was revoked after the revision `since`. */
+static bool is_revoked(struct tt_version *version, const char *name, uint64_t since)
 {
     TT_AUTO_BUF struct tt_buf from;
     TT_AUTO_BUF struct tt_buf to;
@@ -100,8 +103,8 @@ static bool is_revoked(struct tt_version *version, const char *name)
     while (r == TT_OK && (item = tt_scan_next(scan))) {
         struct tt_str id = tt_str_skip(item->key, from.len);
         struct tt_str role = TT_STR_NONE;
-        if (tt_revocation_is_identity(id) && tt_str_cut(&id, '.', &role) &&
-            !tt_str_eq_c(role, tt_role_name(TT_IDENTITY_USER)) &&
+        if (item->mod_revision > since && tt_revocation_is_identity(id) &&
+            tt_str_cut(&id, '.', &role) && !tt_str_eq_c(role, tt_role_name(TT_IDENTITY_USER)) &&
             !tt_str_eq_c(role, tt_role_name(TT_IDENTITY_SITE)) &&
             tt_str_eq_nocase(id, tt_str_c(name))) {
             return true;
@@ -118,7 +121,7 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
     if (r) {
         return r;
     }
-    bool taken = is_member(rq, name) || is_revoked(version, name);
+    bool taken = is_member(rq, name) || is_revoked(version, name, 0);
     for (size_t i = 0; i < API_NAME_ROWS && !taken; i++) {
         taken = tt_version_get(version, keys[i]) != NULL;
     }
@@ -135,7 +138,7 @@ static int owner_row(struct api_request *rq, const char *name, struct tt_str *re
     char id[ID_SIZE];
     row_id(TT_IDENTITY_AGENT, name, id);
     const char *lower_case = id + strlen(tt_role_name(TT_IDENTITY_AGENT)) + 1;
-    return api_row_key(rq, TT_STR("name-owners"), tt_str_c(lower_case), ret_key, err);
+    return api_row_key(rq, TT_STR(TT_NAME_OWNERS_TABLE), tt_str_c(lower_case), ret_key, err);
 }
 
 int api_name_owner(struct api_request *rq, struct tt_version *version, const char *name,
@@ -161,42 +164,90 @@ static struct tt_txn_op put_row(struct tt_str key, struct tt_str value)
         .kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = value}};
 }
 
-int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
-                    struct api_name_claim *ret_claim, struct tt_err *err)
+/* Adds the writes that register `name` and record `owner`. Stores the name's previous owner row,
+ * which may be NULL, and makes the writes depend on it. If that owner was deleted, also revokes its
+ * certificates and tokens for the name. */
+static int record_owner(struct api_request *rq, struct tt_version *version, const char *name,
+                        struct tt_str owner, struct api_name_claim *claim,
+                        const struct tt_item **ret_row, struct tt_err *err)
 {
+    char id[ID_SIZE];
     struct tt_str key;
-    *ret_claim = (struct api_name_claim){.compare_count = 1, .op_count = 1};
-    if (name[0] == '\0') {
-        return TT_OK;
-    }
-    int r = api_name_row(rq, role, name, &key, err);
+    int r = owner_row(rq, name, &key, err);
     if (r != TT_OK) {
         return r;
     }
-    ret_claim->ops[ret_claim->op_count++] = put_row(key, TT_STR("named in a token"));
-    if (role != TT_IDENTITY_AGENT && role != TT_IDENTITY_SERVER) {
+    const struct tt_item *row = *ret_row = tt_version_get(version, key);
+    if (row != NULL && tt_deleted_owner(row->value.bytes).len > 0) {
+        row_id(TT_IDENTITY_AGENT, name, id);
+        r = api_revocation_op(rq, id, &claim->ops[claim->op_count++], err);
+    }
+    claim->compares[claim->compare_count++] =
+        (struct tt_compare){key, row != NULL ? row->mod_revision : 0};
+    claim->ops[claim->op_count++] = put_row(key, owner);
+    return r;
+}
+
+static int register_name(struct api_request *rq, enum tt_role role, const char *name,
+                         struct api_name_claim *claim, struct tt_err *err)
+{
+    struct tt_str key = TT_STR_NONE;
+    int r = api_name_row(rq, role, name, &key, err);
+    claim->ops[claim->op_count++] = put_row(key, TT_STR("named in a token"));
+    return r;
+}
+
+/* Rejects a name whose owner may still have a valid certificate or token for it. */
+static int check_unowned(struct tt_version *version, const struct tt_item *row, struct tt_err *err)
+{
+    if (row == NULL || format_dns1123_label(row->value.bytes) != NULL ||
+        tt_namespace_is_system(row->value.bytes)) {
         return TT_OK;
     }
-    r = owner_row(rq, name, &key, err);
+    TT_AUTO_FREE char *name =
+        tt_str_xdup(tt_str_skip(row->key, strlen("t/" TT_NAME_OWNERS_TABLE "/")));
+    return api_revoked_at(version, TT_IDENTITY_AGENT, name) > row->mod_revision
+               ? TT_OK
+               : TT_FAIL(err, TT_EEXISTS,
+                         "the name \"%s\" belongs to the namespace %.*s, which could impersonate "
+                         "the new machine: choose another name, pass --owner, or first run "
+                         "tuttictl pki revoke "
+                         "agent/%s",
+                         name, TT_STR_ARG(row->value.bytes), name);
+}
+
+int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_role role,
+                    const char *name, struct api_name_claim *ret_claim, struct tt_err *err)
+{
+    const struct tt_item *row = NULL;
+    *ret_claim = (struct api_name_claim){0};
+    if (name[0] == '\0') {
+        return TT_OK;
+    }
+    int r = register_name(rq, role, name, ret_claim, err);
+    if (r != TT_OK || (role != TT_IDENTITY_AGENT && role != TT_IDENTITY_SERVER)) {
+        return r;
+    }
     /* An owner is a DNS label, so none has this name. */
-    ret_claim->ops[ret_claim->op_count++] = put_row(key, TT_STR("an administrator"));
-    return r;
+    r = record_owner(rq, version, name, TT_STR("an administrator"), ret_claim, &row, err);
+    return r == TT_OK ? check_unowned(version, row, err) : r;
 }
 
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim, struct tt_err *err)
 {
     struct tt_str keys[API_NAME_ROWS];
-    int r = api_name_assign(rq, TT_IDENTITY_AGENT, name, ret_claim, err);
+    const struct tt_item *row = NULL;
+    *ret_claim = (struct api_name_claim){0};
+    int r = register_name(rq, TT_IDENTITY_AGENT, name, ret_claim, err);
+    r = r == TT_OK ? record_owner(rq, version, name, owner, ret_claim, &row, err) : r;
     if (r != TT_OK) {
         return r;
     }
-    struct tt_txn_op *put = &ret_claim->ops[ret_claim->op_count - 1];
-    const struct tt_item *row = tt_version_get(version, put->key);
-    put->value.bytes = owner;
-    if (row != NULL && tt_str_eq(row->value.bytes, owner) && !is_revoked(version, name)) {
-        ret_claim->compares[ret_claim->compare_count++] =
-            (struct tt_compare){put->key, row->mod_revision};
+    if (row != NULL &&
+        (tt_str_eq(row->value.bytes, owner) ||
+         tt_str_eq(tt_deleted_owner(row->value.bytes), owner)) &&
+        !is_revoked(version, name, row->mod_revision)) {
         return TT_OK;
     }
     r = api_name_check_free(rq, version, TT_IDENTITY_AGENT, name, err);

@@ -10,8 +10,8 @@
  *
  * Automation that acts for tenants requests a token on behalf of an owner, and gets one only for a
  * name that is unused or already that owner's. The row t/name-owners/<lower-case name> records the
- * owner. An administrator's token for the name ends the ownership (docs/adr/0344). The agent's
- * certificate repeats the owner, because a restore can lose the row (docs/adr/0504).
+ * owner. An administrator must revoke the name's identity before reassigning it (docs/adr/0344). The
+ * agent's certificate repeats the owner, because a restore can lose the row (docs/adr/0504).
  *
  * Ownership: keys live in the request's arena.
  * Thread: the worker's.
@@ -58,20 +58,21 @@ int api_name_owner(struct api_request *rq, struct tt_version *version, const cha
                    const char **ret_owner, struct tt_err *err) TT_MUST_USE;
 
 /* The conditions and writes with which the transaction of a named token registers its name. The
- * first element of each array is left to the caller. */
+ * caller appends the token to each array, so that it is newer than a revocation among the writes. */
 struct api_name_claim {
-    struct tt_compare compares[1 + API_NAME_ROWS];
-    struct tt_txn_op ops[3];
+    struct tt_compare compares[2 + API_NAME_ROWS];
+    struct tt_txn_op ops[4];
     uint32_t compare_count, op_count;
 };
-/* Fills *ret_claim with the writes that register `name` for an administrator's token, which may
- * take any name. For a server or agent, they also end any ownership of the name. Adds no writes if
- * `name` is "". */
-int api_name_assign(struct api_request *rq, enum tt_role role, const char *name,
-                    struct api_name_claim *ret_claim, struct tt_err *err) TT_MUST_USE;
+/* Fills *ret_claim with the writes that register `name` for an administrator's token. For a
+ * server or agent, they also end any ownership of the name. Returns TT_EEXISTS if a namespace owns
+ * the name and it has not been revoked since. Adds no writes if `name` is "". */
+int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_role role,
+                    const char *name, struct api_name_claim *ret_claim,
+                    struct tt_err *err) TT_MUST_USE;
 /* Fills *ret_claim with the conditions and writes that register `name` (not "") for an agent token
  * and record `owner`, which it borrows, as its owner. Returns TT_EEXISTS unless the name is unused,
- * or belongs to `owner` and was never revoked. */
+ * or belongs to `owner` or a deleted namespace of that name, and has not been revoked since. */
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim,
                    struct tt_err *err) TT_MUST_USE;

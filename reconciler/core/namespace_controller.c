@@ -21,6 +21,7 @@
 #include <stdio.h>
 
 #include "api/auth/login_token.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/object/strategy.h"
 #include "reconciler/core/core.h"
 #include "reconciler/core/deletion.h"
@@ -30,6 +31,7 @@
 
 enum { DELETE_MAX = 100, FINALIZERS_MAX = 16, TEXT_SIZE_MAX = 4096, NAME_SIZE = 320 };
 enum { OVERDUE_MS = 10000 };
+#define OWNER_ROWS "t/" TT_NAME_OWNERS_TABLE
 
 /* A finalizer and the number of objects that have it. */
 struct holder {
@@ -300,6 +302,52 @@ static int remove_revocations(struct namespace_pass *rec, struct tt_err *err)
     return r;
 }
 
+/* Marks the owner in `row` as deleted, and removes the Node if it is dedicated to the namespace.
+ * Skips a Node that an administrator has shared. */
+static int release_node(struct namespace_pass *rec, const struct tt_item *row, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {.resource = TT_STR("nodes"),
+                                      .name = tt_str_skip(row->key, strlen(OWNER_ROWS "/"))};
+    struct tt_view node;
+    int r = tt_pass_peek_object(rec->pass, &ref, &node, err);
+    if (r != TT_OK || (node.item != NULL && tt_node_dedicated_to(node.root).len == 0)) {
+        return r;
+    }
+    if (tt_str_eq(tt_node_dedicated_to(node.root), rec->name)) {
+        r = tt_pass_remove(rec->pass, &node, err);
+    }
+    if (r != TT_OK || !tt_str_eq(row->value.bytes, rec->name)) {
+        return r;
+    }
+    TT_AUTO_BUF struct tt_buf owner;
+    tt_buf_init(&owner, NAME_SIZE);
+    tt_buf_printf(&owner, "%.*s" TT_OWNER_DELETED, TT_STR_ARG(rec->name));
+    return tt_pass_put_row(rec->pass, TT_STR(TT_NAME_OWNERS_TABLE), ref.name, &owner, err);
+}
+
+/* Keeps the machines of a tenant from running the pods of a later namespace of this name. Returns
+ * TT_EBUSY after any write, so that the next pass finds a Node that has registered meanwhile. */
+static int release_nodes(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
+{
+    yyjson_val *annotations = tt_json_get(ns->root, "metadata.annotations");
+    if (!tt_pass_has_tenants(rec->pass, rec->name) ||
+        yyjson_equals_str(yyjson_obj_get(annotations, TT_SHARED_NODES_ANNOTATION), "true")) {
+        return TT_OK;
+    }
+    TT_AUTO(tt_scan) scan = NULL;
+    int r = tt_scan_new(rec->pass->version, TT_STR(OWNER_ROWS "/"), TT_STR(OWNER_ROWS "0"), 0,
+                        &scan, err);
+    for (const struct tt_item *row; r == TT_OK && (row = tt_scan_next(scan)) != NULL;) {
+        if (tt_str_eq(row->value.bytes, rec->name) ||
+            tt_str_eq(tt_deleted_owner(row->value.bytes), rec->name)) {
+            r = release_node(rec, row, err);
+        }
+    }
+    return r == TT_OK && rec->pass->write_count > 0
+               ? TT_FAIL(err, TT_EBUSY, "the next pass removes the namespace")
+               : r;
+}
+
 static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
 {
     struct tt_object object;
@@ -307,7 +355,8 @@ static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct t
     static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases",
                                          TT_TEARDOWN_TABLE};
     rec->pass->is_essential = true; /* it only frees space */
-    int r = remove_revocations(rec, err);
+    int r = release_nodes(rec, ns, err);
+    r = r == TT_OK ? remove_revocations(rec, err) : r;
     for (size_t i = 0; r == TT_OK && i < sizeof tables / sizeof tables[0]; i++) {
         r = tt_pass_remove_row(rec->pass, tt_str_c(tables[i]), rec->name, err);
     }

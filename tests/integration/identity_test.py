@@ -14,6 +14,7 @@ from rotation_test import shorten
 from security_test import REVOKE_S, SecurityTest, openssl
 
 NODES = "/api/v1/nodes"
+MERGE = {"Content-Type": "application/merge-patch+json"}
 
 
 class Names(SecurityTest):
@@ -31,6 +32,10 @@ class Names(SecurityTest):
     def join(self, role, name, token=None, server="s1"):
         body = {"token": token or self.token(role), "csr": self.request("new"), "name": name}
         return self.call("", "POST", "/tutti/v1/join", body, server=server)
+
+    def patch(self, user, path, body):
+        with self.cluster.client("s1", user) as client:
+            return client.call("PATCH", path, body, MERGE).code
 
     def refused(self, role, name):
         response = self.join(role, name)
@@ -75,7 +80,12 @@ class Names(SecurityTest):
         self.assertEqual([code("s1", "evil"), code("w2", ""), code("w2", "evil", "server")],
                          [409, 400, 400])  # fmt: skip
         self.assertEqual([code("w2", "shop"), code("w3", "shop")], [201, 201])
-        self.token("agent", name="w2")
+        for role, name in ("agent", "w2"), ("agent", "W2"), ("server", "w2"):
+            response = self.call("admin", "POST", "/tutti/v1/tokens", {"role": role, "name": name})
+            self.assertEqual(response.code, 409, response.text)
+            self.assertIn("tuttictl pki revoke agent/w2", response.text)
+        self.cluster.ctl("pki", "revoke", "agent/w2")
+        self.assertEqual(self.join("agent", "w2", self.token("agent", name="w2")).code, 201)
         self.cluster.ctl("pki", "revoke", "agent/w3")
         self.assertEqual([code("w2", "shop"), code("w3", "shop")], [409, 409])
 
@@ -106,6 +116,54 @@ class Names(SecurityTest):
         metadata = {"name": "workers", "annotations": {"tutti.dev/shared-nodes": "true"}}
         self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
         self.assertEqual(register("d2", "workers")["metadata"]["labels"][label], "")
+
+    def test_an_agent_cannot_cause_the_deletion_of_its_node(self):
+        self.cluster.issue("agent", "e1")
+        owner = {"apiVersion": "v1", "kind": "PersistentVolume", "name": "v", "uid": "1"}
+        changes = [{"annotations": {"infra.tutti.dev/server": "shop/e1"}},
+                   {"annotations": {"infra.tutti.dev/drain": "Drained"}},
+                   {"finalizers": ["example.com/x"]}, {"ownerReferences": [owner]}]  # fmt: skip
+        nodes = [{"metadata": {"name": "e1", **change}} for change in changes]
+        self.assertEqual([self.code("e1", "POST", NODES, node) for node in nodes], [403] * 4)
+        self.must("e1", "POST", NODES, {"metadata": {"name": "e1"}})
+        for node in nodes:
+            self.assertEqual(self.patch("e1", f"{NODES}/e1", node), 403)
+            self.assertEqual(self.patch("e1", f"{NODES}/e1/status", node), 200)
+        stored = self.must("admin", "GET", f"{NODES}/e1").json["metadata"]
+        self.assertNotRegex(str(stored), "infra.tutti.dev|example.com|PersistentVolume")
+
+    def test_a_recreated_namespace_does_not_inherit_a_tenants_nodes(self):
+        label, path = "tutti.dev/dedicated-namespace", "/api/v1/namespaces/gone"
+
+        def token(name, owner="gone"):
+            return self.cluster.ctl("pki", "token", "agent", "--name", name, "--owner", owner)
+
+        def register(name):
+            node = self.must(name, "POST", NODES, {"metadata": {"name": name}}).json
+            return node["metadata"]["labels"][label]
+
+        metadata = {"name": "gone", "annotations": {"tutti.dev/tenants": "true"}}
+        self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
+        held = token("g3").strip()
+        for name in "g1", "g2":
+            token(name)
+            self.cluster.issue("agent", name)
+            self.assertEqual(register(name), "gone")
+        self.assertEqual(self.patch("admin", f"{NODES}/g2", {"metadata": {"labels": None}}), 200)
+        self.must("admin", "DELETE", path)
+        wait_for("the deletion", lambda: self.code("admin", "GET", path) == 404)
+        self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
+        self.assertEqual(self.code("admin", "GET", f"{NODES}/g2"), 200, "the shared node is gone")
+        self.assertEqual(register("g1"), "namespace.deleted")
+
+        body = {"role": "agent", "name": "g1", "owner": "other"}
+        self.assertEqual(self.code("admin", "POST", "/tutti/v1/agent-tokens", body), 409)
+        for _ in range(2):  # a playbook can run again
+            self.assertEqual(self.join("agent", "g1", token("g1").strip()).code, 201)
+        revoked = self.must("admin", "GET", "/tutti/v1/certificates/revoked").json["identities"]
+        self.assertIn("agent/g1", [one["identity"] for one in revoked])
+        self.token("agent", name="g3")
+        self.assertEqual(self.join("agent", "g3", held).code, 401)
 
     def test_anonymous_requests_accept_only_json(self):
         for path in ("join", "login", "certificates/reissue"):

@@ -204,8 +204,8 @@ static int propose_token(struct api_request *rq, struct api_name_claim *claim, s
     if (r) {
         return r;
     }
-    claim->compares[0] = (struct tt_compare){key, 0};
-    claim->ops[0] =
+    claim->compares[claim->compare_count++] = (struct tt_compare){key, 0};
+    claim->ops[claim->op_count++] =
         (struct tt_txn_op){.kind = TT_OP_PUT,
                            .key = key,
                            .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(stored)}};
@@ -219,11 +219,11 @@ static int propose_token(struct api_request *rq, struct api_name_claim *claim, s
     return api_propose_txn(rq, &txn, token_stored, err);
 }
 
-static int issue_token(struct api_request *rq, struct tt_err *err)
+static int issue_token(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     const struct token_op *op = rq->op;
     struct api_name_claim claim;
-    int r = api_name_assign(rq, op->role, op->name, &claim, err);
+    int r = api_name_assign(rq, version, op->role, op->name, &claim, err);
     return r ? r : propose_token(rq, &claim, err);
 }
 
@@ -250,7 +250,10 @@ static int handle_tokens(struct api_request *rq, struct tt_err *err)
     if (r == TT_OK) {
         r = read_token_request(root, rq->op, err);
     }
-    return r ? r : issue_token(rq, err);
+    if (r == TT_OK) {
+        api_barrier(rq, issue_token);
+    }
+    return r;
 }
 
 static int issue_for_owner(struct api_request *rq, struct tt_version *version, struct tt_err *err)
@@ -314,7 +317,7 @@ static int invite_with(struct api_request *rq, struct tt_version *version, struc
     while (r == TT_OK && rest.len > 0 && tt_str_cut(&rest, ',', &group)) {
         r = check_impersonation(rq, version, "groups", group, err);
     }
-    return r ? r : issue_token(rq, err);
+    return r ? r : issue_token(rq, version, err);
 }
 
 static int handle_invitations(struct api_request *rq, struct tt_err *err)

@@ -12,6 +12,19 @@
 #define TT_DEDICATED_LABEL "tutti.dev/dedicated-namespace"
 /* On a Namespace, "true" lets the nodes that it owns register without that label. */
 #define TT_SHARED_NODES_ANNOTATION "tutti.dev/shared-nodes"
+/* Has one row for each node name in a join token, with the namespace that owns it (ADR 0344). The
+ * deletion of a namespace with tenants appends TT_OWNER_DELETED to its rows. */
+#define TT_NAME_OWNERS_TABLE "name-owners"
+#define TT_OWNER_DELETED     ".deleted"
+/* The TT_DEDICATED_LABEL of a node with such a row. No namespace can have this name. */
+#define TT_DEDICATED_TO_NONE "namespace" TT_OWNER_DELETED
+
+/* Returns the deleted namespace that a row of TT_NAME_OWNERS_TABLE names, or "". */
+static inline struct tt_str tt_deleted_owner(struct tt_str row)
+{
+    const struct tt_str suffix = TT_STR(TT_OWNER_DELETED);
+    return tt_str_ends(row, suffix) ? tt_str_head(row, row.len - suffix.len) : TT_STR("");
+}
 
 /* Returns the namespace to which a Node is dedicated, or "" if it is shared. */
 static inline struct tt_str tt_node_dedicated_to(yyjson_val *node)

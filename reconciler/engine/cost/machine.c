@@ -2,12 +2,13 @@
  * Node's name or is a system namespace. */
 #include "reconciler/engine/cost/machine.h"
 
+#include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/system_namespace.h"
 
 struct tt_str tt_node_owner(struct tt_pass *pass, struct tt_str name)
 {
     const struct tt_item *row = NULL;
-    return tt_pass_row(pass, TT_STR("name-owners"), name, &row, NULL) == TT_OK && row != NULL
+    return tt_pass_row(pass, TT_STR(TT_NAME_OWNERS_TABLE), name, &row, NULL) == TT_OK && row != NULL
                ? row->value.bytes
                : TT_STR("");
 }

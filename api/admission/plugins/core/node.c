@@ -4,7 +4,8 @@
  *
  *   on registration   taints, labels that describe the machine, and labels outside
  *                     Kubernetes' domains; no pod CIDR
- *   afterwards        annotations only; no labels, spec, finalizers or owners
+ *   afterwards        annotations only; no labels or spec
+ *   never             finalizers, owners, or the annotations of the control plane
  *
  * A Node that has an owner, in its agent's certificate or else in the registry of names
  * (api/serve/names.h), is created dedicated to that namespace.
@@ -15,6 +16,7 @@
 #include "api/admission/plugin.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/kinds/infra/node_pool.h"
 #include "model/schema/format.h"
 
 enum { KEYS_SHOWN_MAX = 256 };
@@ -94,11 +96,14 @@ static int find_owner(struct tt_admission *admission, struct tt_str name, struct
     TT_AUTO_BUF struct tt_buf key;
     tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     *ret_owner = certified_owner(admission);
-    if (tt_key_row(&key, TT_STR("name-owners"), name, NULL) != TT_OK) {
+    if (tt_key_row(&key, TT_STR(TT_NAME_OWNERS_TABLE), name, NULL) != TT_OK) {
         return TT_OK; /* no token can have such a name */
     }
     const struct tt_item *row = tt_version_get(admission->version, tt_buf_view(&key));
-    if (ret_owner->len == 0 && row != NULL && format_dns1123_label(row->value.bytes) == NULL) {
+    if (row != NULL && tt_deleted_owner(row->value.bytes).len > 0) {
+        *ret_owner = TT_STR(TT_DEDICATED_TO_NONE);
+    } else if (ret_owner->len == 0 && row != NULL &&
+               format_dns1123_label(row->value.bytes) == NULL) {
         *ret_owner = row->value.bytes;
     }
     char *copy = tt_arena_strndup(admission->arena, key.ptr, key.len);
@@ -136,6 +141,50 @@ static int dedicate(struct tt_admission *admission, struct tt_object *node, stru
     return is_set ? TT_OK : TT_TOO_LARGE(err, "the Node");
 }
 
+static bool is_empty(yyjson_mut_val *val)
+{
+    return val == NULL || (yyjson_mut_is_arr(val) && yyjson_mut_arr_size(val) == 0) ||
+           (yyjson_mut_is_obj(val) && yyjson_mut_obj_size(val) == 0);
+}
+
+/* Treats an empty list or object as absent. */
+static bool is_same(const struct tt_object *object, const struct tt_object *old, const char *path)
+{
+    yyjson_mut_val *a = tt_json_mut_get(object->root, path);
+    yyjson_mut_val *b = tt_json_mut_get(old->root, path);
+    if (is_empty(a) || is_empty(b)) {
+        return is_empty(a) && is_empty(b);
+    }
+    return tt_json_equal(a, b);
+}
+
+/* Rejects the changes with which an agent could have its Node deleted, and so register it again
+ * without an administrator's taints and labels. `old` is NULL for a new Node. */
+static int check_lifecycle(struct tt_admission *admission, struct tt_object *object,
+                           const struct tt_object *old, struct tt_err *err)
+{
+    static const char *const reserved[] = {TT_NODE_SERVER_ANNOTATION, TT_NODE_DRAIN_ANNOTATION};
+    const struct tt_object none = {.root = NULL};
+    if (!is_by_agent(admission)) {
+        return TT_OK;
+    }
+    old = old != NULL ? old : &none;
+    yyjson_mut_val *after = tt_json_mut_get(object->root, "metadata.annotations");
+    yyjson_mut_val *before = tt_json_mut_get(old->root, "metadata.annotations");
+    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
+        if (!tt_json_equal(yyjson_mut_obj_get(after, reserved[i]),
+                           yyjson_mut_obj_get(before, reserved[i]))) {
+            return forbid(object, "modify the annotations of the node autoscaler", err);
+        }
+    }
+    if (!is_same(object, old, "metadata.finalizers")) {
+        return forbid(object, "modify finalizers", err);
+    }
+    return is_same(object, old, "metadata.ownerReferences")
+               ? TT_OK
+               : forbid(object, "modify owner references", err);
+}
+
 static int node_create(struct tt_admission *admission, struct tt_object *object, struct tt_err *err)
 {
     if (!is_by_agent(admission)) {
@@ -161,24 +210,8 @@ static int node_create(struct tt_admission *admission, struct tt_object *object,
             return forbid(object, what, err);
         }
     }
-    return dedicate(admission, object, err);
-}
-
-static bool is_empty(yyjson_mut_val *val)
-{
-    return val == NULL || (yyjson_mut_is_arr(val) && yyjson_mut_arr_size(val) == 0) ||
-           (yyjson_mut_is_obj(val) && yyjson_mut_obj_size(val) == 0);
-}
-
-/* Treats an empty list or object as absent. */
-static bool is_same(const struct tt_object *object, const struct tt_object *old, const char *path)
-{
-    yyjson_mut_val *a = tt_json_mut_get(object->root, path);
-    yyjson_mut_val *b = tt_json_mut_get(old->root, path);
-    if (is_empty(a) || is_empty(b)) {
-        return is_empty(a) && is_empty(b);
-    }
-    return tt_json_equal(a, b);
+    int r = check_lifecycle(admission, object, NULL, err);
+    return r == TT_OK ? dedicate(admission, object, err) : r;
 }
 
 static int node_update(struct tt_admission *admission, struct tt_object *object,
@@ -191,8 +224,6 @@ static int node_update(struct tt_admission *admission, struct tt_object *object,
         {"metadata.labels", "modify labels"},
         {"spec.taints", "modify taints"},
         {"spec", "modify its spec"},
-        {"metadata.finalizers", "modify finalizers"},
-        {"metadata.ownerReferences", "modify owner references"},
     };
     if (!is_by_agent(admission)) {
         return TT_OK;
@@ -202,7 +233,7 @@ static int node_update(struct tt_admission *admission, struct tt_object *object,
             return forbid(object, fixed[i].what, err);
         }
     }
-    return TT_OK;
+    return check_lifecycle(admission, object, old, err);
 }
 
 const struct tt_admission_plugin admission_node_plugin = {
