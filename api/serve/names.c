@@ -164,12 +164,10 @@ static struct tt_txn_op put_row(struct tt_str key, struct tt_str value)
         .kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = value}};
 }
 
-/* Adds the writes that register `name` and record `owner`. Stores the name's previous owner row,
- * which may be NULL, and makes the writes depend on it. If that owner was deleted, also revokes its
- * certificates and tokens for the name. */
+/* Adds the write that records `owner` for the name, which depends on the row that it replaces. If
+ * the previous owner was deleted, also revokes its certificates and tokens for the name. */
 static int record_owner(struct api_request *rq, struct tt_version *version, const char *name,
-                        struct tt_str owner, struct api_name_claim *claim,
-                        const struct tt_item **ret_row, struct tt_err *err)
+                        struct tt_str owner, struct api_name_claim *claim, struct tt_err *err)
 {
     char id[ID_SIZE];
     struct tt_str key;
@@ -177,7 +175,7 @@ static int record_owner(struct api_request *rq, struct tt_version *version, cons
     if (r != TT_OK) {
         return r;
     }
-    const struct tt_item *row = *ret_row = tt_version_get(version, key);
+    const struct tt_item *row = claim->replaced = tt_version_get(version, key);
     if (row != NULL && tt_deleted_owner(row->value.bytes).len > 0) {
         row_id(TT_IDENTITY_AGENT, name, id);
         r = api_revocation_op(rq, id, &claim->ops[claim->op_count++], err);
@@ -219,7 +217,6 @@ static int check_unowned(struct tt_version *version, const struct tt_item *row, 
 int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_role role,
                     const char *name, struct api_name_claim *ret_claim, struct tt_err *err)
 {
-    const struct tt_item *row = NULL;
     *ret_claim = (struct api_name_claim){0};
     if (name[0] == '\0') {
         return TT_OK;
@@ -229,21 +226,21 @@ int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_
         return r;
     }
     /* An owner is a DNS label, so none has this name. */
-    r = record_owner(rq, version, name, TT_STR("an administrator"), ret_claim, &row, err);
-    return r == TT_OK ? check_unowned(version, row, err) : r;
+    r = record_owner(rq, version, name, TT_STR("an administrator"), ret_claim, err);
+    return r == TT_OK ? check_unowned(version, ret_claim->replaced, err) : r;
 }
 
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim, struct tt_err *err)
 {
     struct tt_str keys[API_NAME_ROWS];
-    const struct tt_item *row = NULL;
     *ret_claim = (struct api_name_claim){0};
     int r = register_name(rq, TT_IDENTITY_AGENT, name, ret_claim, err);
-    r = r == TT_OK ? record_owner(rq, version, name, owner, ret_claim, &row, err) : r;
+    r = r == TT_OK ? record_owner(rq, version, name, owner, ret_claim, err) : r;
     if (r != TT_OK) {
         return r;
     }
+    const struct tt_item *row = ret_claim->replaced;
     if (row != NULL &&
         (tt_str_eq(row->value.bytes, owner) ||
          tt_str_eq(tt_deleted_owner(row->value.bytes), owner)) &&

@@ -10,7 +10,7 @@
  *
  * Automation that acts for tenants requests a token on behalf of an owner, and gets one only for a
  * name that is unused or already that owner's. The row t/name-owners/<lower-case name> records the
- * owner. An administrator must revoke the name's identity before reassigning it (docs/adr/0344). The
+ * owner. An administrator must revoke the identity before reassigning it (docs/adr/0344). The
  * agent's certificate repeats the owner, because a restore can lose the row (docs/adr/0504).
  *
  * Ownership: keys live in the request's arena.
@@ -58,11 +58,12 @@ int api_name_owner(struct api_request *rq, struct tt_version *version, const cha
                    const char **ret_owner, struct tt_err *err) TT_MUST_USE;
 
 /* The conditions and writes with which the transaction of a named token registers its name. The
- * caller appends the token to each array, so that it is newer than a revocation among the writes. */
+ * caller appends the token to each array, so that it is newer than a revocation in `ops`. */
 struct api_name_claim {
     struct tt_compare compares[2 + API_NAME_ROWS];
     struct tt_txn_op ops[4];
     uint32_t compare_count, op_count;
+    const struct tt_item *replaced; /* the name's owner row, borrowed from the version, or NULL */
 };
 /* Fills *ret_claim with the writes that register `name` for an administrator's token. For a
  * server or agent, they also end any ownership of the name. Returns TT_EEXISTS if a namespace owns

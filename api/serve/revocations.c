@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "api/serve/audit/audit.h"
-#include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "lib/json/json.h"
@@ -217,16 +216,20 @@ static void row_text(struct api_request *rq, char out[TT_REVOCATION_TEXT_SIZE])
 int api_revocation_op(struct api_request *rq, const char *id, struct tt_txn_op *ret_op,
                       struct tt_err *err)
 {
-    struct tt_str key;
-    char *text = tt_arena_alloc(rq->arena, TT_REVOCATION_TEXT_SIZE);
-    int r =
-        text != NULL ? api_row_key(rq, REVOCATIONS, tt_str_c(id), &key, err) : api_no_memory(err);
+    TT_AUTO_BUF struct tt_buf buf;
+    tt_buf_init(&buf, TT_OBJECT_KEY_SIZE_MAX);
+    int r = tt_key_row(&buf, REVOCATIONS, tt_str_c(id), err);
     if (r != TT_OK) {
         return r;
     }
+    char *key = tt_arena_strndup(rq->arena, buf.ptr, buf.len);
+    char *text = tt_arena_alloc(rq->arena, TT_REVOCATION_TEXT_SIZE);
+    if (key == NULL || text == NULL) {
+        return api_no_memory(err);
+    }
     row_text(rq, text);
     *ret_op = (struct tt_txn_op){.kind = TT_OP_PUT,
-                                 .key = key,
+                                 .key = tt_str_c(key),
                                  .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
     return TT_OK;
 }
