@@ -28,13 +28,19 @@ struct holder {
 struct holders {
     struct tt_map *held, *reserved; /* owned; address or port to an owned struct holder */
     bool is_loaded;                 /* `reserved` includes the row */
+    uint64_t term;                  /* the Raft term in which it was loaded */
 };
+
+static void create_maps(struct holders *holders)
+{
+    holders->held = tt_map_new(HELD_MAX, tt_free);
+    holders->reserved = tt_map_new(RESERVED_MAX, tt_free);
+}
 
 struct holders *holders_new(void)
 {
     struct holders *holders = TT_NEW(struct holders);
-    holders->held = tt_map_new(HELD_MAX, tt_free);
-    holders->reserved = tt_map_new(RESERVED_MAX, tt_free);
+    create_maps(holders);
     return holders;
 }
 
@@ -43,11 +49,6 @@ void holders_free(struct holders *holders)
     tt_map_free(holders->held);
     tt_map_free(holders->reserved);
     tt_free(holders);
-}
-
-void holders_invalidate(struct holders *holders)
-{
-    holders->is_loaded = false;
 }
 
 /* Reports whether `key` can be an address or a port. It then needs no escaping in JSON. */
@@ -73,13 +74,17 @@ static void put(struct tt_map *map, struct tt_str key, struct tt_str ns, uint64_
     }
 }
 
-/* Ignores a damaged row, which the next save replaces. */
+/* Replaces what an earlier term has left in memory with the row. Ignores a damaged row. */
 static int load(struct holders *holders, struct tt_pass *pass, struct tt_err *err)
 {
     const struct tt_item *row = NULL;
     yyjson_doc *doc = NULL;
     int r = tt_pass_row(pass, TABLE, ROW, &row, err);
     holders->is_loaded = r == TT_OK;
+    holders->term = pass->term;
+    tt_map_free(holders->held);
+    tt_map_free(holders->reserved);
+    create_maps(holders);
     if (row == NULL || tt_json_read(pass->arena, row->value.bytes, &doc, NULL) != TT_OK) {
         return r;
     }
@@ -140,7 +145,7 @@ static void reserve_released(struct holders *holders, struct tt_pass *pass,
 int holders_update(struct holders *holders, struct tt_pass *pass, const struct tt_map *held,
                    struct tt_err *err)
 {
-    int r = holders->is_loaded ? TT_OK : load(holders, pass, err);
+    int r = holders->is_loaded && holders->term == pass->term ? TT_OK : load(holders, pass, err);
     if (r != TT_OK) {
         return r;
     }
@@ -192,6 +197,11 @@ struct tt_str holders_reserved_for(const struct holders *holders, struct tt_str 
 {
     const struct holder *holder = tt_map_get(holders->reserved, key);
     return holder != NULL ? tt_str_c(holder->ns) : TT_STR("");
+}
+
+void holders_cancel(struct holders *holders, struct tt_str key)
+{
+    (void)tt_map_remove(holders->reserved, key); /* known to exist */
 }
 
 bool holders_next_reservation(const struct holders *holders, size_t *cursor, struct tt_str *ret_key,

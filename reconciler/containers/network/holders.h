@@ -5,7 +5,7 @@
  * The holders are in memory, and the reservations are also in a row, for the next leader. A release
  * that no leader observes leaves no reservation.
  *
- * Ownership: returned strings are valid until the next holders_update.
+ * Ownership: returned strings are valid until the next update, or their cancellation.
  * Thread: the controller's.
  * Errors: those of the pass. Holders and reservations beyond the limits are not recorded. */
 #ifndef RECONCILER_CONTAINERS_NETWORK_HOLDERS_H
@@ -17,8 +17,6 @@
 struct holders;
 struct holders *holders_new(void);
 void holders_free(struct holders *holders);
-/* Makes the next update read the stored reservations, which another leader may have changed. */
-void holders_invalidate(struct holders *holders);
 /* Records the holders in `held`, which maps each address or port to its stored Service. Reserves
  * those that are no longer held, and requeues the pass for the next expiry. */
 int holders_update(struct holders *holders, struct tt_pass *pass, const struct tt_map *held,
@@ -29,6 +27,8 @@ int holders_save(const struct holders *holders, struct tt_pass *pass, const stru
                  struct tt_err *err) TT_MUST_USE;
 /* Returns the namespace for which `key` is reserved, or "". */
 struct tt_str holders_reserved_for(const struct holders *holders, struct tt_str key);
+/* Ends the reservation of `key`, which must exist. */
+void holders_cancel(struct holders *holders, struct tt_str key);
 /* Stores the next reservation, or returns false at the end. *cursor starts at 0. */
 bool holders_next_reservation(const struct holders *holders, size_t *cursor, struct tt_str *ret_key,
                               struct tt_str *ret_ns);

@@ -51,8 +51,7 @@ struct pool {
     yyjson_val *spec;
     size_t range;           /* where the search for a free address continues */
     uint64_t next;          /* the address in `range` where that search continues */
-    size_t reservation;     /* the cursor of find_reserved */
-    struct tt_str searcher; /* the namespace of both searches; borrowed from the version */
+    struct tt_str searcher; /* the namespace of that search; borrowed from the version */
     uint64_t size, held_count, tenant_count; /* addresses; valid while there is a `tenant` */
 };
 struct balancer_pass {
@@ -107,9 +106,8 @@ static bool is_free(const struct balancer_pass *rec, struct tt_str key, const st
                                 !tt_pass_has_tenants(rec->pass, user->ref.ns);
 }
 
-/* Reports whether the share of the Service's namespace already includes `key`. */
-static bool is_counted(const struct balancer_pass *rec, struct tt_str key,
-                       const struct tt_view *user)
+/* Reports whether the Service holds `key`, or its namespace has reserved it. */
+static bool is_own(const struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
 {
     return tt_map_get(rec->held, key) == user->item ||
            tt_str_eq(holders_reserved_for(rec->self->holders, key), user->ref.ns);
@@ -136,22 +134,53 @@ static void count_holding(struct balancer_pass *rec, struct tt_str key, struct t
     }
 }
 
+/* Reports whether both keys are ports, or addresses of one pool. */
+static bool are_alike(const struct balancer_pass *rec, struct tt_str a, struct tt_str b)
+{
+    uint32_t x, y;
+    if (!tt_ipv4_parse(a, &x) || !tt_ipv4_parse(b, &y)) {
+        return tt_str_find(a, '/') >= 0 && tt_str_find(b, '/') >= 0;
+    }
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < rec->pool_count; i++) {
+        is_found = pool_contains(&rec->pools[i], x) && pool_contains(&rec->pools[i], y);
+    }
+    return is_found;
+}
+
+/* Ends one of the tenant's reservations for the new `key`, so that a tenant that cycles through
+ * addresses or ports occupies no more than its share and its quota let it hold. */
+static void exchange(const struct balancer_pass *rec, struct tt_str key)
+{
+    struct tt_str old, ns;
+    for (size_t at = 0; holders_next_reservation(rec->self->holders, &at, &old, &ns);) {
+        if (tt_str_eq(ns, rec->tenant) && tt_map_get(rec->held, old) == NULL &&
+            are_alike(rec, key, old)) {
+            holders_cancel(rec->self->holders, old);
+            return;
+        }
+    }
+}
+
 /* Records that `user` holds `key`, unless another object does. Returns whether it holds it. */
 static bool hold(struct balancer_pass *rec, struct tt_str key, const struct tt_view *user)
 {
     if (tt_map_get(rec->held, key) != NULL) {
         return is_free(rec, key, user);
     }
-    if (rec->tenant.len > 0 && holders_reserved_for(rec->self->holders, key).len == 0) {
+    if (rec->tenant.len > 0) {
         count_holding(rec, key, user->ref.ns);
+        if (tt_str_eq(user->ref.ns, rec->tenant) && !is_own(rec, key, user)) {
+            exchange(rec, key);
+        }
     }
     return tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
 }
 
 /* ---- shares ---- */
 
-/* Reports whether `ns` has tenants, and then counts what it holds or has reserved. Services are
- * visited by namespace, so the result is kept until another one is passed. */
+/* Reports whether `ns` has tenants, and then counts what it holds and others occupy. Services
+ * are visited by namespace, so the result is kept until another one is passed. */
 static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
 {
     struct tt_str key, reserved;
@@ -175,7 +204,7 @@ static bool has_tenants(struct balancer_pass *rec, struct tt_str ns)
                       tt_key_parse(((struct tt_item *)holder)->key, &ref) ? ref.ns : TT_STR(""));
     }
     for (size_t at = 0; holders_next_reservation(rec->self->holders, &at, &key, &reserved);) {
-        if (tt_map_get(rec->held, key) == NULL) {
+        if (tt_map_get(rec->held, key) == NULL && !tt_str_eq(reserved, ns)) {
             count_holding(rec, key, reserved);
         }
     }
@@ -259,11 +288,6 @@ static int read_holdings(void *ctx, const struct tt_view *service, struct tt_err
 
 /* ---- pools ---- */
 
-static bool pool_serves(const struct pool *pool, const struct tt_view *service)
-{
-    return tt_address_pool_serves(pool->spec, service->ref.ns);
-}
-
 /* Reports whether `text` is an address of a pool that the Service holds or may receive. */
 static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service, struct tt_str text)
 {
@@ -273,8 +297,8 @@ static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service,
     }
     for (size_t i = 0; i < rec->pool_count; i++) {
         const struct pool *pool = &rec->pools[i];
-        if (pool_contains(pool, address) && pool_serves(pool, service) &&
-            (is_counted(rec, text, service) || has_room(rec, pool, service->ref.ns))) {
+        if (pool_contains(pool, address) && tt_address_pool_serves(pool->spec, service->ref.ns) &&
+            (is_own(rec, text, service) || has_room(rec, pool, service->ref.ns))) {
             return true;
         }
     }
@@ -305,22 +329,6 @@ static bool find_free(const struct balancer_pass *rec, struct pool *pool,
     return false;
 }
 
-/* Writes a free address of the pool that is reserved for `ns` to `out`, or returns false. */
-static bool find_reserved(const struct balancer_pass *rec, struct pool *pool, struct tt_str ns,
-                          char out[TT_IPV4_TEXT_SIZE])
-{
-    struct tt_str key, reserved;
-    uint32_t address;
-    while (holders_next_reservation(rec->self->holders, &pool->reservation, &key, &reserved)) {
-        if (tt_str_eq(reserved, ns) && tt_map_get(rec->held, key) == NULL &&
-            tt_ipv4_parse(key, &address) && pool_contains(pool, address)) {
-            tt_ipv4_format(address, out);
-            return true;
-        }
-    }
-    return false;
-}
-
 static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *service,
                              struct assignment *out)
 {
@@ -335,12 +343,11 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
         struct pool *pool = &rec->pools[i];
         if (!tt_str_eq(pool->searcher, service->ref.ns)) { /* other reservations apply */
             pool->searcher = service->ref.ns;
-            pool->range = pool->reservation = pool->next = 0;
+            pool->range = pool->next = 0;
         }
-        if (pool_serves(pool, service) &&
-            (has_room(rec, pool, service->ref.ns)
-                 ? find_free(rec, pool, service, found)
-                 : find_reserved(rec, pool, service->ref.ns, found))) {
+        if (tt_address_pool_serves(pool->spec, service->ref.ns) &&
+            find_free(rec, pool, service, found) &&
+            (is_own(rec, tt_str_c(found), service) || has_room(rec, pool, service->ref.ns))) {
             address = tt_str_c(found);
             has_address = hold(rec, address, service);
         }
@@ -400,14 +407,14 @@ static bool check_port_limit(struct balancer_pass *rec, const struct tt_view *se
                              yyjson_val *port, size_t *added, struct assignment *out)
 {
     char key[CLAIM_SIZE];
-    if (is_counted(rec, port_key(port, key), service) || !has_tenants(rec, service->ref.ns) ||
+    if (is_own(rec, port_key(port, key), service) || !has_tenants(rec, service->ref.ns) ||
         rec->tenant_ports + ++*added <= TENANT_PORTS_MAX) {
         return true;
     }
     out->reason = "PortLimitExceeded";
     (void)snprintf(out->message, sizeof out->message,
                    "the load balancers of this namespace can have at most %d ports of the nodes; "
-                   "delete another one, or ask an administrator for an AddressPool" GRACE_NOTE,
+                   "delete another one, or ask an administrator for an AddressPool",
                    TENANT_PORTS_MAX);
     return false;
 }
@@ -614,7 +621,7 @@ static bool uses_pool(const struct balancer_pass *rec, const struct tt_view *ser
 {
     bool has_pool = false;
     for (size_t i = 0; i < rec->pool_count; i++) {
-        has_pool |= pool_serves(&rec->pools[i], service);
+        has_pool |= tt_address_pool_serves(rec->pools[i].spec, service->ref.ns);
     }
     return tt_view_str(service, "spec.loadBalancerIP").len > 0 ||
            (has_pool && granted_ports(service) == NULL);
@@ -759,7 +766,6 @@ static void reset(struct tt_controller *base)
     struct balancer_controller *self = TT_CONTAINER_OF(base, struct balancer_controller, base);
     tt_map_free(self->services);
     self->services = service_cache_new();
-    holders_invalidate(self->holders);
 }
 
 static void free_controller(struct tt_controller *base)

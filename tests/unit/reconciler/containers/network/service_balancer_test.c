@@ -392,24 +392,27 @@ static void released_address_is_reserved(void **state)
     expect(world, "b", "x", "AddressPool 192.0.2.2");
 }
 
-static void reservations_count_toward_the_share(void **state)
+static void new_address_ends_a_tenants_reservation(void **state)
 {
     struct world *world = *state;
     add_tenant(world);
     add_common_pool(world);
-    for (int last = 5; last > 2; last--) {
+    for (int last = 2; last <= 5; last++) {
         TT_AUTO_FREE char *request = tt_xasprintf(",\"loadBalancerIP\":\"192.0.2.%d\"", last);
         TT_AUTO_FREE char *expected = tt_xasprintf("AddressPool 192.0.2.%d", last);
         add_service(world, "a", "x", request);
         expect(world, "a", "x", expected);
         delete_service(world, "a", "x");
     }
-    add_service(world, "a", "fourth", ",\"loadBalancerIP\":\"192.0.2.2\"");
-    expect(world, "a", "fourth", "AddressUnavailable ");
-    add_service(world, "a", "x", ",\"loadBalancerIP\":\"192.0.2.3\"");
-    add_service(world, "a", "y", ",\"loadBalancerIP\":\"192.0.2.5\"");
-    add_service(world, "a", "z", "");
-    expect(world, "a", "z", "AddressPool 192.0.2.4"); /* although 192.0.2.2 is lower */
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"b\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    add_service(world, "b", "x", "");
+    add_service(world, "b", "y", "");
+    add_service(world, "b", "z", ",\"loadBalancerIP\":\"192.0.2.5\"");
+    expect(world, "b", "x", "AddressPool 192.0.2.2");
+    expect(world, "b", "y", "AddressPool 192.0.2.3");
+    expect(world, "b", "z", "AddressUnavailable ");
 }
 
 static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state)
@@ -459,7 +462,7 @@ int main(void)
         TEST(tenant_gets_a_limited_number_of_ports),
         TEST(released_port_is_reserved_for_ten_minutes),
         TEST(released_address_is_reserved),
-        TEST(reservations_count_toward_the_share),
+        TEST(new_address_ends_a_tenants_reservation),
         TEST(namespace_beyond_its_write_rate_waits_for_its_addresses),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
