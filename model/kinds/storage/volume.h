@@ -21,8 +21,8 @@
 #define TT_VOLUME_SELECTED_NODE "volume.kubernetes.io/selected-node"
 /* Volume annotation: the uid of a deleted claim that no pod uses any longer (ADR 0858). */
 #define TT_VOLUME_UNUSED_CLAIM "tutti.dev/unused-claim-uid"
-/* Volume annotation: the namespace of the claim that last released the volume. Another namespace
- * with tenants can bind the volume only if its claimRef names the claim (ADR 0910). */
+/* Volume annotation: the namespace of the claim whose claimRef an update has removed. Another
+ * namespace with tenants can bind the volume only if its claimRef names the claim (ADR 0910). */
 #define TT_VOLUME_PREVIOUS_NAMESPACE "tutti.dev/previous-namespace"
 /* Values of status.reason that the node reports for a volume's directory. Creation is recorded so
  * that a directory that goes missing is not silently replaced with an empty one. */

@@ -98,14 +98,6 @@ struct tt_str storage_previous_namespace(const struct tt_view *volume)
                                          TT_VOLUME_PREVIOUS_NAMESPACE));
 }
 
-bool storage_record_release(struct tt_object *volume)
-{
-    struct tt_str phase = tt_json_mut_get_str(volume->root, "status.phase");
-    struct tt_str ns = tt_json_mut_get_str(volume->root, "spec.claimRef.namespace");
-    return !(tt_str_eq_c(phase, "Released") || tt_str_eq_c(phase, "Failed")) ||
-           put_metadata_entry(volume->doc, "annotations", TT_VOLUME_PREVIOUS_NAMESPACE, ns);
-}
-
 int storage_mark_unused(struct tt_pass *pass, const struct tt_item *volume,
                         const struct claim *claim, struct tt_err *err)
 {

@@ -32,8 +32,6 @@ int storage_check_node(struct tt_pass *pass, const struct claim *claim,
                        struct tt_err *err) TT_MUST_USE;
 /* Returns the volume's TT_VOLUME_PREVIOUS_NAMESPACE, or "". */
 struct tt_str storage_previous_namespace(const struct tt_view *volume);
-/* Sets that annotation if the volume is Released or Failed. Returns false if the arena is full. */
-bool storage_record_release(struct tt_object *volume) TT_MUST_USE;
 /* Marks the volume of a deleted claim as unused. A pod that is created after the claim's removal
  * could otherwise keep the volume, which no quota counts (ADR 0858). */
 int storage_mark_unused(struct tt_pass *pass, const struct tt_item *volume,

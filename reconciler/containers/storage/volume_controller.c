@@ -586,7 +586,6 @@ static int write_phase(struct volume_pass *rec, const struct volume *volume, str
     }
     const struct claim *claim = tt_map_get(rec->claims_by_key, volume->claim);
     bool ok = tt_json_set_str(object.doc, object.root, "status.phase", phase) &&
-              storage_record_release(&object) &&
               (!volume->needs_ref || tt_json_set(object.doc, object.root, "spec.claimRef",
                                                  storage_claim_ref(object.doc, claim)));
     if (ok && tt_str_eq_c(phase, "Failed")) {

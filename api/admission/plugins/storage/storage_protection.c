@@ -8,6 +8,8 @@
  *   during its deletion   an update restores it unless the writer may update the volume, and
  *                         a new pod cannot use the claim by setting spec.nodeName
  *
+ * An update that removes a volume's claimRef records the claim's namespace (ADR 0910).
+ *
  * Failure: 403. */
 #include "api/admission/context.h"
 #include "api/admission/deputy.h"
@@ -77,12 +79,30 @@ static int protection_create(struct tt_admission *admission, struct tt_object *o
                : TT_TOO_LARGE(err, "the request");
 }
 
+static int record_previous_namespace(struct tt_object *volume, const struct tt_object *old,
+                                     struct tt_err *err)
+{
+    struct tt_str ns = tt_json_mut_get_str(old->root, "spec.claimRef.namespace");
+    if (ns.len == 0 || tt_json_mut_get_str(volume->root, "spec.claimRef.name").len > 0) {
+        return TT_OK;
+    }
+    const char *path = "metadata.annotations";
+    bool ok = (yyjson_mut_is_obj(tt_json_mut_get(volume->root, path)) ||
+               tt_json_set(volume->doc, volume->root, path, yyjson_mut_obj(volume->doc))) &&
+              tt_json_put_str(volume->doc, tt_json_mut_get(volume->root, path),
+                              TT_STR(TT_VOLUME_PREVIOUS_NAMESPACE), ns);
+    return ok ? TT_OK : TT_TOO_LARGE(err, "the request");
+}
+
 /* Restores the finalizer instead of rejecting the update, because manifests usually omit it. Before
  * the deletion, that includes privileged writers, because they replace claims for tenants. */
 static int protection_update(struct tt_admission *admission, struct tt_object *object,
                              const struct tt_object *old, struct tt_err *err)
 {
     const struct tt_str finalizer = TT_STR(TT_CLAIM_FINALIZER);
+    if (tt_str_eq_c(object->kind->plural, "persistentvolumes")) {
+        return record_previous_namespace(object, old, err);
+    }
     if (!is_claim(object) || tt_object_has_finalizer(object, finalizer)) {
         return TT_OK;
     }

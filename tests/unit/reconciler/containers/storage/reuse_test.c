@@ -1,5 +1,4 @@
 /* Tests which namespaces can bind a released volume after its claimRef has been removed. */
-#include "model/kinds/storage/volume.h"
 #include "reconciler/containers/containers.h"
 #include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/settle.h"
@@ -27,9 +26,19 @@ static void expect(struct world *world, const char *ns)
     assert_string_equal(actual, ns);
 }
 
-static void remove_claim_ref(struct tt_object *volume)
+/* Removes the claimRef and the annotations through admission, as `kubectl replace` does. */
+static void replace_volume(struct world *world)
 {
-    assert_true(tt_json_remove_path(volume->root, "spec.claimRef"));
+    const struct tt_object_ref ref = VOLUME;
+    struct tt_pass *pass = world_pass(world);
+    struct tt_view view;
+    struct tt_object volume;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    assert_int_equal(tt_pass_edit(pass, &view, &volume, NULL), TT_OK);
+    (void)tt_json_remove_path(volume.root, "spec.claimRef"); /* both may be absent */
+    (void)tt_json_remove_path(volume.root, "metadata.annotations");
+    assert_int_equal(tt_pass_update_admitted(pass, &view, &volume, NULL), TT_OK);
+    world_commit(world, pass);
 }
 
 /* Creates an available volume that the tenant `a` has used, and claims of the tenant `b`. */
@@ -48,7 +57,7 @@ static int setup(void **state)
     world_add_tenants(world, "b");
     world_delete(world, world_ref("", "persistentvolumeclaims", "a", "first"));
     expect(world, "a");
-    world_edit(world, VOLUME, remove_claim_ref);
+    replace_volume(world);
     expect(world, "");
     return 0;
 }
@@ -71,14 +80,9 @@ static void namespace_without_tenants_binds_it(void **state)
     expect(*state, "c");
 }
 
-static void remove_annotations(struct tt_object *volume)
-{
-    assert_true(tt_json_remove_path(volume->root, "metadata.annotations"));
-}
-
 static void another_tenant_binds_it_without_the_annotation(void **state)
 {
-    world_edit(*state, VOLUME, remove_annotations);
+    replace_volume(*state);
     expect(*state, "b");
 }
 
