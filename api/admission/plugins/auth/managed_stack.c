@@ -196,7 +196,7 @@ static int check_orphaning(struct tt_admission *admission, const struct tt_objec
         r = admission_run_as(admission, stack, check_orphans, &orphaning, err);
     }
     /* The hub has no inventory of the objects at the sites, so the spec decides for those. */
-    return r == TT_OK && admission_may_be_placed(admission, stack)
+    return r == TT_OK && admission_is_placed(admission, stack)
                ? admission_authorize_withdrawal(admission, stack,
                                                 admission_stack_plugin.authorize_deletion, err)
                : r;

@@ -91,13 +91,14 @@ static int authorize_wildcard(struct tt_admission *admission, const struct tt_ob
     if (writer == NULL || (is_in_scope && admission_writer_may(admission, "use", &ref))) {
         return TT_OK;
     }
-    return TT_FAIL(err, TT_EFORBIDDEN,
-                   "%s is forbidden: a wildcard or a rule without a host affects the whole "
-                   "cluster: name each host, or permit the user \"%.*s\" to use "
-                   "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s%s",
-                   admission_title(ingress, admission->arena), TT_STR_ARG(writer->user),
-                   TT_STR_ARG(tt_utf8_head(host, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns),
-                   is_in_scope ? "" : ", which is outside the scope of its author");
+    return TT_FAIL(
+        err, TT_EFORBIDDEN,
+        "%s is forbidden: a wildcard or a rule without a host affects the whole "
+        "cluster: name each host, or permit the user \"%.*s\" to use "
+        "wildcardhosts.network.tutti.dev \"%.*s\" in the namespace %.*s%s",
+        admission_title(ingress, admission->arena), TT_STR_ARG(writer->user),
+        TT_STR_ARG(tt_utf8_head(host, HOST_SIZE_MAX)), TT_STR_ARG(ref.ns),
+        is_in_scope ? "" : ", which is outside the scope of its author: set serviceAccountName");
 }
 
 /* Authorizes the wildcards that `old`, which may be NULL, has neither in the same class nor in one

@@ -99,9 +99,7 @@ bool admission_may_be_placed(const struct tt_admission *admission, const struct 
                 : admission_is_delivered(admission, object));
 }
 
-/* Reports whether a site has the object or, through a Placement that expands Stacks, may have a
- * Stack's objects. Returns true if the search fails. */
-static bool is_placed(const struct tt_admission *admission, const struct tt_object *object)
+bool admission_is_placed(const struct tt_admission *admission, const struct tt_object *object)
 {
     const struct tt_object_ref placements = {TT_STR("site.tutti.dev"), TT_STR("placements"),
                                              tt_object_namespace(object), TT_STR("")};
@@ -150,6 +148,6 @@ int admission_authorize_withdrawal(struct tt_admission *admission, const struct 
 bool admission_affects_sites(const struct tt_admission *admission, const struct tt_object *object,
                              const struct tt_object *old)
 {
-    return (changes_placement(object, old) && is_placed(admission, old)) ||
+    return (changes_placement(object, old) && admission_is_placed(admission, old)) ||
            (changes_deletion(object, old) && admission_may_be_placed(admission, old));
 }

@@ -17,6 +17,9 @@ bool admission_has_deliveries(const struct tt_admission *admission, struct tt_st
 /* Reports whether a site may have the object. An expanded Stack has no Delivery of its own, so any
  * Delivery from a Stack's namespace counts. Returns true if the search fails. */
 bool admission_may_be_placed(const struct tt_admission *admission, const struct tt_object *object);
+/* Reports whether a site has the object or, through a Placement that expands Stacks, may have a
+ * Stack's objects. Returns true if the search fails. */
+bool admission_is_placed(const struct tt_admission *admission, const struct tt_object *object);
 /* Authorizes a client's request that can make a site delete or retain `object`, with `check`, the
  * callback authorize_deletion of its plugin. Passes if admission->subject is NULL. */
 TT_MUST_USE int admission_authorize_withdrawal(struct tt_admission *admission,
