@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/intmath.h"
+#include "model/kinds/network/service_address.h"
 #include "model/object/keys.h"
 
 #define TABLE TT_STR("network")
@@ -199,9 +200,51 @@ struct tt_str holders_reserved_for(const struct holders *holders, struct tt_str 
     return holder != NULL ? tt_str_c(holder->ns) : TT_STR("");
 }
 
-void holders_cancel(struct holders *holders, struct tt_str key)
+/* Reports whether `filter` selects the reservation, and stores its address unless it is a port. */
+static bool is_selected(const struct reservation_filter *filter, struct tt_str key,
+                        const struct holder *holder, uint32_t *ret_address)
 {
-    (void)tt_map_remove(holders->reserved, key); /* known to exist */
+    if (!tt_str_eq_c(filter->ns, holder->ns) || tt_map_get(filter->held, key) != NULL) {
+        return false;
+    }
+    return tt_ipv4_parse(key, ret_address)
+               ? tt_address_is_assignable(*ret_address) &&
+                     tt_address_pool_contains(filter->pool, *ret_address)
+               : filter->pool == NULL;
+}
+
+void holders_trim(struct holders *holders, const struct reservation_filter *filter, size_t kept_max)
+{
+    struct tt_str key, oldest = TT_STR("");
+    uint64_t oldest_ms = UINT64_MAX;
+    uint32_t address;
+    size_t count = 0;
+    void *value;
+    for (size_t at = 0; tt_map_next(holders->reserved, &at, &key, &value);) {
+        const struct holder *holder = value;
+        if (is_selected(filter, key, holder, &address)) {
+            count++;
+            oldest = holder->release_ms < oldest_ms ? key : oldest;
+            oldest_ms = tt_u64_min(oldest_ms, holder->release_ms);
+        }
+    }
+    if (count > kept_max) {
+        (void)tt_map_remove(holders->reserved, oldest); /* known to exist */
+    }
+}
+
+struct tt_str holders_lowest(const struct holders *holders, const struct reservation_filter *filter)
+{
+    struct tt_str key, lowest = TT_STR("");
+    uint32_t address = 0, lowest_address = UINT32_MAX;
+    void *holder;
+    for (size_t at = 0; tt_map_next(holders->reserved, &at, &key, &holder);) {
+        if (is_selected(filter, key, holder, &address) && address < lowest_address) {
+            lowest = key;
+            lowest_address = address;
+        }
+    }
+    return lowest;
 }
 
 bool holders_next_reservation(const struct holders *holders, size_t *cursor, struct tt_str *ret_key,

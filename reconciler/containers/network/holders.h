@@ -5,7 +5,7 @@
  * The holders are in memory, and the reservations are also in a row, for the next leader. A release
  * that no leader observes leaves no reservation.
  *
- * Ownership: returned strings are valid until the next update, or their cancellation.
+ * Ownership: returned strings are valid until the next update, or holders_trim.
  * Thread: the controller's.
  * Errors: those of the pass. Holders and reservations beyond the limits are not recorded. */
 #ifndef RECONCILER_CONTAINERS_NETWORK_HOLDERS_H
@@ -27,8 +27,18 @@ int holders_save(const struct holders *holders, struct tt_pass *pass, const stru
                  struct tt_err *err) TT_MUST_USE;
 /* Returns the namespace for which `key` is reserved, or "". */
 struct tt_str holders_reserved_for(const struct holders *holders, struct tt_str key);
-/* Ends the reservation of `key`, which must exist. */
-void holders_cancel(struct holders *holders, struct tt_str key);
+/* Selects the reservations of a namespace that the current pass has not assigned again. */
+struct reservation_filter {
+    struct tt_str ns;
+    yyjson_val *pool;          /* the spec of the addresses' AddressPool; NULL selects ports */
+    const struct tt_map *held; /* as for holders_save */
+};
+/* Ends the oldest selected reservation if there are more than `kept_max`. */
+void holders_trim(struct holders *holders, const struct reservation_filter *filter,
+                  size_t kept_max);
+/* Returns the lowest selected address, or "". */
+struct tt_str holders_lowest(const struct holders *holders,
+                             const struct reservation_filter *filter);
 /* Stores the next reservation, or returns false at the end. *cursor starts at 0. */
 bool holders_next_reservation(const struct holders *holders, size_t *cursor, struct tt_str *ret_key,
                               struct tt_str *ret_ns);

@@ -30,6 +30,7 @@ enum {
     FAILURES_MAX = 2, /* per namespace and pass; every pass repeats a failed update */
     NODES_SHOWN_MAX = 32,
     TENANT_PORTS_MAX = TT_SERVICE_PORTS_MAX, /* of the nodes, for a namespace with tenants */
+    SPARE_MAX = 2,                           /* reserved addresses that do not yield to a new one */
     HELD_MAX = 1 << 20,
     CLAIM_SIZE = 32,
     TURN_SIZE = 128,
@@ -52,6 +53,7 @@ struct pool {
     size_t range;           /* where the search for a free address continues */
     uint64_t next;          /* the address in `range` where that search continues */
     struct tt_str searcher; /* the namespace of that search; borrowed from the version */
+    bool has_reserved;      /* a reservation of `searcher` may be left */
     uint64_t size, held_count, tenant_count; /* addresses; valid while there is a `tenant` */
 };
 struct balancer_pass {
@@ -134,32 +136,24 @@ static void count_holding(struct balancer_pass *rec, struct tt_str key, struct t
     }
 }
 
-/* Reports whether both keys are ports, or addresses of one pool. */
-static bool are_alike(const struct balancer_pass *rec, struct tt_str a, struct tt_str b)
+/* Makes room for the tenant's new `key` among its reservations, so that a tenant that cycles
+ * through addresses or ports stays within its share, and close to its quota. */
+static void trim_reservations(const struct balancer_pass *rec, struct tt_str key)
 {
-    uint32_t x, y;
-    if (!tt_ipv4_parse(a, &x) || !tt_ipv4_parse(b, &y)) {
-        return tt_str_find(a, '/') >= 0 && tt_str_find(b, '/') >= 0;
-    }
-    bool is_found = false;
-    for (size_t i = 0; !is_found && i < rec->pool_count; i++) {
-        is_found = pool_contains(&rec->pools[i], x) && pool_contains(&rec->pools[i], y);
-    }
-    return is_found;
-}
-
-/* Ends one of the tenant's reservations for the new `key`, so that a tenant that cycles through
- * addresses or ports occupies no more than its share and its quota let it hold. */
-static void exchange(const struct balancer_pass *rec, struct tt_str key)
-{
-    struct tt_str old, ns;
-    for (size_t at = 0; holders_next_reservation(rec->self->holders, &at, &old, &ns);) {
-        if (tt_str_eq(ns, rec->tenant) && tt_map_get(rec->held, old) == NULL &&
-            are_alike(rec, key, old)) {
-            holders_cancel(rec->self->holders, old);
-            return;
+    struct reservation_filter filter = {.ns = rec->tenant, .held = rec->held};
+    size_t kept = rec->tenant_ports < TENANT_PORTS_MAX ? TENANT_PORTS_MAX - rec->tenant_ports : 0;
+    uint32_t address;
+    for (size_t i = 0; filter.pool == NULL && i < rec->pool_count; i++) {
+        const struct pool *pool = &rec->pools[i];
+        if (tt_ipv4_parse(key, &address) && pool_contains(pool, address)) {
+            filter.pool = pool->spec;
+            kept = tt_share_fits(pool->tenant_count + SPARE_MAX, pool->held_count + SPARE_MAX,
+                                 pool->size)
+                       ? SPARE_MAX
+                       : 0;
         }
     }
+    holders_trim(rec->self->holders, &filter, kept);
 }
 
 /* Records that `user` holds `key`, unless another object does. Returns whether it holds it. */
@@ -171,7 +165,7 @@ static bool hold(struct balancer_pass *rec, struct tt_str key, const struct tt_v
     if (rec->tenant.len > 0) {
         count_holding(rec, key, user->ref.ns);
         if (tt_str_eq(user->ref.ns, rec->tenant) && !is_own(rec, key, user)) {
-            exchange(rec, key);
+            trim_reservations(rec, key);
         }
     }
     return tt_map_set(rec->held, key, (void *)(uintptr_t)user->item, NULL) == TT_OK;
@@ -305,10 +299,23 @@ static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service,
     return false;
 }
 
-/* Writes the pool's lowest address that is free for the Service to `out`, or returns false. */
-static bool find_free(const struct balancer_pass *rec, struct pool *pool,
-                      const struct tt_view *service, char out[TT_IPV4_TEXT_SIZE])
+/* Writes the pool's lowest address that is free for the Service to `out`, or returns false. A
+ * tenant gets its reserved addresses first, which would otherwise yield to new ones. */
+static bool find_free(struct balancer_pass *rec, struct pool *pool, const struct tt_view *service,
+                      char out[TT_IPV4_TEXT_SIZE])
 {
+    const struct reservation_filter filter = {service->ref.ns, pool->spec, rec->held};
+    if (!tt_str_eq(pool->searcher, filter.ns)) {
+        pool->searcher = filter.ns;
+        pool->range = pool->next = 0;
+        pool->has_reserved = tt_pass_has_tenants(rec->pass, filter.ns);
+    }
+    struct tt_str own =
+        pool->has_reserved ? holders_lowest(rec->self->holders, &filter) : TT_STR("");
+    pool->has_reserved = own.len > 0;
+    if (pool->has_reserved) {
+        return snprintf(out, TT_IPV4_TEXT_SIZE, "%.*s", TT_STR_ARG(own)) > 0;
+    }
     yyjson_val *ranges = yyjson_obj_get(pool->spec, "addresses");
     for (; pool->range < yyjson_arr_size(ranges); pool->range++, pool->next = 0) {
         uint32_t first, last;
@@ -341,10 +348,6 @@ static void assign_from_pool(struct balancer_pass *rec, const struct tt_view *se
                        hold(rec, address, service);
     for (size_t i = 0; !has_address && requested.len == 0 && i < rec->pool_count; i++) {
         struct pool *pool = &rec->pools[i];
-        if (!tt_str_eq(pool->searcher, service->ref.ns)) { /* other reservations apply */
-            pool->searcher = service->ref.ns;
-            pool->range = pool->next = 0;
-        }
         if (tt_address_pool_serves(pool->spec, service->ref.ns) &&
             find_free(rec, pool, service, found) &&
             (is_own(rec, tt_str_c(found), service) || has_room(rec, pool, service->ref.ns))) {
@@ -734,9 +737,7 @@ static int reconcile_balancers(struct tt_controller *base, struct tt_pass *pass,
     rec.nodes = yyjson_mut_arr(rec.doc);
     rec.self->needs_nodes = rec.self->needs_endpoints = false;
     int r = assign_all(&rec, err);
-    if (r == TT_OK) { /* otherwise another pass follows */
-        r = holders_save(rec.self->holders, pass, rec.held, err);
-    }
+    r = r == TT_OK ? holders_save(rec.self->holders, pass, rec.held, err) : r;
     tt_map_free(rec.held);
     tt_map_free(rec.names);
     return r;

@@ -272,6 +272,13 @@ static void add_tenant(struct world *world)
         "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
 }
 
+static void add_second_tenant(struct world *world)
+{
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"b\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+}
+
 static void remove_tenants(struct tt_object *ns)
 {
     assert_true(tt_json_remove_path(ns->root, "metadata.annotations"));
@@ -373,7 +380,7 @@ static void add_common_pool(struct world *world)
 {
     world_create(
         world, "network.tutti.dev/v1", "AddressPool", "",
-        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"addresses\":[\"192.0.2.2-192.0.2.5\"]}}");
+        "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"addresses\":[\"192.0.2.2-192.0.2.9\"]}}");
 }
 
 static void released_address_is_reserved(void **state)
@@ -397,22 +404,46 @@ static void new_address_ends_a_tenants_reservation(void **state)
     struct world *world = *state;
     add_tenant(world);
     add_common_pool(world);
-    for (int last = 2; last <= 5; last++) {
+    for (int last = 2; last <= 9; last++) {
         TT_AUTO_FREE char *request = tt_xasprintf(",\"loadBalancerIP\":\"192.0.2.%d\"", last);
         TT_AUTO_FREE char *expected = tt_xasprintf("AddressPool 192.0.2.%d", last);
         add_service(world, "a", "x", request);
         expect(world, "a", "x", expected);
         delete_service(world, "a", "x");
     }
-    world_create(
-        world, "v1", "Namespace", "",
-        "{\"metadata\":{\"name\":\"b\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    add_second_tenant(world);
     add_service(world, "b", "x", "");
     add_service(world, "b", "y", "");
-    add_service(world, "b", "z", ",\"loadBalancerIP\":\"192.0.2.5\"");
+    add_service(world, "b", "z", ",\"loadBalancerIP\":\"192.0.2.9\"");
     expect(world, "b", "x", "AddressPool 192.0.2.2");
     expect(world, "b", "y", "AddressPool 192.0.2.3");
     expect(world, "b", "z", "AddressUnavailable ");
+}
+
+static void tenant_keeps_its_reservations_while_it_has_room(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    add_second_tenant(world);
+    add_service(world, "a", "db", "");
+    expect(world, "a", "db", "NodeAddresses 192.0.2.1");
+    delete_service(world, "a", "db");
+    add_service(world, "b", "waiting", "");
+    world_create(world, "v1", "Service", "a",
+                 "{\"metadata\":{\"name\":\"api\"},\"spec\":{\"type\":\"LoadBalancer\","
+                 "\"ports\":[{\"port\":9090}]}}");
+    expect(world, "a", "api", "NodeAddresses 192.0.2.1");
+    expect(world, "b", "waiting", "PortUnavailable ");
+
+    delete_service(world, "b", "waiting");
+    add_common_pool(world);
+    add_service(world, "a", "x", ",\"loadBalancerIP\":\"192.0.2.7\"");
+    expect(world, "a", "x", "AddressPool 192.0.2.7");
+    delete_service(world, "a", "x");
+    add_service(world, "a", "y", ",\"loadBalancerIP\":\"192.0.2.8\"");
+    expect(world, "a", "y", "AddressPool 192.0.2.8");
+    add_service(world, "a", "x", "");
+    expect(world, "a", "x", "AddressPool 192.0.2.7"); /* although lower addresses are free */
 }
 
 static void namespace_beyond_its_write_rate_waits_for_its_addresses(void **state)
@@ -463,6 +494,7 @@ int main(void)
         TEST(released_port_is_reserved_for_ten_minutes),
         TEST(released_address_is_reserved),
         TEST(new_address_ends_a_tenants_reservation),
+        TEST(tenant_keeps_its_reservations_while_it_has_room),
         TEST(namespace_beyond_its_write_rate_waits_for_its_addresses),
         TEST(many_services_are_assigned_in_several_passes),
         TEST(address_of_another_controller_is_kept),
