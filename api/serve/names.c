@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "api/serve/worker.h"
+#include "lib/json/find.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/object/keys.h"
@@ -150,8 +151,10 @@ int api_name_owner(struct api_request *rq, struct tt_version *version, const cha
         return r;
     }
     const struct tt_item *row = tt_version_get(version, key);
-    *ret_owner = row != NULL && format_dns1123_label(row->value.bytes) == NULL
-                     ? tt_arena_strndup(rq->arena, row->value.bytes.ptr, row->value.bytes.len)
+    struct tt_str owner = row != NULL ? row->value.bytes : TT_STR("");
+    owner = tt_deleted_owner(owner).len > 0 ? tt_deleted_owner(owner) : owner;
+    *ret_owner = format_dns1123_label(owner) == NULL
+                     ? tt_arena_strndup(rq->arena, owner.ptr, owner.len)
                      : "";
     return *ret_owner != NULL ? TT_OK : api_no_memory(err);
 }
@@ -230,6 +233,17 @@ int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_
     return r == TT_OK ? check_unowned(version, ret_claim->replaced, err) : r;
 }
 
+/* Reports whether the Node `item`, which may be NULL, can run the pods of any namespace. */
+static bool is_in_service(const struct tt_item *item)
+{
+    if (item == NULL) {
+        return false;
+    }
+    struct tt_str metadata = tt_json_find_value(item->value.bytes, TT_STR("metadata"));
+    return !tt_str_eq_c(tt_json_find_str(metadata, TT_STR("labels"), TT_STR(TT_DEDICATED_LABEL)),
+                        TT_DEDICATED_TO_NONE);
+}
+
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim, struct tt_err *err)
 {
@@ -237,20 +251,24 @@ int api_name_claim(struct api_request *rq, struct tt_version *version, const cha
     *ret_claim = (struct api_name_claim){0};
     int r = register_name(rq, TT_IDENTITY_AGENT, name, ret_claim, err);
     r = r == TT_OK ? record_owner(rq, version, name, owner, ret_claim, err) : r;
+    r = r == TT_OK ? api_name_rows(rq, name, keys, err) : r;
     if (r != TT_OK) {
         return r;
     }
     const struct tt_item *row = ret_claim->replaced;
-    if (row != NULL &&
-        (tt_str_eq(row->value.bytes, owner) ||
-         tt_str_eq(tt_deleted_owner(row->value.bytes), owner)) &&
-        !is_revoked(version, name, row->mod_revision)) {
-        return TT_OK;
+    const struct tt_item *node = tt_version_get(version, keys[API_NAME_ROWS - 1]);
+    if (row != NULL && !is_revoked(version, name, row->mod_revision)) {
+        if (tt_str_eq(row->value.bytes, owner)) {
+            return TT_OK;
+        }
+        /* A later namespace must not take over a Node that an administrator has kept in service. */
+        if (tt_str_eq(tt_deleted_owner(row->value.bytes), owner) && !is_in_service(node)) {
+            ret_claim->compares[ret_claim->compare_count++] =
+                (struct tt_compare){keys[API_NAME_ROWS - 1], node != NULL ? node->mod_revision : 0};
+            return TT_OK;
+        }
     }
     r = api_name_check_free(rq, version, TT_IDENTITY_AGENT, name, err);
-    if (r == TT_OK) {
-        r = api_name_rows(rq, name, keys, err);
-    }
     for (size_t i = 0; r == TT_OK && i < API_NAME_ROWS; i++) {
         ret_claim->compares[ret_claim->compare_count++] = (struct tt_compare){keys[i], 0};
     }

@@ -53,7 +53,8 @@ int api_name_rows(struct api_request *rq, const char *name, struct tt_str ret_ke
 int api_name_check_free(struct api_request *rq, struct tt_version *version, enum tt_role role,
                         const char *name, struct tt_err *err) TT_MUST_USE;
 
-/* Sets *ret_owner to the namespace that owns the node name, in the request's arena, or to "". */
+/* Sets *ret_owner to the namespace that owns the node name or did until its deletion, in the
+ * request's arena, or to "". */
 int api_name_owner(struct api_request *rq, struct tt_version *version, const char *name,
                    const char **ret_owner, struct tt_err *err) TT_MUST_USE;
 
@@ -73,7 +74,8 @@ int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_
                     struct tt_err *err) TT_MUST_USE;
 /* Fills *ret_claim with the conditions and writes that register `name` (not "") for an agent token
  * and record `owner`, which it borrows, as its owner. Returns TT_EEXISTS unless the name is unused,
- * or belongs to `owner` or a deleted namespace of that name, and has not been revoked since. */
+ * or belongs to `owner` and has not been revoked since. A name of a deleted namespace belongs to a
+ * later one of that name only if its Node is absent or dedicated to none. */
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim,
                    struct tt_err *err) TT_MUST_USE;

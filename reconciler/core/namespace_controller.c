@@ -302,21 +302,21 @@ static int remove_revocations(struct namespace_pass *rec, struct tt_err *err)
     return r;
 }
 
-/* Marks the owner in `row` as deleted, and removes the Node if it is dedicated to the namespace.
- * Skips a Node that an administrator has shared. */
+/* Removes the Node of `row` if it is dedicated to the namespace, and marks the owner as deleted.
+ * Does not mark a revoked name, which a newer row would let the next namespace claim. */
 static int release_node(struct namespace_pass *rec, const struct tt_item *row, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.resource = TT_STR("nodes"),
                                       .name = tt_str_skip(row->key, strlen(OWNER_ROWS "/"))};
     struct tt_view node;
     int r = tt_pass_peek_object(rec->pass, &ref, &node, err);
-    if (r != TT_OK || (node.item != NULL && tt_node_dedicated_to(node.root).len == 0)) {
-        return r;
-    }
-    if (tt_str_eq(tt_node_dedicated_to(node.root), rec->name)) {
+    if (r == TT_OK && tt_str_eq(tt_node_dedicated_to(node.root), rec->name)) {
         r = tt_pass_remove(rec->pass, &node, err);
     }
-    if (r != TT_OK || !tt_str_eq(row->value.bytes, rec->name)) {
+    TT_AUTO_FREE char *key = tt_xasprintf("t/revocations/agent.%.*s", TT_STR_ARG(ref.name));
+    const struct tt_item *revocation = tt_version_get(rec->pass->version, tt_str_c(key));
+    if (r != TT_OK || !tt_str_eq(row->value.bytes, rec->name) ||
+        (revocation != NULL && revocation->mod_revision > row->mod_revision)) {
         return r;
     }
     TT_AUTO_BUF struct tt_buf owner;
@@ -327,11 +327,9 @@ static int release_node(struct namespace_pass *rec, const struct tt_item *row, s
 
 /* Keeps the machines of a tenant from running the pods of a later namespace of this name. Returns
  * TT_EBUSY after any write, so that the next pass finds a Node that has registered meanwhile. */
-static int release_nodes(struct namespace_pass *rec, const struct tt_view *ns, struct tt_err *err)
+static int release_nodes(struct namespace_pass *rec, struct tt_err *err)
 {
-    yyjson_val *annotations = tt_json_get(ns->root, "metadata.annotations");
-    if (!tt_pass_has_tenants(rec->pass, rec->name) ||
-        yyjson_equals_str(yyjson_obj_get(annotations, TT_SHARED_NODES_ANNOTATION), "true")) {
+    if (!tt_pass_has_tenants(rec->pass, rec->name)) {
         return TT_OK;
     }
     TT_AUTO(tt_scan) scan = NULL;
@@ -355,7 +353,7 @@ static int finish(struct namespace_pass *rec, const struct tt_view *ns, struct t
     static const char *const tables[] = {"rbac-growth", "share-growth", "workflow-aliases",
                                          TT_TEARDOWN_TABLE};
     rec->pass->is_essential = true; /* it only frees space */
-    int r = release_nodes(rec, ns, err);
+    int r = release_nodes(rec, err);
     r = r == TT_OK ? remove_revocations(rec, err) : r;
     for (size_t i = 0; r == TT_OK && i < sizeof tables / sizeof tables[0]; i++) {
         r = tt_pass_remove_row(rec->pass, tt_str_c(tables[i]), rec->name, err);

@@ -76,7 +76,7 @@ class Names(SecurityTest):
         token = self.cluster.ctl("pki", "token", "agent", "--name", "w1", "--owner", "shop")
         self.assertEqual(self.join("agent", "w1", token.strip()).code, 201)
         self.assertEqual([code("w1", "shop"), code("w1", "evil"), code("W1", "evil")],
-                         [201, 409, 409])  # fmt: skip
+                         [201, 409, 400])  # fmt: skip
         self.assertEqual([code("s1", "evil"), code("w2", ""), code("w2", "evil", "server")],
                          [409, 400, 400])  # fmt: skip
         self.assertEqual([code("w2", "shop"), code("w3", "shop")], [201, 201])
@@ -145,6 +145,8 @@ class Names(SecurityTest):
         metadata = {"name": "gone", "annotations": {"tutti.dev/tenants": "true"}}
         self.must("admin", "POST", "/api/v1/namespaces", {"metadata": metadata})
         held = token("g3").strip()
+        token("g4")
+        self.cluster.ctl("pki", "revoke", "agent/g4")
         for name in "g1", "g2":
             token(name)
             self.cluster.issue("agent", name)
@@ -156,8 +158,9 @@ class Names(SecurityTest):
         self.assertEqual(self.code("admin", "GET", f"{NODES}/g2"), 200, "the shared node is gone")
         self.assertEqual(register("g1"), "namespace.deleted")
 
-        body = {"role": "agent", "name": "g1", "owner": "other"}
-        self.assertEqual(self.code("admin", "POST", "/tutti/v1/agent-tokens", body), 409)
+        for name, owner in ("g1", "other"), ("g2", "gone"), ("g4", "gone"):
+            body = {"role": "agent", "name": name, "owner": owner}
+            self.assertEqual(self.code("admin", "POST", "/tutti/v1/agent-tokens", body), 409, name)
         for _ in range(2):  # a playbook can run again
             self.assertEqual(self.join("agent", "g1", token("g1").strip()).code, 201)
         revoked = self.must("admin", "GET", "/tutti/v1/certificates/revoked").json["identities"]

@@ -276,11 +276,12 @@ static int handle_agent_tokens(struct api_request *rq, struct tt_err *err)
     }
     struct token_op *op = rq->op;
     op->owner = tt_json_mut_get_str(root, "owner");
-    if (op->role != TT_IDENTITY_AGENT || op->name[0] == '\0' ||
+    if (op->role != TT_IDENTITY_AGENT || format_dns1123_subdomain(tt_str_c(op->name)) != NULL ||
         format_dns1123_label(op->owner) != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "a token for an owner requires the role agent, a name, and an owner that is "
-                       "a DNS label, such as a namespace");
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "a token for an owner requires the role agent, a lower-case node name, and an "
+            "owner that is a DNS label, such as a namespace");
     }
     api_barrier(rq, issue_for_owner);
     return TT_OK;
