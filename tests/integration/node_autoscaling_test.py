@@ -239,6 +239,31 @@ class Kubelets(PoolTest):
         self.deploy("web", 1, "1")
         wait_for("the pool grows", self.servers)
 
+    def test_deleted_tenant_leaves_no_nodes(self):
+        path = f"/api/v1/namespaces/{self.ns}"
+        tenants = {"annotations": {"tutti.dev/tenants": "true"}}
+        self.patch(path, metadata=tenants)
+        self.create_pool(replicas=1)
+        self.until("the member joins", lambda: self.servers().keys() & self.items(NODES).keys())
+        (member,) = self.servers()
+        # A shared node whose machine is still shutting down when the namespace disappears.
+        self.register("lingering", 1, self.ns)
+        self.patch(f"{NODES}/lingering", metadata={
+            "labels": None, "annotations": {"infra.tutti.dev/server": f"{self.ns}/lingering"}})
+        self.cluster.call("DELETE", path)
+        wait_for("the deletion",
+                 lambda: self.cluster.call("GET", path, codes=(200, 404))["kind"] == "Status")
+        self.assertEqual(self.items(NODES).keys() & {member, "lingering"}, {"lingering"})
+        self.patch(f"{NODES}/lingering/status",
+                   status={"conditions": [{"type": "Ready", "status": "False"}]})  # fmt: skip
+        wait_for("the shared Node is deleted", lambda: "lingering" not in self.items(NODES))
+
+        self.create("/api/v1/namespaces", self.ns, tenants)
+        self.addCleanup(self.cluster.call, "DELETE", path)
+        self.create_pool(replicas=1)
+        self.deploy("web", 1, "100m")
+        self.until("a new pool runs the pod", lambda: self.running("web"))
+
     def test_growth_follows_anti_affinity_within_bounds(self):
         term = {"labelSelector": {"matchLabels": {"app": "web"}},
                 "topologyKey": "kubernetes.io/hostname"}  # fmt: skip

@@ -6,9 +6,11 @@
  * An interrupted member is only cordoned until it is Leaving or the interruption is imminent.
  * Evictions that a PodDisruptionBudget forbids are retried; the pool controller bounds the wait. */
 #include "base/siphash.h"
+#include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/infra/power.h"
 #include "reconciler/containers/autoscaler/node_pool.h"
 #include "reconciler/engine/condition.h"
+#include "reconciler/engine/cost/machine.h"
 #include "reconciler/engine/eviction/pass_evict.h"
 
 enum { EVICTIONS_MAX = 32, IMMINENT_MS = 45000, DRAIN_PERIOD_MS = 1000, CONTINUE_MS = 1 };
@@ -306,12 +308,19 @@ int drain_collect(const struct autoscaler *scaler, struct tt_str name, struct tt
     if (r != TT_OK || node.item == NULL ||
         !tt_object_key_split(tt_node_annotation(node.root, TT_NODE_SERVER_ANNOTATION),
                              &server_ref.ns, &server_ref.name) ||
-        !tt_str_eq(server_ref.name, name) || !node_is_owned_by(pass, name, server_ref.ns)) {
+        !tt_str_eq(server_ref.name, name)) {
         return r;
     }
     /* A working node stays even if its Server is missing, for example after a restore. */
     bool is_in_use = tt_view_condition_true(&node, "Ready", NULL) &&
                      tt_node_annotation(node.root, TT_NODE_DRAIN_ANNOTATION).len == 0;
+    if (!node_is_owned_by(pass, name, server_ref.ns)) {
+        /* If the namespace was deleted, a Server in its successor is not this node's. */
+        struct tt_str deleted = tt_deleted_owner(tt_node_owner(pass, name));
+        return deleted.len > 0 && tt_str_eq(deleted, server_ref.ns) && !is_in_use
+                   ? tt_pass_delete(pass, &node, -1, err)
+                   : TT_OK;
+    }
     r = tt_pass_get(pass, &server_ref, &server, err);
     if (r == TT_OK && server.item != NULL) {
         return collect_if_retained(pass, &server, err);

@@ -8,7 +8,8 @@
 
 #include "reconciler/engine/pass.h"
 
-/* Returns the namespace whose join token admitted the node, or "". */
+/* Returns the namespace whose join token admitted the node, or "". If that namespace was deleted,
+ * the result matches no namespace; see tt_deleted_owner. */
 struct tt_str tt_node_owner(struct tt_pass *pass, struct tt_str name);
 /* Reports whether `node` exists and runs on the machine of the same name in `ns`, whose address is
  * `address`. The name alone proves nothing, because any tenant can choose it. */
