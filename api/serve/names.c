@@ -212,8 +212,7 @@ static int check_unowned(struct tt_version *version, const struct tt_item *row, 
                : TT_FAIL(err, TT_EEXISTS,
                          "the name \"%s\" belongs to the namespace %.*s, which could impersonate "
                          "the new machine: choose another name, pass --owner, or first run "
-                         "tuttictl pki revoke "
-                         "agent/%s",
+                         "tuttictl pki revoke agent/%s",
                          name, TT_STR_ARG(row->value.bytes), name);
 }
 
@@ -233,7 +232,7 @@ int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_
     return r == TT_OK ? check_unowned(version, ret_claim->replaced, err) : r;
 }
 
-/* Reports whether the Node `item`, which may be NULL, can run the pods of any namespace. */
+/* Reports whether the Node `item`, which may be NULL, is shared or dedicated to a namespace. */
 static bool is_in_service(const struct tt_item *item)
 {
     if (item == NULL) {

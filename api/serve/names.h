@@ -75,7 +75,7 @@ int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_
 /* Fills *ret_claim with the conditions and writes that register `name` (not "") for an agent token
  * and record `owner`, which it borrows, as its owner. Returns TT_EEXISTS unless the name is unused,
  * or belongs to `owner` and has not been revoked since. A name of a deleted namespace belongs to a
- * later one of that name only if its Node is absent or dedicated to none. */
+ * later one of that name only if its Node is absent or has the label TT_DEDICATED_TO_NONE. */
 int api_name_claim(struct api_request *rq, struct tt_version *version, const char *name,
                    struct tt_str owner, struct api_name_claim *ret_claim,
                    struct tt_err *err) TT_MUST_USE;

@@ -12,7 +12,7 @@
 #define TT_DEDICATED_LABEL "tutti.dev/dedicated-namespace"
 /* On a Namespace, "true" lets the nodes that it owns register without that label. */
 #define TT_SHARED_NODES_ANNOTATION "tutti.dev/shared-nodes"
-/* Has one row for each node name in a join token, with the namespace that owns it (ADR 0344). The
+/* The table with a row for each node name in a join token, which names its owner (ADR 0344). The
  * deletion of a namespace with tenants appends TT_OWNER_DELETED to its rows. */
 #define TT_NAME_OWNERS_TABLE "name-owners"
 #define TT_OWNER_DELETED     ".deleted"

@@ -1,4 +1,4 @@
-/* An entry moves from `held` to `reserved` in the first update that misses it. The row lists the
+/* An entry moves from `held` to `reserved` once no Service holds it. The row lists the
  * entries of `reserved` as {KEY: {"namespace": NAME, "time": MILLISECONDS}}. */
 #include "reconciler/containers/network/holders.h"
 

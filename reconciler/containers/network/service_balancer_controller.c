@@ -30,7 +30,7 @@ enum {
     FAILURES_MAX = 2, /* per namespace and pass; every pass repeats a failed update */
     NODES_SHOWN_MAX = 32,
     TENANT_PORTS_MAX = TT_SERVICE_PORTS_MAX, /* of the nodes, for a namespace with tenants */
-    SPARE_MAX = 2,                           /* reserved addresses that do not yield to a new one */
+    SPARE_MAX = 2,                           /* reservations that a tenant keeps in each pool */
     HELD_MAX = 1 << 20,
     CLAIM_SIZE = 32,
     TURN_SIZE = 128,
@@ -300,7 +300,7 @@ static bool is_in_pool(struct balancer_pass *rec, const struct tt_view *service,
 }
 
 /* Writes the pool's lowest address that is free for the Service to `out`, or returns false. A
- * tenant gets its reserved addresses first, which would otherwise yield to new ones. */
+ * tenant gets its reserved addresses first, because a new address can end a reservation. */
 static bool find_free(struct balancer_pass *rec, struct pool *pool, const struct tt_view *service,
                       char out[TT_IPV4_TEXT_SIZE])
 {

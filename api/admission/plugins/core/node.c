@@ -5,7 +5,7 @@
  *   on registration   taints, labels that describe the machine, and labels outside
  *                     Kubernetes' domains; no pod CIDR
  *   afterwards        annotations only; no labels or spec
- *   never             finalizers, owners, or the annotations of the control plane
+ *   never             finalizers, owners, or the annotations of the node autoscaler
  *
  * A Node that has an owner, in its agent's certificate or else in the registry of names
  * (api/serve/names.h), is created dedicated to that namespace.
