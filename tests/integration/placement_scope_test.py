@@ -107,6 +107,23 @@ class Tenants(PlacementTest):
         self.wait_condition("Paused", "wildcardhosts")
         self.assertNotIn("victim", str(self.deliveries()))
 
+    def test_class_of_another_controller_exempts_no_wildcard_on_a_hub(self):
+        classes = "/apis/networking.k8s.io/v1/ingressclasses"
+        self.hub.call("POST", classes, {"metadata": {"name": "nginx"},
+                                        "spec": {"controller": "example.com/nginx"}},
+                      codes=(201,))  # fmt: skip
+        self.addCleanup(self.hub.call, "DELETE", f"{classes}/nginx")
+        path = f"/apis/networking.k8s.io/v1/namespaces/{self.namespace}/ingresses"
+        self.hub.call("POST", path, ingress("*.own.test"), codes=(201,))
+        self.create_as_tenant(service())
+        self.wait_tenants()
+        for spec, code in (({"ingressClassName": "nginx"}, 200),
+                           (ingress("*.victim.test")["spec"], 403)):  # fmt: skip
+            with self.hub.pooled_client(user=self.namespace) as client:
+                response = client.call("PATCH", f"{path}/web", {"spec": spec}, MERGE)
+            self.assertEqual(response.code, code, response.text)
+        self.assertIn("wildcardhosts", response.text)
+
     def test_wildcard_in_a_whole_stack(self):
         def containing(name):
             one = ingress(f"*.{name}.test")

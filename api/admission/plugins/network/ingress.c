@@ -3,6 +3,7 @@
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/site/hub_tenants.h"
+#include "api/admission/plugins/site/withdrawal.h"
 #include "api/auth/scope.h"
 #include "base/map.h"
 #include "lib/json/find.h"
@@ -102,7 +103,9 @@ static int authorize_wildcard(struct tt_admission *admission, const struct tt_ob
 }
 
 /* Authorizes the wildcards that `old`, which may be NULL, has neither in the same class nor in one
- * of tutti's. Clients remove and restore the class that an Ingress has received by default. */
+ * of tutti's. Clients remove and restore the class that an Ingress has received by default.
+ * Another controller's class exempts new wildcards except on a hub, because a site can serve the
+ * same Ingress with tutti's controller, and authorizes only its agent. */
 static int authorize_wildcards(struct tt_admission *admission, struct tt_object *ingress,
                                const struct tt_object *old, struct tt_err *err)
 {
@@ -110,13 +113,14 @@ static int authorize_wildcards(struct tt_admission *admission, struct tt_object 
         return TT_OK;
     }
     const struct controllers controllers = controllers_of(admission, ingress);
-    if (controllers.has_foreign && !controllers.has_own) {
+    bool is_foreign = controllers.has_foreign && !controllers.has_own;
+    if (is_foreign && !admission_is_hub(admission)) {
         return TT_OK;
     }
     struct tt_map *before = tt_map_new(WILDCARDS_MAX, NULL);
     struct tt_map *after = tt_map_new(WILDCARDS_MAX, NULL);
-    if (old != NULL &&
-        (tt_str_eq(class_of(old), controllers.class) || controllers_of(admission, old).has_own)) {
+    if (old != NULL && (is_foreign || tt_str_eq(class_of(old), controllers.class) ||
+                        controllers_of(admission, old).has_own)) {
         (void)collect_wildcards(old, before); /* an omitted one needs the permission */
     }
     int r = collect_wildcards(ingress, after) ? TT_OK : TT_TOO_LARGE(err, "the request");

@@ -10,12 +10,27 @@
 #include "model/patch/three_way.h"
 #include "model/stack/graph.h"
 
+#define SITES                                                                                      \
+    ((const struct tt_object_ref){.group = TT_STR("site.tutti.dev"), .resource = TT_STR("sites")})
 enum { SCRATCH_CHUNK = 64 << 10, SCRATCH_MAX = 32 << 20 };
 
 struct delivery_search {
     struct tt_version *version;
     char name[TT_PLACED_NAME_SIZE]; /* of the Delivery */
 };
+
+static int find_any(void *ctx, const struct tt_item *item, struct tt_err *err)
+{
+    (void)ctx;
+    (void)item;
+    (void)err;
+    return TT_EEXISTS;
+}
+
+bool admission_is_hub(const struct tt_admission *admission)
+{
+    return admission_each(admission, &SITES, find_any, NULL, NULL) != TT_OK;
+}
 
 /* Returns TT_EEXISTS if the Site `item` has the Delivery. */
 static int find_delivery(void *ctx, const struct tt_item *item, struct tt_err *err)
@@ -37,13 +52,11 @@ static int find_delivery(void *ctx, const struct tt_item *item, struct tt_err *e
 
 bool admission_is_delivered(const struct tt_admission *admission, const struct tt_object *object)
 {
-    const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
-                                        TT_STR("")};
     struct delivery_search search = {.version = admission->version};
     char type[TT_PLACED_NAME_SIZE];
     tt_placed_type(object->kind->group, object->kind->plural, type);
     tt_delivery_name(tt_object_namespace(object), type, tt_object_name(object), search.name);
-    return admission_each(admission, &sites, find_delivery, &search, NULL) != TT_OK;
+    return admission_each(admission, &SITES, find_delivery, &search, NULL) != TT_OK;
 }
 
 /* Returns TT_EEXISTS if the Site `item` has a Delivery whose name starts with search->name. */
@@ -73,11 +86,9 @@ static int find_prefix(void *ctx, const struct tt_item *item, struct tt_err *err
 
 bool admission_has_deliveries(const struct tt_admission *admission, struct tt_str ns)
 {
-    const struct tt_object_ref sites = {TT_STR("site.tutti.dev"), TT_STR("sites"), TT_STR(""),
-                                        TT_STR("")};
     struct delivery_search search = {.version = admission->version};
     (void)snprintf(search.name, sizeof search.name, "%.*s.", TT_STR_ARG(ns)); /* fits */
-    return admission_each(admission, &sites, find_prefix, &search, NULL) != TT_OK;
+    return admission_each(admission, &SITES, find_prefix, &search, NULL) != TT_OK;
 }
 
 /* Returns TT_EEXISTS if the Placement `item` expands Stacks. */

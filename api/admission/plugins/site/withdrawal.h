@@ -8,6 +8,8 @@
 
 #include "api/admission/plugin.h"
 
+/* Reports whether the cluster has a Site. Returns true if the search fails. */
+bool admission_is_hub(const struct tt_admission *admission);
 /* Reports whether any site has a Delivery of the object, even a withdrawn one. Returns true if the
  * search fails. */
 bool admission_is_delivered(const struct tt_admission *admission, const struct tt_object *object);
