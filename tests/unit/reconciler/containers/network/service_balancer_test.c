@@ -376,6 +376,18 @@ static void released_port_is_reserved_for_ten_minutes(void **state)
     expect(world, "b", "z", "NodeAddresses 192.0.2.1");
 }
 
+static void new_term_discards_the_holders_of_an_earlier_one(void **state)
+{
+    struct world *world = *state;
+    add_tenant(world);
+    add_service(world, "b", "x", "");
+    expect(world, "b", "x", "NodeAddresses 192.0.2.1");
+    delete_service(world, "b", "x"); /* under another leader, possibly hours ago */
+    world->term += 2;
+    add_service(world, "a", "new", "");
+    expect(world, "a", "new", "NodeAddresses 192.0.2.1");
+}
+
 static void add_common_pool(struct world *world)
 {
     world_create(
@@ -492,6 +504,7 @@ int main(void)
         TEST(tenant_can_use_all_of_its_own_pool),
         TEST(tenant_gets_a_limited_number_of_ports),
         TEST(released_port_is_reserved_for_ten_minutes),
+        TEST(new_term_discards_the_holders_of_an_earlier_one),
         TEST(released_address_is_reserved),
         TEST(new_address_ends_a_tenants_reservation),
         TEST(tenant_keeps_its_reservations_while_it_has_room),
