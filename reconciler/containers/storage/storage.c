@@ -114,3 +114,21 @@ int storage_mark_unused(struct tt_pass *pass, const struct tt_item *volume,
                ? tt_pass_replace(pass, &view, &object, err)
                : TT_TOO_LARGE(err, "the volume");
 }
+
+int storage_mark_lost(struct tt_pass *pass, const struct claim *claim, struct tt_err *err)
+{
+    struct tt_view view;
+    struct tt_object object;
+    int r = tt_pass_view(pass, claim->item, &view, err);
+    if (r == TT_OK) {
+        r = tt_pass_edit(pass, &view, &object, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    tt_pass_event(pass, &view, TT_EVENT_WARNING, "ClaimLost",
+                  "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    return tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Lost"))
+               ? tt_pass_replace(pass, &view, &object, err)
+               : TT_TOO_LARGE(err, "the claim");
+}

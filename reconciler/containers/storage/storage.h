@@ -36,5 +36,8 @@ struct tt_str storage_previous_namespace(const struct tt_view *volume);
  * could otherwise keep the volume, which no quota counts (ADR 0858). */
 int storage_mark_unused(struct tt_pass *pass, const struct tt_item *volume,
                         const struct claim *claim, struct tt_err *err) TT_MUST_USE;
+/* Sets the phase of a bound claim whose volume is gone to Lost, and records an Event. */
+int storage_mark_lost(struct tt_pass *pass, const struct claim *claim,
+                      struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -293,14 +293,20 @@ static int matches_selector(struct volume_pass *rec, const struct claim *claim,
     return r;
 }
 
+/* Reports whether the volume is unclaimed, but may contain the data of another namespace. */
+static bool is_withheld(const struct volume_pass *rec, const struct volume *volume,
+                        const struct claim *claim)
+{
+    return rec->is_tenant && volume->claim.len == 0 && volume->previous_ns.len > 0 &&
+           !tt_str_eq(volume->previous_ns, claim->ns);
+}
+
 /* Reports whether the volume is pre-bound to this claim, or unclaimed and open to its namespace. */
 static bool is_free_for(const struct volume_pass *rec, const struct volume *volume,
                         const struct claim *claim)
 {
-    bool is_open = !rec->is_tenant || volume->previous_ns.len == 0 ||
-                   tt_str_eq(volume->previous_ns, claim->ns);
-    return !volume->is_deleting && !volume->is_written &&
-           ((volume->claim.len == 0 && is_open) ||
+    return !volume->is_deleting && !volume->is_written && !is_withheld(rec, volume, claim) &&
+           (volume->claim.len == 0 ||
             (tt_str_eq(volume->claim, claim->key) &&
              (volume->claim_uid.len == 0 || tt_str_eq(volume->claim_uid, claim->uid))));
 }
@@ -470,23 +476,6 @@ static int finalize_claim(struct volume_pass *rec, const struct claim *claim, st
     return r == TT_OK ? drop_finalizer(rec->pass, claim->item, TT_CLAIM_FINALIZER, err) : r;
 }
 
-static int mark_lost(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
-{
-    struct tt_view view;
-    struct tt_object object;
-    int r = tt_pass_view(rec->pass, claim->item, &view, err);
-    r = r == TT_OK ? tt_pass_edit(rec->pass, &view, &object, err) : r;
-    if (r != TT_OK) {
-        return r;
-    }
-    if (!tt_json_set_str(object.doc, object.root, "status.phase", TT_STR("Lost"))) {
-        return TT_TOO_LARGE(err, "the volume list");
-    }
-    tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ClaimLost",
-                  "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
-    return put(rec->pass, &view, &object, err);
-}
-
 static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
 {
     struct volume *volume = NULL;
@@ -500,7 +489,12 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
         volume = tt_map_get(rec->volumes_by_name, claim->volume);
         if (claim->is_bound) {
             bool is_lost = volume == NULL || !tt_str_eq(volume->claim, claim->key);
-            return is_lost ? mark_lost(rec, claim, err) : TT_OK;
+            return is_lost ? storage_mark_lost(rec->pass, claim, err) : TT_OK;
+        }
+        if (volume != NULL && is_withheld(rec, volume, claim)) {
+            return TT_FAIL(err, TT_EFORBIDDEN,
+                           "another namespace has used the volume: ask an administrator to remove "
+                           "its annotation " TT_VOLUME_PREVIOUS_NAMESPACE);
         }
         bool is_fine = volume != NULL && is_free_for(rec, volume, claim) &&
                        storage_fits(&claim->request, &volume->capacity);
@@ -536,7 +530,8 @@ static int reconcile_claim_or_report(struct volume_pass *rec, const struct claim
     rec->is_depleted = tt_pass_is_depleted(rec->pass);
     r = tt_pass_peek(rec->pass, claim->item, &view, err);
     if (r == TT_OK) {
-        tt_pass_event(rec->pass, &view, TT_EVENT_WARNING, "ProvisioningFailed", "%s",
+        tt_pass_event(rec->pass, &view, TT_EVENT_WARNING,
+                      claim->volume.len > 0 ? "FailedBinding" : "ProvisioningFailed", "%s",
                       tt_err_cause(&cause));
         tt_pass_requeue_after(rec->pass, RETRY_MS);
     }

@@ -68,6 +68,12 @@ static int teardown(void **state)
     return 0;
 }
 
+static void claim_that_names_it_reports_the_annotation(void **state)
+{
+    assert_true(world_has_event(*state, "FailedBinding"));
+    assert_true(world_has_event(*state, "tutti.dev/previous-namespace"));
+}
+
 static void previous_namespace_binds_it_again(void **state)
 {
     add_claim(*state, "a", "second", "");
@@ -90,6 +96,7 @@ static void another_tenant_binds_it_without_the_annotation(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(claim_that_names_it_reports_the_annotation),
         TEST(previous_namespace_binds_it_again),
         TEST(namespace_without_tenants_binds_it),
         TEST(another_tenant_binds_it_without_the_annotation),
