@@ -191,6 +191,9 @@ class Doctor(unittest.TestCase):
         bind("shop", "admin")
         bind("reports", "view")
         self.assertEqual(unlimited(), [])  # one tenant may use everything
+        bind("com", "edit")
+        self.assertRegex(cluster.ctl("doctor", code=None), "named like DNS domains: com")
+        cluster.call("DELETE", f"/apis/{RBAC}/v1/namespaces/com/rolebindings/edit")
         cluster.ctl("apply", "-f", TENANT_EXAMPLE)
         quotas = "/api/v1/namespaces/shop/resourcequotas"
         create(quotas, "scoped", spec={"hard": {"cpu": "1"}, "scopes": ["Terminating"]})

@@ -1,6 +1,7 @@
 /* The hooks of the core kinds; see model/kinds/area.h. */
 #include "model/kinds/core/hooks.h"
 
+#include "model/kinds/core/namespace_domain.h"
 #include "model/kinds/core/normalize.h"
 
 static const struct tt_field_warning node_warnings[] = {
@@ -68,6 +69,18 @@ static bool namespace_set_terminating(struct tt_object *ns)
 
 static const char *const protected_namespaces[] = {"default", "kube-system", "kube-public", NULL};
 
+static void warn_domain(struct tt_issues *issues, yyjson_mut_val *root)
+{
+    struct tt_str name = tt_json_mut_get_str(root, "metadata.name");
+    if (tt_namespace_is_common_domain(name)) {
+        tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("metadata.name"),
+                      "metadata.name: a Service in this namespace can receive the traffic of all "
+                      "pods to a host such as example.%.*s; choose a name that is not a DNS "
+                      "domain, such as team-%.*s, unless you trust the namespace's users",
+                      TT_STR_ARG(name), TT_STR_ARG(name));
+    }
+}
+
 static const char *const protected_priorities[] = {"system-cluster-critical",
                                                    "system-node-critical", NULL};
 
@@ -92,6 +105,7 @@ static const struct tt_kind_hooks kinds[] = {
      .strategy = {.protected_names = protected_namespaces,
                   .blocks_removal = namespace_has_finalizers,
                   .set_terminating = namespace_set_terminating},
+     .warn = warn_domain,
      .stack_rejection = "create the namespace outside the Stack, with tuttictl apply"},
     {TT_KIND("scheduling.k8s.io", "PriorityClass", "priorityclasses"),
      .strategy.protected_names = protected_priorities},

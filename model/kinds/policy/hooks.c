@@ -25,6 +25,20 @@ static void check_exception(struct rule_check *ctx, yyjson_mut_val *spec,
     }
 }
 
+/* Warns about a selector that depends only on what the author of an object chooses. */
+static void warn_exception(struct tt_issues *issues, yyjson_mut_val *root)
+{
+    yyjson_mut_val *selector = tt_json_mut_get(root, "spec.selector");
+    if (yyjson_mut_arr_size(yyjson_mut_obj_get(selector, "namespaces")) == 0 &&
+        (yyjson_mut_arr_size(yyjson_mut_obj_get(selector, "names")) > 0 ||
+         yyjson_mut_obj_size(yyjson_mut_obj_get(selector, "matchLabels")) > 0)) {
+        tt_issues_add(issues, TT_ISSUE_NOT_SUPPORTED, TT_STR("spec.selector.namespaces"),
+                      "spec.selector.namespaces: without it, a user of any namespace can exempt an "
+                      "object by choosing its name or labels; list the namespaces, or \"*\" for "
+                      "all namespaces and cluster-scoped objects");
+    }
+}
+
 static void check_plan_policy(struct rule_check *ctx, yyjson_mut_val *spec,
                               const struct tt_field_path *path)
 {
@@ -74,7 +88,7 @@ static const struct tt_rule rules[] = {
 
 static const struct tt_kind_hooks kinds[] = {
     {TT_KIND(TT_POLICY_GROUP, "PlanPolicy", TT_PLAN_POLICIES), .readiness.has_no_condition = true},
-    {TT_KIND(TT_POLICY_GROUP, "PolicyException", TT_POLICY_EXCEPTIONS),
+    {TT_KIND(TT_POLICY_GROUP, "PolicyException", TT_POLICY_EXCEPTIONS), .warn = warn_exception,
      .readiness.has_no_condition = true},
 };
 

@@ -14,7 +14,7 @@
 #include "lib/json/json.h"
 #include "model/object/condition.h"
 #include "model/view/doctor/doctor_metrics.h"
-#include "model/view/doctor/doctor_quotas.h"
+#include "model/view/doctor/doctor_tenants.h"
 
 enum {
     LAG_MAX = 10000, /* entries; same as the TuttiServerBehind alert */
@@ -695,7 +695,7 @@ void tt_doctor_write(const struct tt_doctor_input *input, struct tt_buf *out)
     tt_json_array_end(&w);
     tt_json_array(&w, "recommendations");
     if (input->reader != NULL && yyjson_arr_size(input->nodes) > 0) {
-        doctor_check_quotas(input->reader, &w);
+        doctor_check_tenants(input->reader, &w);
     }
     tt_json_array_end(&w);
     if (input->incomplete != NULL) {

@@ -122,6 +122,36 @@ static void storage_limits_do_not_warn(void **state)
     assert_int_equal(text.len, 0);
 }
 
+static void namespace_named_like_a_domain_has_a_warning(void **state)
+{
+    (void)state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 16);
+    collect_warnings("v1", "Namespace", "{\"metadata\":{\"name\":\"team-com\"}}", &text);
+    assert_int_equal(text.len, 0);
+    collect_warnings("v1", "Namespace", "{\"metadata\":{\"name\":\"com\"}}", &text);
+    assert_true(tt_str_find_str(tt_buf_view(&text), TT_STR("example.com")) >= 0);
+}
+
+static void exception_by_name_or_label_needs_namespaces(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *selector;
+        bool has_warning;
+    } cases[] = {{"\"names\":[\"a\"]", true},
+                 {"\"matchLabels\":{\"a\":\"b\"},\"namespaces\":[]", true},
+                 {"\"names\":[\"a\"],\"namespaces\":[\"*\"]", false},
+                 {"\"kinds\":[\"Pod\"]", false}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        TT_AUTO_BUF struct tt_buf text;
+        tt_buf_init(&text, 1 << 16);
+        TT_AUTO_FREE char *json = tt_xasprintf("{\"spec\":{\"selector\":{%s}}}", cases[i].selector);
+        collect_warnings("policy.tutti.dev/v1", "PolicyException", json, &text);
+        assert_int_equal(text.len > 0, cases[i].has_warning);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +159,8 @@ int main(void)
         cmocka_unit_test(admission_rule_for_deliveries_has_a_warning),
         cmocka_unit_test(each_field_without_effect_is_named),
         cmocka_unit_test(storage_limits_do_not_warn),
+        cmocka_unit_test(namespace_named_like_a_domain_has_a_warning),
+        cmocka_unit_test(exception_by_name_or_label_needs_namespaces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,10 +1,11 @@
 /* Visits the RoleBindings to find the namespaces that have tenants, and then their ResourceQuotas.
- * All namespaces share one recommendation, so that the output stays short. */
-#include "model/view/doctor/doctor_quotas.h"
+ * All namespaces share each recommendation, so that the output stays short. */
+#include "model/view/doctor/doctor_tenants.h"
 
 #include "base/elide.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "model/kinds/core/namespace_domain.h"
 #include "model/kinds/core/quota_usage.h"
 
 enum { RESOURCES = 3, NAMESPACES_MAX = 1 << 20, NAMED_MAX = 10, TEXT_SIZE_MAX = 4096 };
@@ -77,7 +78,34 @@ static void describe(const struct tt_map *namespaces, struct tt_buf *text)
     }
 }
 
-void doctor_check_quotas(const struct tt_view_reader *reader, struct tt_json_writer *w)
+static void recommend(struct tt_json_writer *w, const struct tt_buf *message, const char *next)
+{
+    if (message->len > 0) {
+        tt_json_object(w, NULL);
+        tt_json_str(w, "message", tt_buf_view(message));
+        tt_json_c(w, "next", next);
+        tt_json_object_end(w);
+    }
+}
+
+static void check_names(const struct tt_map *namespaces, struct tt_json_writer *w)
+{
+    TT_AUTO_BUF struct tt_buf text;
+    struct tt_str name;
+    void *value;
+    tt_buf_init(&text, TEXT_SIZE_MAX);
+    for (size_t at = 0; tt_map_next(namespaces, &at, &name, &value);) {
+        if (tt_namespace_is_common_domain(name)) {
+            tt_buf_c(&text, text.len > 0 ? ", "
+                                         : "tenants can redirect the traffic of other pods, "
+                                           "because their namespaces are named like DNS domains: ");
+            tt_buf_str(&text, name);
+        }
+    }
+    recommend(w, &text, "docs/guides/containers/services.md, \"Namespaces named like a domain\"");
+}
+
+void doctor_check_tenants(const struct tt_view_reader *reader, struct tt_json_writer *w)
 {
     const struct tt_view_list bindings = {TT_STR("rbac.authorization.k8s.io/v1"),
                                           TT_STR("rolebindings"),
@@ -95,15 +123,11 @@ void doctor_check_quotas(const struct tt_view_reader *reader, struct tt_json_wri
             describe(namespaces, &text);
         }
     }
+    check_names(namespaces, w);
     tt_map_free(namespaces);
     if (r != TT_OK && r != TT_EFORBIDDEN) {
         TT_AUTO_FREE char *cause = tt_err_text(&err);
         tt_buf_printf(&text, "the quotas of tenants were not checked: %s", cause);
     }
-    if (text.len > 0) {
-        tt_json_object(w, NULL);
-        tt_json_str(w, "message", tt_buf_view(&text));
-        tt_json_c(w, "next", "docs/ops/security.md, \"Preparing a namespace for a tenant\"");
-        tt_json_object_end(w);
-    }
+    recommend(w, &text, "docs/ops/security.md, \"Preparing a namespace for a tenant\"");
 }
