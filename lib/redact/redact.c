@@ -60,6 +60,26 @@ bool tt_redact_add_blocks(yyjson_mut_doc *doc, yyjson_mut_val *values, struct tt
     return true;
 }
 
+yyjson_mut_val *tt_redact_credentials(struct tt_arena *arena, struct tt_str user,
+                                      struct tt_str secret, bool is_error)
+{
+    yyjson_mut_doc *doc = tt_json_new(arena);
+    yyjson_mut_val *values = yyjson_mut_arr(doc);
+    bool ok = values != NULL && tt_redact_add(doc, values, secret) &&
+              (!is_error || tt_redact_add_blocks(doc, values, secret));
+    if (ok && user.len > 0) {
+        const char *pair =
+            tt_arena_printf(arena, "%.*s:%.*s", TT_STR_ARG(user), TT_STR_ARG(secret));
+        /* Some APIs expect their key as the user name, with an empty or fixed password. */
+        bool is_key = secret.len == 0 ||
+                      (user.len >= TT_REDACT_CREDENTIAL_SIZE_MIN && tt_str_find(user, '@') < 0);
+        ok = pair != NULL && tt_redact_add(doc, values, tt_str_c(pair)) &&
+             (!is_key || (tt_redact_add(doc, values, user) &&
+                          (!is_error || tt_redact_add_blocks(doc, values, user))));
+    }
+    return ok ? values : NULL;
+}
+
 /* ---- searching ---- */
 
 ptrdiff_t tt_redact_find(struct tt_str text, size_t from, struct tt_str secret)

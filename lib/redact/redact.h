@@ -24,6 +24,10 @@ bool tt_redact_add(yyjson_mut_doc *doc, yyjson_mut_val *values, struct tt_str va
  * quotation matches too. Returns false if the arena is full. */
 bool tt_redact_add_blocks(yyjson_mut_doc *doc, yyjson_mut_val *values,
                           struct tt_str value) TT_MUST_USE;
+/* Lists, in `arena`, the forms in which a response may repeat a password or token and its `user`,
+ * which may be empty. An error may also quote a part. Returns NULL if the arena is full. */
+yyjson_mut_val *tt_redact_credentials(struct tt_arena *arena, struct tt_str user,
+                                      struct tt_str secret, bool is_error);
 
 /* Returns the position of the first match of `secret` in `text` at or after `from`, or -1. */
 ptrdiff_t tt_redact_find(struct tt_str text, size_t from, struct tt_str secret);

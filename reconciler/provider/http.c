@@ -47,28 +47,6 @@ static void finish(struct work *work, const struct tt_effect_end *end)
     tt_free(work);
 }
 
-/* Lists the forms in which a response may repeat the credentials. Returns NULL if `arena` is
- * full. */
-static yyjson_mut_val *list_credentials(const struct work *work, struct tt_arena *arena,
-                                        bool is_error)
-{
-    yyjson_mut_doc *doc = tt_json_new(arena);
-    yyjson_mut_val *values = yyjson_mut_arr(doc);
-    struct tt_str user = work->user, secret = work->secret;
-    bool ok = values != NULL && tt_redact_add(doc, values, secret) &&
-              (!is_error || tt_redact_add_blocks(doc, values, secret));
-    if (ok && user.len > 0) {
-        const char *pair =
-            tt_arena_printf(arena, "%.*s:%.*s", TT_STR_ARG(user), TT_STR_ARG(secret));
-        /* Some APIs expect their key as the user name, with an empty or fixed password. */
-        bool is_key = secret.len == 0 ||
-                      (user.len >= TT_REDACT_CREDENTIAL_SIZE_MIN && tt_str_find(user, '@') < 0);
-        ok = pair != NULL && tt_redact_add(doc, values, tt_str_c(pair)) &&
-             (!is_key || tt_redact_add(doc, values, user));
-    }
-    return ok ? values : NULL;
-}
-
 /* Writes the response headers as lists of values under lowercase names. */
 static void write_headers(struct tt_json_writer *w, struct tt_arena *arena,
                           yyjson_mut_val *credentials, const struct tt_web_result *end)
@@ -112,7 +90,8 @@ static void done(void *ctx, const struct tt_web_result *end)
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     TT_AUTO(tt_arena) secrets = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX);
     tt_arena_hold_secret(secrets);
-    yyjson_mut_val *credentials = list_credentials(work, secrets, end->status >= 300);
+    yyjson_mut_val *credentials =
+        tt_redact_credentials(secrets, work->user, work->secret, end->status >= 300);
     if (credentials == NULL) {
         finish(work, &(struct tt_effect_end){.code = TT_ETOOLARGE,
                                              .message = TT_STR("the credentials are too large")});

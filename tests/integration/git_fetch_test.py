@@ -369,6 +369,23 @@ class Credentials(Case):
         outcome = self.fetch("TT_EUNAVAILABLE", "contains credentials", bearerToken=token)
         self.assertNotIn(token, outcome["message"])
 
+    def test_error_that_quotes_a_form_of_the_credentials_is_hidden(self):
+        key = "ghp_0123456789abcdefghijklmnop"
+
+        def quote(handler):
+            line = f"ERR access denied for {quoted}".encode()
+            handler.respond(200, [("Content-Type", "application/x-git-upload-pack-advertisement")],
+                            b"%04x%s" % (len(line) + 4, line))  # fmt: skip
+
+        self.server.intercept = quote
+        for quoted, credentials in ((key, {"username": key, "password": "x-oauth-basic"}),
+                                    (key[:-1], {"username": key}),
+                                    ("pass%2Fword", {"password": "pass/word"}),
+                                    (key[:-1], {"bearerToken": key})):  # fmt: skip
+            self.fetch("TT_EUNAVAILABLE", "contains credentials", **credentials)
+        quoted = "ann"
+        self.fetch("TT_EUNAVAILABLE", "access denied for ann", username="ann", password=key)
+
 
 @unittest.skipUnless(SSHD and shutil.which("ssh"), "OpenSSH is not installed")
 class Ssh(Case):

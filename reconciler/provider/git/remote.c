@@ -7,6 +7,7 @@
 
 #include "base/egress.h"
 #include "base/printable.h"
+#include "lib/redact/redact.h"
 #include "lib/tls/address.h"
 
 enum {
@@ -322,6 +323,17 @@ static struct tt_str find_detail(const struct git_remote *remote, struct tt_str 
     return TT_STR("no error message");
 }
 
+/* Reports whether `log` may quote the credentials. Git quotes some responses, and a remote may echo
+ * the request. */
+static bool contains_credentials(const struct git_remote *remote, struct tt_str log)
+{
+    const struct tt_git_credentials *given = &remote->credentials;
+    struct tt_str secret = given->bearer_token.len > 0 ? given->bearer_token : given->password;
+    yyjson_mut_val *forms = tt_redact_credentials(remote->arena, given->username, secret, true);
+    return forms == NULL || contains(log, remote->authorization) || contains(log, secret) ||
+           tt_redact_text(remote->arena, forms, log).ptr != log.ptr;
+}
+
 int git_remote_fail_missing(const char *ref, struct tt_err *err)
 {
     return TT_FAIL(err, TT_ENOTFOUND, "%s: %s", ref, NO_REF);
@@ -338,10 +350,7 @@ int git_remote_explain(const struct git_remote *remote, const char *ref, struct 
                        : TT_FAIL(err, CAUSES[i].code, "%s", message);
         }
     }
-    /* Git quotes some responses, and a remote may echo the request. */
-    bool has_secret =
-        contains(log, remote->authorization) || contains(log, remote->credentials.password) ||
-        (remote->credentials.password.len == 0 && contains(log, remote->credentials.username));
+    bool has_secret = contains_credentials(remote, log);
     TT_AUTO_BUF struct tt_buf detail = {.ptr = NULL};
     tt_buf_init(&detail, DETAIL_SIZE_MAX);
     (void)tt_buf_printable(&detail, has_secret ? TT_STR("the error message contains credentials")
