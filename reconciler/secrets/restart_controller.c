@@ -14,7 +14,9 @@
 
 /* Identifies how a Secret is hashed. It is part of the checksum of the references, so that an
  * upgrade to another method restarts nothing. */
-#define SECRET_DIGEST_VERSION "2"
+#define SECRET_DIGEST_VERSION "3"
+#define SALT_TABLE            TT_STR("restart")
+#define SALT_ROW              TT_STR("salt")
 enum { DELAY_MS = 200, DIGEST_SIZE = 32, SHOWN_SIZE = 8, PART_LEN = 2 * SHOWN_SIZE };
 /* The work of a pass, in bytes read. A reference and a key of an object each cost ENTRY_COST. */
 enum { BUDGET = 128 << 20, ENTRY_COST = 1024 };
@@ -28,6 +30,8 @@ struct restart_pass {
     struct tt_pass *pass;
     struct tt_map *sources; /* owned; store key to struct source */
     size_t budget;          /* what remains of BUDGET */
+    bool has_salt;
+    uint8_t salt[DIGEST_SIZE]; /* the digest of the salt's row */
 };
 struct checksums {
     struct restart_pass *rec;
@@ -83,6 +87,37 @@ static bool spend(struct checksums *sums, size_t cost)
     return !sums->is_over_budget;
 }
 
+/* Reads the cluster's salt, or adds its creation to the pass, which then conflicts with any other
+ * creation. The API does not serve the row, so a reader of a checksum cannot test guesses. */
+static int load_salt(struct restart_pass *rec, struct tt_err *err)
+{
+    const struct tt_item *row = NULL;
+    int r = tt_pass_row(rec->pass, SALT_TABLE, SALT_ROW, &row, err);
+    if (r != TT_OK || row != NULL) {
+        return r == TT_OK ? extend(rec->salt, row->value.bytes, err) : r;
+    }
+    uint8_t bytes[DIGEST_SIZE];
+    char hex[2 * DIGEST_SIZE + 1];
+    TT_AUTO_BUF struct tt_buf text;
+    tt_random_bytes(bytes, sizeof bytes);
+    tt_hex_encode(bytes, sizeof bytes, hex);
+    tt_buf_init(&text, 2 * sizeof hex);
+    tt_buf_printf(&text, "{\"salt\":\"%s\"}", hex);
+    r = tt_pass_put_row(rec->pass, SALT_TABLE, SALT_ROW, &text, err);
+    return r == TT_OK ? extend(rec->salt, tt_buf_view(&text), err) : r;
+}
+
+/* Starts the digest of a Secret. Its uid keeps equal values from having equal digests, which a user
+ * could otherwise compare with those of its own Secrets. */
+static int add_salt(struct restart_pass *rec, const struct tt_view *secret,
+                    uint8_t digest[DIGEST_SIZE], struct tt_err *err)
+{
+    int r = rec->has_salt ? TT_OK : load_salt(rec, err);
+    rec->has_salt = r == TT_OK;
+    memcpy(digest, rec->salt, DIGEST_SIZE);
+    return r == TT_OK ? extend(digest, tt_view_uid(secret), err) : r;
+}
+
 static int read_source(struct checksums *sums, const struct tt_item *item, bool is_secret,
                        struct source *source)
 {
@@ -106,8 +141,7 @@ static int read_source(struct checksums *sums, const struct tt_item *item, bool 
     if (!source->is_read || source->is_ignored) {
         return TT_OK;
     }
-    /* Users who can read only the workload do not know the uid, so they cannot test guesses. */
-    int r = is_secret ? extend(source->digest, tt_view_uid(&view), sums->err) : TT_OK;
+    int r = is_secret ? add_salt(sums->rec, &view, source->digest, sums->err) : TT_OK;
     if (r == TT_OK) {
         r = add_entries(source->digest, data, is_secret, sums->err);
     }
@@ -196,7 +230,8 @@ static int sync_workload(void *ctx, const struct tt_view *workload, struct tt_er
 static int reconcile_namespace(struct tt_controller *self, struct tt_pass *pass, struct tt_str key,
                                struct tt_err *err)
 {
-    struct restart_pass rec = {pass, tt_map_new(BUDGET / ENTRY_COST, tt_free), BUDGET};
+    struct restart_pass rec = {
+        .pass = pass, .sources = tt_map_new(BUDGET / ENTRY_COST, tt_free), .budget = BUDGET};
     const struct tt_pass_search search = {NULL, TT_STR(TT_RESTART_ON_CHANGE), sync_workload, &rec};
     (void)self, (void)key; /* the controller has no state, and pass->ns is the key's namespace */
     int r = consumer_search(pass, pass->ns, search, err);

@@ -5,6 +5,7 @@ There are no nodes: the test starts a pod by reading its Secret and reporting th
 """
 import base64
 import datetime
+import hashlib
 import signal
 import socketserver
 import struct
@@ -791,6 +792,29 @@ class Credentials(Base):
         self.assertEqual(generations(), [1, 2, 2])
         self.create("configmaps", "settings", data={"a": "2"})
         wait_for("a restart", lambda: generations() == [1, 3, 3])
+
+    def test_checksum_does_not_confirm_a_guess_of_a_secret(self):
+        def extend(digest, text):
+            return hashlib.sha256(digest + text).digest()
+
+        def checksum(start, value):
+            """Computes the checksum of the data {a: "1"} from what a viewer can know."""
+            zero = bytes(32)
+            entry = extend(extend(zero, b"a"), value)
+            return extend(zero, extend(extend(start, entry), zero))[:8].hex()
+
+        def recorded(name, kind):
+            opt_in = {"secrets.tutti.dev/restart-on-change": "true"}
+            self.workload(name, [{kind: {"name": name}}], annotations=opt_in)
+            return wait_for("the checksum", lambda: self.get("deployments", name)["metadata"][
+                "annotations"].get("secrets.tutti.dev/checksum"))[16:]  # fmt: skip
+
+        self.create("configmaps", "public", data={"a": "1"})
+        self.assertEqual(recorded("public", "configMapRef"), checksum(bytes(32), b"1"))
+        self.create("secrets", "weak", stringData={"a": "1"})
+        uid = self.get("secrets", "weak")["metadata"]["uid"].encode()
+        self.assertNotEqual(recorded("weak", "secretRef"),
+                            checksum(extend(bytes(32), uid), b"MQ=="))  # fmt: skip
 
 
 if __name__ == "__main__":
