@@ -2,6 +2,7 @@
  * matches everything counts as absent, so that objects need not be parsed. */
 #include "api/serve/selection.h"
 
+#include "api/auth/recreation.h"
 #include "api/serve/worker.h"
 
 /* Restricts a watch of RESOURCE/NAME to that name, in addition to the query's selectors. */
@@ -70,4 +71,18 @@ int api_collection_range(struct api_request *rq, struct api_range *ret_range, st
     range.to = tt_str(to, buf->len);
     *ret_range = range;
     return to ? TT_OK : api_no_memory(err);
+}
+
+bool api_revision_is_hidden(struct api_request *rq, struct tt_version *version, uint64_t revision)
+{
+    if (!tt_namespace_is_newer(version, rq->path.ns, revision)) {
+        return false;
+    }
+    const struct tt_auth_request everywhere = {.access = rq->path.access,
+                                               .verb = rq->verb,
+                                               .path = rq->http->path,
+                                               .group = rq->path.group,
+                                               .resource = rq->path.resource};
+    const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
+    return tt_authorize(&rq->subject, &everywhere, &basis, NULL, NULL) != TT_OK;
 }

@@ -29,5 +29,9 @@ struct api_range {
 };
 int api_collection_range(struct api_request *rq, struct api_range *ret_range,
                          struct tt_err *err) TT_MUST_USE;
+/* Reports whether a list or watch must treat `revision` as expired, because it precedes the
+ * creation of the request's namespace and the caller may not read the resource in all namespaces.
+ * The history could otherwise show the objects of an earlier tenant (ADR 0912). */
+bool api_revision_is_hidden(struct api_request *rq, struct tt_version *version, uint64_t revision);
 
 #endif

@@ -6,6 +6,7 @@
 #include "reconciler/engine/deputy.h"
 
 #include "api/admission/reviews/budget.h"
+#include "api/auth/recreation.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "base/service_account.h"
@@ -280,22 +281,38 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
     return r;
 }
 
-/* Checks that the ServiceAccount exists, and sets its uid. An author without a uid was impersonated
- * and need not have existed. For a user, checks that their certificates were not revoked after they
- * became the `author`, which is NULL for a named ServiceAccount. */
-static int check_valid(struct tt_pass *pass, struct tt_subject *subject, yyjson_val *author,
-                       struct tt_err *err)
+/* Checks that the ServiceAccount `ref` exists, and records its uid and revision. An author without a
+ * uid was impersonated and need not have existed. An author's namespace must not have been
+ * recreated, because the name can then be another tenant's (ADR 0912). */
+static int check_account(struct tt_pass *pass, const struct tt_object_ref *ref,
+                         struct tt_subject *subject, struct tt_identity *identity,
+                         struct tt_err *err)
+{
+    yyjson_val *author = identity->author;
+    uint64_t since = (uint64_t)tt_json_get_i64(author, "revision", 0); /* 0: unknown */
+    struct tt_view account = {.item = NULL};
+    bool exists = tt_pass_get(pass, ref, &account, NULL) == TT_OK && account.item != NULL;
+    subject->uid = tt_view_uid(&account);
+    identity->account_revision = exists ? account.item->create_revision : 0;
+    if (since > 0 && tt_namespace_is_newer(pass->version, ref->ns, since)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "the ServiceAccount's namespace was recreated, which requires a takeover");
+    }
+    return exists || (author != NULL && tt_json_get_str(author, "uid").len == 0)
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
+}
+
+/* Checks a ServiceAccount, or that a user's certificates were not revoked after the user became
+ * identity->author. */
+static int check_valid(struct tt_pass *pass, struct tt_subject *subject,
+                       struct tt_identity *identity, struct tt_err *err)
 {
     struct tt_str user = subject->user;
-    uint64_t since = (uint64_t)tt_json_get_i64(author, "revision", 0);
+    uint64_t since = (uint64_t)tt_json_get_i64(identity->author, "revision", 0);
     struct tt_object_ref ref = {.group = TT_STR(""), .resource = TT_STR("serviceaccounts")};
     if (tt_service_account_parse(user, &ref.ns, &ref.name)) {
-        struct tt_view account = {.item = NULL};
-        bool exists = tt_pass_get(pass, &ref, &account, NULL) == TT_OK && account.item != NULL;
-        subject->uid = tt_view_uid(&account);
-        return exists || (author != NULL && tt_json_get_str(author, "uid").len == 0)
-                   ? TT_OK
-                   : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
+        return check_account(pass, &ref, subject, identity, err);
     }
     const char *key = tt_arena_printf(pass->arena, "t/revocations/user.%.*s", TT_STR_ARG(user));
     if (key == NULL) {
@@ -345,8 +362,8 @@ static struct tt_identity no_identity(const struct tt_pass *pass)
                                               .now_ms = pass->now_ms}};
 }
 
-/* Gives `identity` the subject, which is NULL if the arena is full. `author` is as in
- * check_valid. */
+/* Gives `identity` the subject, which is NULL if the arena is full. `author` is NULL for a
+ * named ServiceAccount. */
 static int assume(struct tt_pass *pass, struct tt_rbac **rbac, const struct tt_subject *subject,
                   yyjson_val *author, struct tt_identity *identity, struct tt_err *err)
 {
@@ -362,7 +379,7 @@ static int assume(struct tt_pass *pass, struct tt_rbac **rbac, const struct tt_s
     identity->author = author;
     identity->admission.subject = &deputy->subject;
     identity->admission.rbac = deputy->rbac;
-    return check_valid(pass, &deputy->subject, author, err);
+    return check_valid(pass, &deputy->subject, identity, err);
 }
 
 int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
@@ -400,8 +417,9 @@ yyjson_mut_val *tt_deputy_author(const struct tt_identity *identity, yyjson_mut_
         ok =
             yyjson_mut_arr_add_strncpy(doc, groups, account->groups[i].ptr, account->groups[i].len);
     }
-    return ok ? TT_JSON_BUILD(doc, "{username: %, uid: %, groups: %}", TT_IN(account->user),
-                              TT_IN(account->uid), TT_IN(groups))
+    return ok ? TT_JSON_BUILD(doc, "{username: %, uid: %, groups: %, revision: %}",
+                              TT_IN(account->user), TT_IN(account->uid), TT_IN(groups),
+                              TT_IN((int64_t)identity->account_revision))
               : NULL;
 }
 

@@ -21,11 +21,13 @@ struct tt_identity {
     const struct tt_deputy *deputy; /* NULL: none was recorded, so nothing is restricted */
     struct tt_admission admission;  /* authorizes as the identity */
     yyjson_val *author;             /* its stored record; NULL for a named ServiceAccount */
+    uint64_t account_revision;      /* at which its ServiceAccount was created; otherwise 0 */
     bool is_restricted;             /* the caller must authorize its actions with `admission` */
 };
 /* Finds the identity that `object`, a stored object in the namespace `ns`, acts as: its
  * spec.serviceAccountName, else that of the Stack that still specifies it, else its author. Returns
- * TT_EFORBIDDEN for a missing ServiceAccount, a revoked user or too deeply nested Stacks. Does not
+ * TT_EFORBIDDEN for a missing ServiceAccount, an author whose namespace was recreated, a revoked
+ * user or too deeply nested Stacks. Does not
  * set pass->deputy. *rbac is the controller's RBAC index, initially NULL, which this function
  * replaces when it is needed and stale. */
 int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,

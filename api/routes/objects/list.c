@@ -617,7 +617,9 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
     op->version = version;
     tt_buf_init(&op->chunk, rq->is_yaml ? API_YAML_SOURCE_SIZE_MAX : PAGE_BYTES_MAX);
     rq->cleanup = list_cleanup;
-    int r = open_scan(op, op->from, &op->scan, err);
+    int r = op->at_revision > 0 && api_revision_is_hidden(rq, version, op->at_revision)
+                ? TT_EEXPIRED
+                : open_scan(op, op->from, &op->scan, err);
     if (r == TT_EEXPIRED) {
         return expired(rq, op, err);
     }

@@ -10,6 +10,7 @@
 
 #include "api/routes/features.h"
 #include "api/serve/convert.h"
+#include "api/serve/selection.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
 #include "base/rng.h"
@@ -206,6 +207,11 @@ static int watch_from(struct api_request *rq, struct tt_version *version, struct
     if (!tt_table_include_parse(query->include_object, &config.include)) {
         return TT_FAIL(err, TT_EBADREQUEST, "Invalid value: \"%.*s\": unknown includeObject",
                        TT_STR_ARG(query->include_object));
+    }
+    if (config.start == TT_WATCH_RESUME && api_revision_is_hidden(rq, version, config.revision)) {
+        return TT_FAIL(err, TT_EEXPIRED,
+                       "too old resource version: %llu precedes the creation of the namespace",
+                       (unsigned long long)config.revision);
     }
     struct watches *watches = api_state(rq->worker, &api_watch_feature);
     struct tt_watch *watch = NULL;

@@ -14,11 +14,13 @@
 #include "api/admission/convert.h"
 #include "api/admission/low_space/meter.h"
 #include "api/admission/network/reservation.h"
+#include "api/auth/recreation.h"
 #include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/throttle.h"
 #include "base/egress.h"
+#include "base/service_account.h"
 #include "model/audit/changes.h"
 #include "model/integration/unserved.h"
 #include "model/kinds/site/placed.h"
@@ -222,6 +224,15 @@ static int respond_attempt(struct api_request *rq, struct api_write *op,
     return respond_result(rq, op, revision, err);
 }
 
+/* Reports whether the caller is a ServiceAccount whose namespace did not exist at `revision`. */
+static bool is_newer_account(const struct api_request *rq, const struct tt_version *version,
+                             uint64_t revision)
+{
+    struct tt_str ns, name;
+    return revision > 0 && tt_service_account_parse(rq->subject.user, &ns, &name) &&
+           tt_namespace_is_newer(version, ns, revision);
+}
+
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
 static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
@@ -233,7 +244,11 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
     int r = TT_OK;
     bool found = revision > 0 && tt_history_seek(version, revision - 1, &cursor, NULL) == TT_OK &&
                  tt_history_next(version, &cursor, &change) && change.revision == revision;
-    if (found && !is_key_of_kind((change.item ? change.item : change.prev)->key, rq->kind)) {
+    if (is_newer_account(rq, version, revision)) {
+        r = TT_FAIL(err, TT_EINVALID,
+                    "nothing was written: this Tutti-Request-Id was already used by a "
+                    "ServiceAccount of a deleted namespace; use a new key for each request");
+    } else if (found && !is_key_of_kind((change.item ? change.item : change.prev)->key, rq->kind)) {
         r = TT_FAIL(err, TT_EINVALID,
                     "nothing was written: this Tutti-Request-Id was already used for a write to "
                     "another resource; use a new key for each request");
