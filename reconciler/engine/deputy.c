@@ -281,8 +281,8 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
     return r;
 }
 
-/* Checks that the ServiceAccount `ref` exists, and records its uid and revision. An author without a
- * uid was impersonated and need not have existed. An author's namespace must not have been
+/* Checks that the ServiceAccount `ref` exists, and records its uid and revision. An author without
+ * a uid was impersonated and need not have existed. An author's namespace must not have been
  * recreated, because the name can then be another tenant's (ADR 0912). */
 static int check_account(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_subject *subject, struct tt_identity *identity,

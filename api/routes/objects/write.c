@@ -14,13 +14,11 @@
 #include "api/admission/convert.h"
 #include "api/admission/low_space/meter.h"
 #include "api/admission/network/reservation.h"
-#include "api/auth/recreation.h"
 #include "api/routes/objects/request_id.h"
 #include "api/serve/audit/audit.h"
 #include "api/serve/convert.h"
 #include "api/serve/throttle.h"
 #include "base/egress.h"
-#include "base/service_account.h"
 #include "model/audit/changes.h"
 #include "model/integration/unserved.h"
 #include "model/kinds/site/placed.h"
@@ -201,14 +199,6 @@ static int respond_result(struct api_request *rq, struct api_write *op, uint64_t
     return respond(rq, op, &view, err);
 }
 
-static bool is_key_of_kind(struct tt_str key, const struct tt_kind *kind)
-{
-    const struct tt_kind *stored = kind->stored != NULL ? kind->stored : kind;
-    struct tt_object_ref ref;
-    return tt_key_parse(key, &ref) && tt_str_eq(ref.group, stored->group) &&
-           tt_str_eq(ref.resource, stored->plural);
-}
-
 /* Responds with the current attempt's result, for a keyed write at `revision` that has left the
  * history. Omits the object of a creation unless that write created it, because the attempt's
  * generated name and UID would belong to no object. */
@@ -224,35 +214,24 @@ static int respond_attempt(struct api_request *rq, struct api_write *op,
     return respond_result(rq, op, revision, err);
 }
 
-/* Reports whether the caller is a ServiceAccount whose namespace did not exist at `revision`. */
-static bool is_newer_account(const struct api_request *rq, const struct tt_version *version,
-                             uint64_t revision)
-{
-    struct tt_str ns, name;
-    return revision > 0 && tt_service_account_parse(rq->subject.user, &ns, &name) &&
-           tt_namespace_is_newer(version, ns, revision);
-}
-
 /* Responds with the change that a keyed request made, read from history. Falls back to the current
  * attempt's result if the history has been compacted. */
 static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t revision,
                          struct tt_err *err)
 {
-    struct tt_version *version = tt_store_version(rq->worker->api->config.store);
+    TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
     struct tt_history_cursor cursor;
     struct tt_change change = {0};
-    int r = TT_OK;
     bool found = revision > 0 && tt_history_seek(version, revision - 1, &cursor, NULL) == TT_OK &&
                  tt_history_next(version, &cursor, &change) && change.revision == revision;
-    if (is_newer_account(rq, version, revision)) {
-        r = TT_FAIL(err, TT_EINVALID,
-                    "nothing was written: this Tutti-Request-Id was already used by a "
-                    "ServiceAccount of a deleted namespace; use a new key for each request");
-    } else if (found && !is_key_of_kind((change.item ? change.item : change.prev)->key, rq->kind)) {
-        r = TT_FAIL(err, TT_EINVALID,
-                    "nothing was written: this Tutti-Request-Id was already used for a write to "
-                    "another resource; use a new key for each request");
-    } else if (op->response_text.len > 0) {
+    int r = api_request_id_check_caller(rq->subject.user, version, revision, err);
+    if (r == TT_OK && found) {
+        r = api_request_id_check_kind(&change, rq->kind, err);
+    }
+    if (r != TT_OK) {
+        return r;
+    }
+    if (op->response_text.len > 0) {
         r = respond_result(rq, op, revision, err);
     } else if (found && !change.item) {
         api_respond_success(rq, op->http_status, op->name.len > 0 ? op->name : rq->path.name,
@@ -271,7 +250,6 @@ static int respond_keyed(struct api_request *rq, struct api_write *op, uint64_t 
     } else {
         api_respond_success(rq, op->http_status, rq->path.name, op->uid);
     }
-    tt_version_unref(version);
     return r;
 }
 

@@ -1,8 +1,8 @@
 /* The hooks of the core kinds; see model/kinds/area.h. */
 #include "model/kinds/core/hooks.h"
 
-#include "model/kinds/core/namespace_domain.h"
 #include "model/kinds/core/normalize.h"
+#include "model/kinds/network/namespace_domain.h"
 
 static const struct tt_field_warning node_warnings[] = {
     {"spec.configSource", NULL, TT_WARN_NO_EFFECT},

@@ -5,8 +5,8 @@
 #include "base/elide.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "model/kinds/core/namespace_domain.h"
 #include "model/kinds/core/quota_usage.h"
+#include "model/kinds/network/namespace_domain.h"
 
 enum { RESOURCES = 3, NAMESPACES_MAX = 1 << 20, NAMED_MAX = 10, TEXT_SIZE_MAX = 4096 };
 

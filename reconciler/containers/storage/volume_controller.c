@@ -476,6 +476,25 @@ static int finalize_claim(struct volume_pass *rec, const struct claim *claim, st
     return r == TT_OK ? drop_finalizer(rec->pass, claim->item, TT_CLAIM_FINALIZER, err) : r;
 }
 
+/* Binds the volume that the claim names, or checks an existing binding. */
+static int reconcile_named_volume(struct volume_pass *rec, const struct claim *claim,
+                                  struct tt_err *err)
+{
+    struct volume *volume = tt_map_get(rec->volumes_by_name, claim->volume);
+    if (claim->is_bound) {
+        bool is_lost = volume == NULL || !tt_str_eq(volume->claim, claim->key);
+        return is_lost ? storage_mark_lost(rec->pass, claim, err) : TT_OK;
+    }
+    if (volume != NULL && is_withheld(rec, volume, claim)) {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "another namespace has used the volume: ask an administrator to remove "
+                       "its annotation " TT_VOLUME_PREVIOUS_NAMESPACE);
+    }
+    bool is_fine = volume != NULL && is_free_for(rec, volume, claim) &&
+                   storage_fits(&claim->request, &volume->capacity);
+    return is_fine ? bind(rec, claim, volume, err) : TT_OK;
+}
+
 static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, struct tt_err *err)
 {
     struct volume *volume = NULL;
@@ -486,19 +505,7 @@ static int reconcile_claim(struct volume_pass *rec, const struct claim *claim, s
         return TT_OK; /* it has no access modes */
     }
     if (claim->volume.len > 0) {
-        volume = tt_map_get(rec->volumes_by_name, claim->volume);
-        if (claim->is_bound) {
-            bool is_lost = volume == NULL || !tt_str_eq(volume->claim, claim->key);
-            return is_lost ? storage_mark_lost(rec->pass, claim, err) : TT_OK;
-        }
-        if (volume != NULL && is_withheld(rec, volume, claim)) {
-            return TT_FAIL(err, TT_EFORBIDDEN,
-                           "another namespace has used the volume: ask an administrator to remove "
-                           "its annotation " TT_VOLUME_PREVIOUS_NAMESPACE);
-        }
-        bool is_fine = volume != NULL && is_free_for(rec, volume, claim) &&
-                       storage_fits(&claim->request, &volume->capacity);
-        return is_fine ? bind(rec, claim, volume, err) : TT_OK;
+        return reconcile_named_volume(rec, claim, err);
     }
     int r = find(rec, claim, claim->reserved, &volume, err);
     if (r == TT_OK && volume == NULL) {

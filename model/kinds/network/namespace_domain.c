@@ -1,6 +1,6 @@
 /* Omits most top-level domains. Many are also usual namespace names, such as prod and shop, and
  * have so few hosts that a warning would be noise. */
-#include "model/kinds/core/namespace_domain.h"
+#include "model/kinds/network/namespace_domain.h"
 
 bool tt_namespace_is_common_domain(struct tt_str ns)
 {

@@ -4,8 +4,8 @@
  * Ownership: arguments are borrowed.
  * Thread: any.
  * Errors: none. */
-#ifndef MODEL_KINDS_CORE_NAMESPACE_DOMAIN_H
-#define MODEL_KINDS_CORE_NAMESPACE_DOMAIN_H
+#ifndef MODEL_KINDS_NETWORK_NAMESPACE_DOMAIN_H
+#define MODEL_KINDS_NETWORK_NAMESPACE_DOMAIN_H
 
 #include "base/str.h"
 
