@@ -350,8 +350,8 @@ class Webhooks(unittest.TestCase):
         wait_for("the eviction", lambda: not verdicts())
 
     def test_object_that_changes_in_each_review_does_not_keep_the_others(self):
-        maps = self.create_namespace("busy")
-        bindings = "/apis/rbac.authorization.k8s.io/v1/namespaces/busy/rolebindings"
+        maps = self.create_namespace("changing")
+        bindings = "/apis/rbac.authorization.k8s.io/v1/namespaces/changing/rolebindings"
         role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"}
         self.cluster.call("POST", maps, {"metadata": {"name": "busy"}}, codes=[201])
         self.cluster.call("POST", bindings, {"metadata": {"name": "t"}, "roleRef": role},
@@ -363,7 +363,7 @@ class Webhooks(unittest.TestCase):
 
         self.webhook.touch = touch
         self.register("validating", "/touch", ["configmaps"], ["DELETE"])
-        self.cluster.call("DELETE", "/api/v1/namespaces/busy")
+        self.cluster.call("DELETE", "/api/v1/namespaces/changing")
         # The limit stays below the 60 seconds after which a pending pass times out.
         wait_for("the deletion", lambda: self.call("GET", f"{bindings}/t").code == 404, 14)
 
