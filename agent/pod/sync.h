@@ -101,10 +101,11 @@ struct sync_log {
     bool is_running;     /* the log may still grow */
 };
 struct sync_log_query {
-    struct tt_str namespace; /* borrowed, as are the next two */
+    struct tt_str namespace; /* borrowed, as are the other strings */
     struct tt_str pod;       /* name, not UID */
     struct tt_str container; /* name; may be an init container */
     bool previous;           /* select the instance before the newest */
+    struct tt_str uid;       /* of the pod; "" = any */
 };
 /* Finds the location of a container instance's log. Fails with TT_ENOTFOUND if the pod or container
  * is not on this node, or with TT_EBADREQUEST if the requested instance does not exist. */
@@ -113,8 +114,9 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
 
 /* A container or sandbox to look up with sync_find_running. */
 struct sync_target {
-    struct tt_str namespace; /* borrowed, as are the next two */
+    struct tt_str namespace; /* borrowed, as are the others */
     struct tt_str pod;       /* name */
+    struct tt_str uid;       /* of the pod; "" = any */
     struct tt_str container; /* name; "" = the pod's sandbox */
 };
 struct sync_running {

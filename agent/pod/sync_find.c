@@ -4,8 +4,10 @@
 
 #include "agent/pod/sync_internal.h"
 
+/* Finds a pod. `expected_uid` may be empty. It excludes a deleted pod of the same name, which an
+ * agent keeps until its watch catches up, and which may have been another tenant's (ADR 0912). */
 static const struct sync_pod *find_by_name(const struct sync *sync, struct tt_str ns,
-                                           struct tt_str name)
+                                           struct tt_str name, struct tt_str expected_uid)
 {
     size_t cursor = 0;
     struct tt_str uid;
@@ -13,7 +15,8 @@ static const struct sync_pod *find_by_name(const struct sync *sync, struct tt_st
     while (tt_map_next(sync->pods, &cursor, &uid, &value)) {
         const struct sync_pod *sp = value;
         if (sp->pod != NULL && !sp->is_unlisted && tt_str_eq_c(ns, sp->pod->namespace) &&
-            tt_str_eq_c(name, sp->pod->name)) {
+            tt_str_eq_c(name, sp->pod->name) &&
+            (expected_uid.len == 0 || tt_str_eq(expected_uid, uid))) {
             return sp;
         }
     }
@@ -24,7 +27,7 @@ int sync_find_log(const struct sync *sync, const struct sync_log_query *query,
                   struct sync_log *ret_log, struct tt_err *err)
 {
     struct tt_str container = query->container;
-    const struct sync_pod *found = find_by_name(sync, query->namespace, query->pod);
+    const struct sync_pod *found = find_by_name(sync, query->namespace, query->pod, query->uid);
     if (found == NULL || pod_find(found->pod, container) == found->pod->container_count) {
         return TT_FAIL(err, TT_ENOTFOUND, "pod %.*s/%.*s has no container %.*s on this node",
                        TT_STR_ARG(query->namespace), TT_STR_ARG(query->pod), TT_STR_ARG(container));
@@ -74,7 +77,7 @@ static int find_sandbox(const struct rt_pod *observed, const struct sync_target 
 int sync_find_running(const struct sync *sync, const struct sync_target *target,
                       struct sync_running *ret_running, struct tt_err *err)
 {
-    const struct sync_pod *found = find_by_name(sync, target->namespace, target->pod);
+    const struct sync_pod *found = find_by_name(sync, target->namespace, target->pod, target->uid);
     size_t index = found != NULL ? pod_find(found->pod, target->container) : 0;
     bool is_container = target->container.len > 0;
     if (found == NULL || (is_container && index == found->pod->container_count)) {

@@ -274,6 +274,8 @@ static int read_query(struct stream *stream, const struct tt_http_request *reque
     if (r == TT_OK) {
         r = tt_query_u64(&query, "sinceSeconds", &since_s, err);
     }
+    const struct tt_str *uid = r == TT_OK ? tt_query_get(&query, "podUID") : NULL;
+    stream->query.uid = uid != NULL ? *uid : TT_STR("");
     const struct tt_str *since = r == TT_OK ? tt_query_get(&query, "sinceTime") : NULL;
     if (since != NULL && !tt_time_parse(*since, &stream->filter.since_ms)) {
         r = TT_FAIL(err, TT_EBADREQUEST, "sinceTime is not a valid timestamp");
@@ -300,7 +302,8 @@ static int find(struct stream *stream, const struct tt_uri_path *path, struct tt
     stream->query = (struct sync_log_query){.namespace = path->segment[1],
                                             .pod = path->segment[2],
                                             .container = path->segment[3],
-                                            .previous = stream->previous};
+                                            .previous = stream->previous,
+                                            .uid = stream->query.uid};
     int r = sync_find_log(stream->server->config.sync, &stream->query, &stream->log, err);
     if (r != TT_OK) {
         return r;

@@ -1,4 +1,5 @@
-/* Serves container logs to the API servers: GET /containerLogs/NAMESPACE/POD/CONTAINER.
+/* Serves container logs to the API servers: GET /containerLogs/NAMESPACE/POD/CONTAINER. The
+ * pod must have the UID in the parameter podUID, if that is set.
  *
  * Ownership: borrows the loop and the sync.
  * Thread: the loop thread.

@@ -76,6 +76,8 @@ static int apply_parameter(struct session_query *query, const char **words, stru
         session->has_tty = is_true(value);
     } else if (tt_str_eq_c(name, "priority")) {
         session->has_priority = is_true(value); /* the last value is the server's */
+    } else if (tt_str_eq_c(name, "podUID")) {
+        query->pod_uid = value; /* likewise */
     } else if (tt_str_eq_c(name, "command") && session->kind == RT_SESSION_EXEC) {
         words[query->command_count++] = word;
     } else if (tt_str_eq_c(name, "ports") && session->kind == RT_SESSION_PORTS) {

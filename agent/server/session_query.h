@@ -12,6 +12,7 @@ struct session_query {
     struct rt_session session;  /* the caller sets its kind */
     const char *const *command; /* NUL-terminated arguments */
     size_t command_count;       /* 0 for ATTACH and PORTS */
+    struct tt_str pod_uid;      /* empty if the server has not sent it */
 };
 /* Parses the URL query of an exec, attach or port forwarding request into the command, streams and
  * ports. Set ret_query->session.kind first. Ignores unknown parameters. A TTY disables stderr. Only

@@ -290,8 +290,14 @@ static int connect_pod(struct session *session, const struct tt_uri_path *path, 
         return TT_FAIL(err, TT_EBADREQUEST,
                        "expected an upgrade request for /connect/NAMESPACE/POD/PORT");
     }
-    const struct sync_target target = {.namespace = path->segment[1], .pod = path->segment[2]};
-    int r = take_share(sessions->request_shares, target.namespace, &session->request_share, err);
+    struct session_query query = {.session = {.kind = RT_SESSION_PORTS}};
+    int r = session_query_parse(tt_http_request(session->ex)->query, tt_http_arena(session->ex),
+                                &query, err);
+    const struct sync_target target = {
+        .namespace = path->segment[1], .pod = path->segment[2], .uid = query.pod_uid};
+    if (r == TT_OK) {
+        r = take_share(sessions->request_shares, target.namespace, &session->request_share, err);
+    }
     if (r != TT_OK) {
         return r;
     }
@@ -342,14 +348,15 @@ static int open_session(struct session *session, enum rt_session_kind kind,
     if (session_filter_for(request->upgrade) == NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "a session needs an upgrade to SPDY or WebSocket");
     }
-    const struct sync_target target = {.namespace = path->segment[1],
-                                       .pod = path->segment[2],
-                                       .container = has_container ? path->segment[3] : TT_STR("")};
+    struct sync_target target = {.namespace = path->segment[1],
+                                 .pod = path->segment[2],
+                                 .container = has_container ? path->segment[3] : TT_STR("")};
     int r = take_share(sessions->shares, target.namespace, &session->share, err);
     if (r == TT_OK) {
         r = session_query_parse(request->query, tt_http_arena(session->ex), &query, err);
     }
     if (r == TT_OK) {
+        target.uid = query.pod_uid;
         r = sync_find_running(sessions->config.sync, &target, &session->target, err);
     }
     if (r != TT_OK) {

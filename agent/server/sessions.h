@@ -7,6 +7,7 @@
  *
  * The first three are proxied to the runtime's streaming server. /connect opens a raw connection to
  * a port of the pod; the agent supplies the pod's address, so a client cannot choose another.
+ * The pod must have the UID in the parameter podUID, if that is set.
  *
  * Ownership: borrows the loop, the sync and the driver.
  * Thread: the loop thread.

@@ -187,7 +187,14 @@ int tt_pod_port_find(const struct tt_pod_port_query *query, struct tt_pod_port *
     int r = query->is_service ? find_in_service(&search, err) : find_in_pod(&search, err);
     r = r ? r : read_object(&search, "pods", search.pod, &pod, err);
     r = r ? r : tt_agent_endpoint_find(query->version, query->arena, pod, &ret_port->agent, err);
+    if (r) {
+        return r;
+    }
+    const char *path = tt_arena_printf(query->arena, "/connect/%.*s/%.*s/%u?podUID=%.*s",
+                                       TT_STR_ARG(search.ns), TT_STR_ARG(search.pod), search.number,
+                                       TT_STR_ARG(tt_json_get_str(pod, "metadata.uid")));
     ret_port->pod = search.pod;
     ret_port->port = search.number;
-    return r;
+    ret_port->path = tt_str_c(path);
+    return path != NULL ? TT_OK : TT_TOO_LARGE(err, "the request");
 }

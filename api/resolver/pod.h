@@ -21,6 +21,7 @@ struct tt_pod_port_query {
 };
 struct tt_pod_port {
     struct tt_str pod;              /* name, in the query's namespace */
+    struct tt_str path;             /* of the agent's request that connects to the port */
     uint16_t port;                  /* of the pod */
     struct tt_agent_endpoint agent; /* the agent of the pod's node */
 };

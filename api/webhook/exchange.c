@@ -368,11 +368,8 @@ static void connect_to_service(struct webhook_exchange *exchange)
                                             .port = tt_str_c(port ? port : "0")};
     int r = find_pod(exchange->config.cpu, &query, &target, &err);
     r = r ? r : tt_agent_endpoint_identity(webhooks->cluster, &target.agent, uri, &err);
-    const char *path = r ? NULL
-                         : tt_arena_printf(arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(place->ns),
-                                           TT_STR_ARG(target.pod), target.port);
     tt_version_unref(query.version); /* the results are copies */
-    if (r || path == NULL || webhooks->client_tls == NULL) {
+    if (r || webhooks->client_tls == NULL) {
         end(exchange, r ? r : TT_EUNAVAILABLE,
             r ? tt_err_cause(&err) : "this server has no client certificate for agents");
         return;
@@ -382,7 +379,7 @@ static void connect_to_service(struct webhook_exchange *exchange)
                                            .port = target.agent.port,
                                            .server_name = uri,
                                            .method = "POST",
-                                           .path = tt_str_c(path),
+                                           .path = target.path,
                                            .upgrade = TT_STR("tcp")};
     connect_to(exchange, &config);
 }

@@ -155,7 +155,7 @@ class Exporter(http.server.ThreadingHTTPServer):
                              b"Connection: Upgrade\r\nUpgrade: tcp\r\n\r\n")
             tunnel, self.raw_requestline = self.path, self.rfile.readline()
             self.parse_request()
-            self.path = tunnel + self.path
+            self.path = tunnel.partition("?")[0] + self.path
             self.do_GET()
 
         def log_message(self, *_):

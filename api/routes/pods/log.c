@@ -397,8 +397,8 @@ static void log_done(struct tt_http_call *call, const struct tt_err *err)
 
 /* ---- start ---- */
 
-static int start_call(struct api_request *rq, struct agent *agent, struct tt_str container,
-                      struct tt_err *err)
+static int start_call(struct api_request *rq, struct agent *agent, yyjson_val *pod,
+                      struct tt_str container, struct tt_err *err)
 {
     struct tt_share *share = tt_share_take(agent->shares, rq->path.ns);
     if (!share) {
@@ -415,7 +415,7 @@ static int start_call(struct api_request *rq, struct agent *agent, struct tt_str
     log->is_socket = rq->http->upgrade.len > 0;
     tt_buf_init(&log->path, 8192);
     tt_buf_init(&log->buffered, BUFFER_MAX);
-    api_log_path(&rq->query, rq->path.ns, rq->path.name, container, &log->path);
+    api_log_path(&rq->query, pod, container, &log->path);
     log->call.method = "GET";
     log->call.path = tt_buf_view(&log->path);
     log->call.timeout_ms = rq->query.follow ? 0 : CALL_TIMEOUT_MS;
@@ -445,7 +445,7 @@ static int log_from(struct api_request *rq, struct tt_version *version, struct t
     int r = api_pod_agent(rq, version, &pod, &endpoint, err);
     r = r ? r : api_pod_container(rq, pod, &container, err);
     r = r ? r : agent_get(rq, &endpoint, &agent, err);
-    return r ? r : start_call(rq, agent, container, err);
+    return r ? r : start_call(rq, agent, pod, container, err);
 }
 
 /* Accepts only the WebSocket subprotocol that carries raw bytes. */

@@ -8,8 +8,9 @@
 
 #include "api/serve/query.h"
 #include "base/buf.h"
+#include "lib/json/json.h"
 
-void api_log_path(const struct api_query *query, struct tt_str ns, struct tt_str pod,
-                  struct tt_str container, struct tt_buf *buf);
+void api_log_path(const struct api_query *query, yyjson_val *pod, struct tt_str container,
+                  struct tt_buf *buf);
 
 #endif

@@ -390,11 +390,8 @@ static int open_tunnel(struct api_request *rq, struct proxy *proxy,
 {
     const struct tt_pod_port *target = &call->port;
     char uri[TT_AGENT_HOST_SIZE];
-    const char *path = tt_arena_printf(rq->arena, "/connect/%.*s/%.*s/%u", TT_STR_ARG(call->ns),
-                                       TT_STR_ARG(target->pod), target->port);
-    int r = path ? tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &target->agent,
-                                              uri, err)
-                 : api_no_memory(err);
+    int r =
+        tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &target->agent, uri, err);
     const struct tt_http_tunnel_config config = {
         .loop = rq->worker->loop,
         .tls = rq->worker->api->config.client_tls,
@@ -403,7 +400,7 @@ static int open_tunnel(struct api_request *rq, struct proxy *proxy,
         .server_name = uri,
         .limits_socket = true,
         .method = "POST",
-        .path = tt_str_c(path),
+        .path = target->path,
         .upgrade = TT_STR("tcp"),
         .events = {tunnel_opened, tunnel_data, tunnel_writable, tunnel_closed},
         .ctx = proxy};

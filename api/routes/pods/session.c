@@ -72,10 +72,10 @@ static bool is_administrator(struct api_request *rq)
     return tt_auth_allows(&rq->subject, &request, &basis, &rows);
 }
 
-/* Builds the path on the agent. The server resolves the container, and appends `priority` to the
- * client's query, which overrides any earlier value. */
-static int write_path(struct api_request *rq, struct tt_str container, struct tt_buf *path,
-                      struct tt_err *err)
+/* Builds the path on the agent. The server resolves the container, and appends `priority` and
+ * `podUID` to the client's query, which override any earlier values. */
+static int write_path(struct api_request *rq, yyjson_val *pod, struct tt_str container,
+                      struct tt_buf *path, struct tt_err *err)
 {
     struct tt_str sub = rq->path.subresource;
     tt_buf_printf(path, "/%.*s/",
@@ -89,7 +89,8 @@ static int write_path(struct api_request *rq, struct tt_str container, struct tt
     }
     tt_buf_char(path, '?');
     tt_buf_str(path, rq->http->query);
-    tt_buf_printf(path, "&priority=%d", is_administrator(rq));
+    tt_buf_printf(path, "&priority=%d&podUID=", is_administrator(rq));
+    tt_uri_encode(path, tt_json_get_str(pod, "metadata.uid"));
     return tt_buf_ok(path) ? TT_OK : api_no_memory(err);
 }
 
@@ -113,7 +114,7 @@ static int session_from(struct api_request *rq, struct tt_version *version, stru
     }
     r = r ? r
           : tt_agent_endpoint_identity(rq->worker->api->config.cluster_name, &endpoint, uri, err);
-    r = r ? r : write_path(rq, container, &path, err);
+    r = r ? r : write_path(rq, pod, container, &path, err);
     r = r ? r : api_tunnel_acquire(rq, err);
     if (r) {
         return r;

@@ -81,7 +81,8 @@ static void a_new_agent_adopts_its_pods_and_removes_orphans(void **state)
 static void admission_failure(struct test *test)
 {
     struct sync_log log;
-    const struct sync_log_query query = {TT_STR("d"), TT_STR("p-u3"), TT_STR("c"), false};
+    const struct sync_log_query query = {TT_STR("d"), TT_STR("p-u3"), TT_STR("c"), false,
+                                         TT_STR("")};
     if (test->phase == 0) {
         set_pod(test, "u1", "");
         set_pod(test, "u2", "");
@@ -543,7 +544,8 @@ static void set_failed_pod(struct test *test)
 
 static void assert_log_error(struct test *test, const char *expected)
 {
-    const struct sync_log_query query = {TT_STR("d"), TT_STR("p-u"), TT_STR("c"), false};
+    const struct sync_log_query query = {TT_STR("d"), TT_STR("p-u"), TT_STR("c"), false,
+                                         TT_STR("")};
     struct sync_log log;
     struct tt_err err;
     tt_err_init(&err);
