@@ -9,6 +9,8 @@
 
 #include "store/store.h"
 
+/* Returns the revision at which the Namespace `ns` was created, or 0 if it does not exist. */
+uint64_t tt_namespace_revision(const struct tt_version *version, struct tt_str ns);
 /* Reports whether `version` has the Namespace `ns`, and it was created after `revision`. */
 bool tt_namespace_is_newer(const struct tt_version *version, struct tt_str ns, uint64_t revision);
 

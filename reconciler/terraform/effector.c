@@ -630,7 +630,7 @@ static int join(struct work *work, struct tf_launch launch, struct tt_err *err)
     tt_buf_init(&text, TF_VALUE_SIZE_MAX);
     const struct tf_launch_source source = {self->options, self->token_file, work->call,
                                             work->arena};
-    config.needs_isolation = tf_launch_needs_isolation(&source, config.provider, config.ns);
+    tf_launch_isolate(&source, &config);
     if (!tf_host_admit(self->host, &config)) {
         tf_throttle_defer(&work->effector->throttle, &work->throttled);
         return TT_OK;

@@ -413,6 +413,7 @@ static void fingerprint_of(const struct tf_session_config *desired, char out[DIG
                                    desired->launch.env,
                                    desired->settings,
                                    desired->provider,
+                                   tt_str((const char *)&desired->ns_revision, sizeof(uint64_t)),
                                    desired->needs_isolation ? desired->ns : TT_STR("")};
     bool ok = md != NULL && EVP_DigestInit_ex(md, EVP_sha256(), NULL) == 1;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {

@@ -50,6 +50,9 @@ struct tf_session_config {
     struct tt_str ns;                       /* of the member's resource; empty if it has none */
     bool needs_isolation;                   /* `ns` has tenants, and shares the Provider */
     struct tt_crash_context *crash_context; /* of the Provider; may be NULL */
+    /* If the process serves one namespace with tenants, the revision of its creation; otherwise 0.
+     * A recreated namespace thus gets a new process and working directory (ADR 0912). */
+    uint64_t ns_revision;
 };
 struct tf_member {
     struct tt_list link;        /* in the session's waiting list */

@@ -9,6 +9,7 @@
 #include "api/admission/capacity.h"
 #include "api/admission/token.h"
 #include "api/auth/jwt.h"
+#include "api/auth/recreation.h"
 #include "base/json.h"
 #include "base/rng.h"
 #include "model/kinds/core/pod_account.h"
@@ -182,21 +183,33 @@ int tf_launch_prepare(const struct tf_launch_source *source, struct tf_launch *l
     return r != TT_OK ? r : keep(source->arena, &env, &launch->env, err);
 }
 
-bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_str provider,
-                               struct tt_str ns)
+/* Returns the Provider's namespace if it lists exactly one, otherwise "". */
+static struct tt_str only_namespace(const struct tt_version *version, struct tt_arena *arena,
+                                    struct tt_str provider)
 {
-    TT_AUTO(tt_version) version = tt_store_version(source->call->config->store);
-    if (ns.len == 0 || !tt_capacity_has_tenants(version, ns)) {
-        return false;
-    }
     TT_AUTO_FREE char *key =
         tt_xasprintf("o/infra.tutti.dev/providers//%.*s", TT_STR_ARG(provider));
     const struct tt_item *item = tt_version_get(version, tt_str_c(key));
-    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 64 << 20);
     yyjson_doc *doc;
     if (item == NULL || tt_json_read(arena, item->value.bytes, &doc, NULL) != TT_OK) {
-        return true;
+        return TT_STR("");
     }
     yyjson_val *all = tt_json_get(yyjson_doc_get_root(doc), "spec.namespaces");
-    return yyjson_arr_size(all) != 1 || !tt_str_eq(tt_json_str_of(yyjson_arr_get_first(all)), ns);
+    return yyjson_arr_size(all) == 1 ? tt_json_str_of(yyjson_arr_get_first(all)) : TT_STR("");
+}
+
+void tf_launch_isolate(const struct tf_launch_source *source, struct tf_session_config *config)
+{
+    TT_AUTO(tt_version) version = tt_store_version(source->call->config->store);
+    if (config->ns.len > 0 && !tt_capacity_has_tenants(version, config->ns)) {
+        return;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 64 << 20);
+    struct tt_str only = only_namespace(version, arena, config->provider);
+    /* A Provider's own calls use the process of its only namespace. */
+    struct tt_str ns = config->ns.len > 0 ? config->ns : only;
+    config->needs_isolation = !tt_str_eq(ns, only);
+    if (ns.len > 0 && tt_capacity_has_tenants(version, ns)) {
+        config->ns_revision = tt_namespace_revision(version, ns);
+    }
 }

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "reconciler/engine/effects/effector.h"
+#include "reconciler/terraform/host.h"
 #include "reconciler/terraform/install/options.h"
 #include "reconciler/terraform/plugin.h"
 
@@ -25,8 +26,7 @@ struct tf_launch_source {
 int tf_launch_prepare(const struct tf_launch_source *source, struct tf_launch *launch,
                       struct tt_err *err) TT_MUST_USE;
 
-/* Reports whether `ns` has tenants and may not be the only namespace of the Provider. */
-bool tf_launch_needs_isolation(const struct tf_launch_source *source, struct tt_str provider,
-                               struct tt_str ns);
+/* Sets config->needs_isolation and ns_revision, which must be zero, for its Provider and `ns`. */
+void tf_launch_isolate(const struct tf_launch_source *source, struct tf_session_config *config);
 
 #endif

@@ -177,6 +177,15 @@ class TenantProcessTest(ProvidersTest):
         self.assertTrue(running)
         self.assertLessEqual(running, set(processes()))
 
+    def test_a_recreated_namespace_gets_a_new_process(self):
+        self.add_tenant("reused")
+        self.cluster.call("DELETE", "/api/v1/namespaces/reused")
+        wait_for("the namespace is gone",
+                 lambda: "reused" not in str(self.cluster.call("GET", "/api/v1/namespaces")))
+        previous = set(processes())
+        self.add_tenant("reused")
+        self.assertTrue(set(processes()) - previous)
+
     def test_many_tenants_share_no_process(self):
         started = set()
         for index in range(34):  # more than the limit on other processes
