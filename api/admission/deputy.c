@@ -4,6 +4,8 @@
 
 #include "api/admission/context.h"
 #include "api/admission/review.h"
+#include "api/auth/recreation.h"
+#include "base/service_account.h"
 #include "lib/json/build.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/patch/three_way.h"
@@ -43,6 +45,15 @@ struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author)
     tt_subject_from_names(tt_json_get_str(author, "username"), groups, (uint32_t)count, subject);
     subject->scope = tt_json_get_str(author, "scope");
     return subject;
+}
+
+bool tt_author_is_former(const struct tt_version *version, yyjson_val *author)
+{
+    uint64_t revision = (uint64_t)tt_json_get_i64(author, "revision", 0); /* 0: unknown */
+    struct tt_str ns, name;
+    return revision > 0 &&
+           tt_service_account_parse(tt_json_get_str(author, "username"), &ns, &name) &&
+           tt_namespace_is_newer(version, ns, revision);
 }
 
 bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier)

@@ -30,6 +30,9 @@ struct tt_deputy {
 struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, struct tt_str name);
 /* Returns the subject in a record like status.author, or NULL if the arena is full. */
 struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author);
+/* Reports whether `author`, which may be NULL, is a ServiceAccount whose namespace was created
+ * after the record. The name can then belong to another tenant (ADR 0912). */
+bool tt_author_is_former(const struct tt_version *version, yyjson_val *author);
 /* Reports whether a rollback to a spec of the author `earlier` may run as the author `current`:
  * they are the same user, and the rollback does not lose its scope. Either record may be NULL. */
 bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier);

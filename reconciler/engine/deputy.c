@@ -6,7 +6,6 @@
 #include "reconciler/engine/deputy.h"
 
 #include "api/admission/reviews/budget.h"
-#include "api/auth/recreation.h"
 #include "base/intmath.h"
 #include "base/map.h"
 #include "base/service_account.h"
@@ -282,25 +281,29 @@ static int find_parent(struct tt_pass *pass, yyjson_val *object, size_t *budget,
 }
 
 /* Checks that the ServiceAccount `ref` exists, and records its uid and revision. An author without
- * a uid was impersonated and need not have existed. An author's namespace must not have been
- * recreated, because the name can then be another tenant's (ADR 0912). */
+ * a uid was impersonated and need not have existed. */
 static int check_account(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_subject *subject, struct tt_identity *identity,
                          struct tt_err *err)
 {
     yyjson_val *author = identity->author;
-    uint64_t since = (uint64_t)tt_json_get_i64(author, "revision", 0); /* 0: unknown */
+    struct tt_str recorded = tt_json_get_str(author, "uid");
     struct tt_view account = {.item = NULL};
     bool exists = tt_pass_get(pass, ref, &account, NULL) == TT_OK && account.item != NULL;
     subject->uid = tt_view_uid(&account);
     identity->account_revision = exists ? account.item->create_revision : 0;
-    if (since > 0 && tt_namespace_is_newer(pass->version, ref->ns, since)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "the ServiceAccount's namespace was recreated, which requires a takeover");
+    if (!exists && (author == NULL || recorded.len > 0)) {
+        return TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
     }
-    return exists || (author != NULL && tt_json_get_str(author, "uid").len == 0)
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
+    /* Earlier versions recorded some authors without a revision. */
+    bool is_replaced = recorded.len > 0 && !tt_str_eq(recorded, subject->uid) &&
+                       yyjson_obj_get(author, "revision") == NULL;
+    identity->needs_takeover = is_replaced || tt_author_is_former(pass->version, author);
+    return identity->needs_takeover
+               ? TT_FAIL(err, TT_EFORBIDDEN,
+                         "the current ServiceAccount%s was created after this spec was written",
+                         is_replaced ? "" : "'s namespace")
+               : TT_OK;
 }
 
 /* Checks a ServiceAccount, or that a user's certificates were not revoked after the user became
@@ -319,9 +322,10 @@ static int check_valid(struct tt_pass *pass, struct tt_subject *subject,
         return TT_TOO_LARGE(err, "the pass");
     }
     const struct tt_item *revocation = tt_version_get(pass->version, tt_str_c(key));
-    return revocation == NULL || revocation->mod_revision <= since
-               ? TT_OK
-               : TT_FAIL(err, TT_EFORBIDDEN, "the user's certificates were revoked");
+    identity->needs_takeover = revocation != NULL && revocation->mod_revision > since;
+    return identity->needs_takeover
+               ? TT_FAIL(err, TT_EFORBIDDEN, "the user's certificates were revoked")
+               : TT_OK;
 }
 
 static const struct tt_rbac *current_rbac(struct tt_version *version, struct tt_rbac **rbac)
@@ -438,10 +442,9 @@ struct tt_str tt_pass_pause_with_advice(struct tt_pass *pass, const struct tt_id
     struct tt_str user = identity->deputy != NULL ? identity->deputy->subject.user : TT_STR("");
     struct tt_str why = tt_str_c(tt_err_cause(cause));
     const char *message = tt_arena_printf(
-        pass->arena,
-        "paused because it runs as \"%.*s\", who is not authorized: %.*s; grant the permission, "
-        "or %s",
-        TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)), advice);
+        pass->arena, "paused because it runs as \"%.*s\", who is not authorized: %.*s; %s%s",
+        TT_STR_ARG(user), TT_STR_ARG(tt_utf8_head(why, why.len)),
+        identity->needs_takeover ? "" : "grant the permission, or ", advice);
     tt_pass_requeue_after(pass, TT_PAUSED_POLL_MS);
     return tt_str_c(message != NULL ? message : "paused because its identity is not authorized");
 }

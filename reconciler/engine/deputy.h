@@ -23,6 +23,7 @@ struct tt_identity {
     yyjson_val *author;             /* its stored record; NULL for a named ServiceAccount */
     uint64_t account_revision;      /* at which its ServiceAccount was created; otherwise 0 */
     bool is_restricted;             /* the caller must authorize its actions with `admission` */
+    bool needs_takeover;            /* it is invalid, whatever permissions it is granted */
 };
 /* Finds the identity that `object`, a stored object in the namespace `ns`, acts as: its
  * spec.serviceAccountName, else that of the Stack that still specifies it, else its author. Returns

@@ -4,7 +4,7 @@
 Usage: recreated_namespace_test.py [--seed N] [unittest arguments]
 """
 from cluster import run_tests, wait_for
-from deputy import INFRA, RBAC, DeputyTest, config_map, named, stack
+from deputy import INFRA, MERGE, RBAC, DeputyTest, config_map, named, stack
 
 
 class Recreation(DeputyTest):
@@ -36,22 +36,41 @@ class Recreation(DeputyTest):
                           {"spec": {}})["status"]["token"]  # fmt: skip
         headers = {"Authorization": f"Bearer {token}", **({"Tutti-Request-Id": key} if key else {})}
         with self.cluster.client(user="") as client:
-            return client.call(method, path, body, headers)
+            return client.call(method, path, body, headers | (MERGE if method == "PATCH" else {}))
 
     def wait_paused(self, path):
-        wait_for("the pause", lambda: "namespace was recreated" in str(self.status(path)))
+        wait_for("the pause", lambda: "namespace was created after" in str(self.status(path)))
         self.assertFalse(self.exists(f"{self.maps}/planted"))
 
-    def test_stack_of_a_former_account_pauses(self):
-        planted = config_map("planted", self.ns)
-        response = self.as_pipeline("POST", self.other_stacks, stack("s", planted))
+    def leave_stack(self):
+        """Returns the path of a Stack that the previous tenant's pipeline has written."""
+        planted = stack("s", config_map("planted", self.ns), failurePolicy="Rollback")
+        response = self.as_pipeline("POST", self.other_stacks, planted)
         self.assertEqual(response.code, 201, response.text)
         path = f"{self.other_stacks}/s"
         self.wait_reason(path, "Synced")
         self.recreate()
         self.wait_paused(path)
-        self.call("PATCH", path, self.takeover(path))
+        return path
+
+    def test_stack_of_a_former_account_needs_a_takeover(self):
+        path = self.leave_stack()
+        response = self.as_pipeline("PATCH", path, {"spec": {"progressDeadlineSeconds": 700}})
+        self.assertEqual(response.code, 403, response.text)
+        self.assertIn("tutti.dev/reauthorize", response.text)
+        self.edit(path, "admin", suspend=False, progressDeadlineSeconds=700)
+        self.assertIn(":ci", self.status(path)["author"]["username"])
+        self.assertEqual(self.as_pipeline("PATCH", path, self.takeover(path)).code, 200)
         wait_for("the takeover", lambda: self.exists(f"{self.maps}/planted"))
+
+    def test_rollback_restores_no_former_spec(self):
+        path = self.leave_stack()
+        self.call("POST", f"/api/v1/namespaces/{self.other}/configmaps", named("taken"))
+        failing = {"resources": [config_map("taken")], "progressDeadlineSeconds": 1}
+        response = self.as_pipeline("PATCH", path, {**self.takeover(path), "spec": failing})
+        self.assertEqual(response.code, 200, response.text)
+        wait_for("the failure", lambda: "rollback keeps the identity" in str(self.status(path)))
+        self.wait_paused(path)
 
     def test_impersonated_former_account_pauses(self):
         user = {"Impersonate-User": f"system:serviceaccount:{self.ns}:ci"}

@@ -315,7 +315,11 @@ static int check_unreviewed(struct tt_admission *admission, struct tt_object *ob
     if (identity == NULL) {
         return TT_TOO_LARGE(err, "the request");
     }
-    if (tt_str_eq(identity->user, subject->user)) {
+    bool is_former = account_of(old).len == 0 &&
+                     tt_author_is_former(
+                         admission->version,
+                         admission_freeze(admission, tt_json_mut_get(old->root, "status.author")));
+    if (!is_former && tt_str_eq(identity->user, subject->user)) {
         return TT_OK;
     }
     struct tt_err why;
@@ -323,6 +327,11 @@ static int check_unreviewed(struct tt_admission *admission, struct tt_object *ob
     int r = check_permissions(admission, *identity, object, old, &why);
     if (r == TT_OK) {
         r = keep_scope(subject, identity, object, old, &why);
+    }
+    if (r == TT_OK && is_former && replaces_identity(object, old)) {
+        r = TT_FAIL(&why, TT_EFORBIDDEN,
+                    "\"%.*s\" wrote this object before its current namespace was created",
+                    TT_STR_ARG(identity->user));
     }
     return r == TT_OK ? r
                       : admission_advise_takeover(admission->arena, old, account_of(old).len > 0, r,
@@ -397,7 +406,7 @@ static bool raises_permissions(const struct tt_admission *admission, const struc
                                const struct tt_subject *identity, yyjson_val *author)
 {
     const struct tt_subject *subject = tt_deputy_subject(admission->arena, author);
-    if (subject == NULL) {
+    if (subject == NULL || tt_author_is_former(admission->version, author)) {
         return true;
     }
     if (tt_str_eq(subject->user, identity->user) || !tt_auth_uses_rbac(subject)) {
