@@ -592,6 +592,13 @@ static int serve_plan(struct resource_pass *res, yyjson_val *request, struct tt_
                                           : TT_TOO_LARGE(err, "the plan request");
 }
 
+/* A namespace that has lost access may delete its resources, but not import one to delete. */
+static bool is_cleanup(const struct resource_pass *res)
+{
+    return res->state.is_deleting && resource_decide(&res->state) != RESOURCE_REFRESH &&
+           !resource_is_cleanup_denied(res);
+}
+
 /* Runs the actions that need the Provider, which must exist and allow this namespace and type. */
 static int act_with_provider(struct resource_pass *res, struct tt_err *err)
 {
@@ -605,9 +612,7 @@ static int act_with_provider(struct resource_pass *res, struct tt_err *err)
     bool is_allowed = resource_is_allowed(res) && !resource_is_import_denied(res) &&
                       !resource_is_move_denied(res) &&
                       resource_is_exposed(res, tt_view_str(&res->view, "spec.type"));
-    /* A namespace that has lost access may delete its resources, but not import one to delete. */
-    bool is_cleanup = res->state.is_deleting && resource_decide(&res->state) != RESOURCE_REFRESH;
-    if (provider == NULL || creator.item != NULL || (!is_cleanup && !is_allowed)) {
+    if (provider == NULL || creator.item != NULL || (!is_allowed && !is_cleanup(res))) {
         /* A Provider change requeues this key. */
         return plan_request != NULL
                    ? resource_respond(res, plan_request, TT_STR("its Provider is not ready"), err)

@@ -152,6 +152,14 @@ bool resource_is_move_denied(const struct resource_pass *res)
            !resource_has_same_provider(res) && tt_pass_has_tenants(res->pass, res->view.ref.ns);
 }
 
+/* Likewise for a Provider that now serves other namespaces or types with other settings. */
+bool resource_is_cleanup_denied(const struct resource_pass *res)
+{
+    return res->state.is_deleting && !resource_has_same_provider(res) &&
+           !(resource_is_allowed(res) &&
+             resource_is_exposed(res, tt_view_str(&res->view, "spec.type")));
+}
+
 /* Reports whether the Provider differs from that of foundProviderHash, now or in the last run. */
 static bool has_changed(const struct resource_pass *res)
 {
@@ -241,9 +249,8 @@ bool resource_record_provider(struct resource_pass *res)
  * effect. A resource that cannot be refreshed is deleted anyway, unless it was missing before. */
 static bool must_find(const struct resource_pass *res)
 {
-    return is_missing(res) || (res->state.exists && !res->state.has_import &&
-                               !resource_has_same_provider(res) && resource_is_allowed(res) &&
-                               resource_is_exposed(res, tt_view_str(&res->view, "spec.type")));
+    return is_missing(res) ||
+           (res->state.exists && !res->state.has_import && !resource_has_same_provider(res));
 }
 
 /* Returns the hash of the Provider that the last read of a data source used. */
@@ -380,6 +387,13 @@ int resource_report_no_provider(struct resource_pass *res, const struct tt_view 
               "does not list this namespace in spec.importNamespaces"
             : "the Provider %.*s does not list this type in spec.resources",
         TT_STR_ARG(has_creator ? creator->ref.name : resource_provider_name(res)));
+    if (message != NULL && resource_is_cleanup_denied(res)) {
+        message = tt_arena_printf(res->pass->arena,
+                                  "%s, and its settings or Secrets have changed since the last "
+                                  "refresh: ask an administrator to restore the access, or set "
+                                  "spec.deletionPolicy: Retain to delete only the object",
+                                  message);
+    }
     const struct tt_condition ready = {.type = "Ready",
                                        .status = "False",
                                        .reason = "ProviderNotReady",

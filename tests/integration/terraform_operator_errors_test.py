@@ -46,6 +46,28 @@ class OperatorErrors(ProvidersTest):
             self.remove(path)
             self.cluster.call("DELETE", f"{providers}/{name}")
 
+    def test_a_provider_that_serves_another_namespace_deletes_nothing_there(self):
+        provider = "/apis/infra.tutti.dev/v1/providers/reassigned"
+        os.mkdir(theirs := f"{self.files}/theirs")
+        os.chmod(theirs, 0o777)
+        self.write("theirs/shared", "data")
+        own = {"namespaces": ["default"], "configuration": {"folder": self.files}}
+        self.provide("fixture", [], "reassigned", secrets=[TOKEN], **own)
+        self.addCleanup(self.cluster.call, "DELETE", provider)
+        path = self.make("FixtureFile", "shared", {"name": "shared", "content": "data"},
+                         provider="reassigned")  # fmt: skip
+        self.wait_ready(path)
+        self.cluster.call("PATCH", provider, {"spec": {
+            "namespaces": ["theirs"], "configuration": {"folder": theirs}}}, MERGE)  # fmt: skip
+        self.wait_ready(path, ("False", "ProviderNotReady"))
+        self.call("DELETE", path)
+        wait_for("the deletion waits",
+                 lambda: not os.listdir(theirs) or "restore the access" in str(self.status(path)))
+        self.assertEqual(os.listdir(theirs), ["shared"])
+        self.cluster.call("PATCH", provider, {"spec": {**own, "namespaces": ["theirs"]}}, MERGE)
+        wait_for("the own resource's deletion", lambda: "shared" not in os.listdir(self.files))
+        self.assertEqual(os.listdir(theirs), ["shared"])
+
     def create_in_folder(self, name, **spec):
         """Creates a resource, and returns its path and a folder whose absence acts as an outage."""
         os.mkdir(folder := f"{self.files}/{name}")
