@@ -135,7 +135,8 @@ bool tt_admission_allows(struct tt_admission *admission, const struct tt_rbac_re
 enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
                                              const struct tt_object *object);
 /* Adds a warning if the tenants of a workload's namespace can use its PriorityClass without a
- * limit, because no ResourceQuota selects the class (template_priority.c). */
+ * limit, because no ResourceQuota selects the class, or if their workloads already name a new
+ * PriorityClass (template_priority.c). */
 void tt_admission_warn_priority(const struct tt_admission *admission,
                                 const struct tt_object *object, struct tt_issues *warnings);
 

@@ -48,6 +48,22 @@ class NodeIsolation(DeputyTest):
         self.forbidden("conflicts with its namespace", "POST", self.pods,
                        pod(nodeSelector={"pool": "other"}), "ann")  # fmt: skip
 
+    def test_recreated_priority_class_warns_about_the_workloads_of_tenants(self):
+        classes = "/apis/scheduling.k8s.io/v1/priorityclasses"
+
+        def warns(name, value):
+            response = self.send("POST", classes, named(name, value=value))
+            self.assertEqual(response.code, 201, response.text)
+            return f"replicasets r in the namespace {self.ns}" in str(response.headers)
+
+        self.assertFalse(warns("standard", 0))
+        template = {**pod(priorityClassName="standard"), "metadata": {"labels": {"a": "b"}}}
+        self.call("POST", self.path("apps", "replicasets"), named("r", spec={
+            "replicas": 0, "selector": {"matchLabels": {"a": "b"}}, "template": template}), "ann")
+        self.call("DELETE", f"{classes}/standard")
+        self.assertFalse(warns("stand", 1000))
+        self.assertTrue(warns("standard", 1000))
+
     def test_node_name_must_match_the_selector(self):
         self.select("pool=own")
         self.call("POST", self.pods, pod(nodeName="b-own"), "ann")
