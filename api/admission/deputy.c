@@ -7,6 +7,7 @@
 #include "api/auth/recreation.h"
 #include "base/service_account.h"
 #include "lib/json/build.h"
+#include "lib/json/find.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/patch/three_way.h"
 
@@ -47,13 +48,42 @@ struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author)
     return subject;
 }
 
-bool tt_author_is_former(const struct tt_version *version, yyjson_val *author)
+/* Reports whether the ServiceAccount `ref` exists, with another uid than `uid`. */
+static bool is_replaced(const struct tt_version *version, const struct tt_object_ref *ref,
+                        struct tt_str uid)
 {
-    uint64_t revision = (uint64_t)tt_json_get_i64(author, "revision", 0); /* 0: unknown */
-    struct tt_str ns, name;
-    return revision > 0 &&
-           tt_service_account_parse(tt_json_get_str(author, "username"), &ns, &name) &&
-           tt_namespace_is_newer(version, ns, revision);
+    TT_AUTO_BUF struct tt_buf key;
+    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
+    const struct tt_item *item =
+        tt_key_object(&key, ref, NULL) == TT_OK ? tt_version_get(version, tt_buf_view(&key)) : NULL;
+    return item != NULL && uid.len > 0 &&
+           !tt_str_eq(uid, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
+}
+
+bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author)
+{
+    uint64_t revision = (uint64_t)tt_json_get_i64(author, "revision", 0);
+    struct tt_object_ref account = {.group = TT_STR(""), .resource = TT_STR("serviceaccounts")};
+    if (!tt_service_account_parse(tt_json_get_str(author, "username"), &account.ns,
+                                  &account.name)) {
+        return false;
+    }
+    if (revision > 0) {
+        return tt_namespace_is_newer(version, account.ns, revision);
+    }
+    /* Earlier versions recorded some authors without a revision. A record in the account's own
+     * namespace would have been deleted with it. */
+    return !tt_str_eq(account.ns, ns) &&
+           is_replaced(version, &account, tt_json_get_str(author, "uid"));
+}
+
+bool admission_author_is_former(const struct tt_admission *admission,
+                                const struct tt_object *object, yyjson_mut_val *author)
+{
+    yyjson_val *frozen = author != NULL ? admission_freeze(admission, author) : NULL;
+    return author != NULL &&
+           (frozen == NULL ||
+            tt_author_is_former(admission->version, tt_object_namespace(object), frozen));
 }
 
 bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier)

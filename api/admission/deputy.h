@@ -30,9 +30,13 @@ struct tt_deputy {
 struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, struct tt_str name);
 /* Returns the subject in a record like status.author, or NULL if the arena is full. */
 struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author);
-/* Reports whether `author`, which may be NULL, is a ServiceAccount whose namespace was created
- * after the record. The name can then belong to another tenant (ADR 0912). */
-bool tt_author_is_former(const struct tt_version *version, yyjson_val *author);
+/* Reports whether `author`, a record in an object of the namespace `ns`, is a ServiceAccount whose
+ * own namespace was created later. The name can then belong to another tenant (ADR 0912). `author`
+ * may be NULL. */
+bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author);
+/* Calls tt_author_is_former for a record in `object`. Returns true if the arena is full. */
+bool admission_author_is_former(const struct tt_admission *admission,
+                                const struct tt_object *object, yyjson_mut_val *author);
 /* Reports whether a rollback to a spec of the author `earlier` may run as the author `current`:
  * they are the same user, and the rollback does not lose its scope. Either record may be NULL. */
 bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier);

@@ -287,23 +287,18 @@ static int check_account(struct tt_pass *pass, const struct tt_object_ref *ref,
                          struct tt_err *err)
 {
     yyjson_val *author = identity->author;
-    struct tt_str recorded = tt_json_get_str(author, "uid");
     struct tt_view account = {.item = NULL};
     bool exists = tt_pass_get(pass, ref, &account, NULL) == TT_OK && account.item != NULL;
     subject->uid = tt_view_uid(&account);
     identity->account_revision = exists ? account.item->create_revision : 0;
-    if (!exists && (author == NULL || recorded.len > 0)) {
+    if (!exists && (author == NULL || tt_json_get_str(author, "uid").len > 0)) {
         return TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
     }
-    /* Earlier versions recorded some authors without a revision. */
-    bool is_replaced = recorded.len > 0 && !tt_str_eq(recorded, subject->uid) &&
-                       yyjson_obj_get(author, "revision") == NULL;
-    identity->needs_takeover = is_replaced || tt_author_is_former(pass->version, author);
-    return identity->needs_takeover
-               ? TT_FAIL(err, TT_EFORBIDDEN,
-                         "the current ServiceAccount%s was created after this spec was written",
-                         is_replaced ? "" : "'s namespace")
-               : TT_OK;
+    identity->needs_takeover = tt_author_is_former(pass->version, pass->ns, author);
+    return identity->needs_takeover ? TT_FAIL(err, TT_EFORBIDDEN,
+                                              "the ServiceAccount's current namespace was created "
+                                              "after this spec was written")
+                                    : TT_OK;
 }
 
 /* Checks a ServiceAccount, or that a user's certificates were not revoked after the user became

@@ -4,7 +4,7 @@
 Usage: recreated_namespace_test.py [--seed N] [unittest arguments]
 """
 from cluster import run_tests, wait_for
-from deputy import INFRA, MERGE, RBAC, DeputyTest, config_map, named, stack
+from deputy import INFRA, MERGE, RBAC, DeputyTest, config_map, named, rule, stack
 
 
 class Recreation(DeputyTest):
@@ -55,9 +55,12 @@ class Recreation(DeputyTest):
 
     def test_stack_of_a_former_account_needs_a_takeover(self):
         path = self.leave_stack()
-        response = self.as_pipeline("PATCH", path, {"spec": {"progressDeadlineSeconds": 700}})
-        self.assertEqual(response.code, 403, response.text)
-        self.assertIn("tutti.dev/reauthorize", response.text)
+        account = {"kind": "ServiceAccount", "name": "run", "namespace": self.other}
+        self.grant("run", rule("", "configmaps"), subject=account)
+        for spec in {"progressDeadlineSeconds": 700}, {"serviceAccountName": "run"}:
+            response = self.as_pipeline("PATCH", path, {"spec": spec})
+            self.assertEqual(response.code, 403, response.text)
+            self.assertIn("tutti.dev/reauthorize", response.text)
         self.edit(path, "admin", suspend=False, progressDeadlineSeconds=700)
         self.assertIn(":ci", self.status(path)["author"]["username"])
         self.assertEqual(self.as_pipeline("PATCH", path, self.takeover(path)).code, 200)

@@ -83,7 +83,9 @@ static yyjson_val *rollback_author(const struct stack_pass *stack,
                        ? tt_author_may_restore(identity->author, author)
                        : identity->deputy != NULL && tt_str_eq(identity->deputy->subject.user,
                                                                tt_json_get_str(author, "username"));
-    return is_same && !tt_author_is_former(stack->pass->version, author) ? NULL : author;
+    return is_same && !tt_author_is_former(stack->pass->version, stack->view.ref.ns, author)
+               ? NULL
+               : author;
 }
 
 /* Checks that the identity may apply the active spec, unless the same roles allowed it before. */

@@ -303,35 +303,46 @@ static int check_permissions(struct tt_admission *admission, struct tt_subject i
     return r;
 }
 
-/* Checks an update that lacks the token of the stored spec. */
-static int check_unreviewed(struct tt_admission *admission, struct tt_object *object,
-                            const struct tt_object *old, struct tt_err *err)
+/* Checks that the writer's permissions allow it to replace the identity of `old`. */
+static int check_new_identity(struct tt_admission *admission, struct tt_object *object,
+                              const struct tt_object *old, struct tt_err *err)
 {
     const struct tt_subject *subject = writer_of(admission);
-    if (subject == NULL || !replaces_identity(object, old)) {
-        return TT_OK;
-    }
     const struct tt_subject *identity = identity_of(admission, old);
     if (identity == NULL) {
         return TT_TOO_LARGE(err, "the request");
     }
-    bool is_former = account_of(old).len == 0 &&
-                     tt_author_is_former(
-                         admission->version,
-                         admission_freeze(admission, tt_json_mut_get(old->root, "status.author")));
-    if (!is_former && tt_str_eq(identity->user, subject->user)) {
+    if (tt_str_eq(identity->user, subject->user)) {
+        return TT_OK;
+    }
+    int r = check_permissions(admission, *identity, object, old, err);
+    return r == TT_OK ? keep_scope(subject, identity, object, old, err) : r;
+}
+
+/* Reports whether the update would resume the spec of a former tenant's ServiceAccount, which may
+ * have the writer's name. */
+static bool resumes_former(const struct tt_admission *admission, const struct tt_object *object,
+                           const struct tt_object *old)
+{
+    return account_of(old).len == 0 &&
+           (account_of(object).len > 0 || replaces_identity(object, old)) &&
+           admission_author_is_former(admission, old, tt_json_mut_get(old->root, "status.author"));
+}
+
+/* Checks an update that lacks the token of the stored spec. */
+static int check_unreviewed(struct tt_admission *admission, struct tt_object *object,
+                            const struct tt_object *old, struct tt_err *err)
+{
+    if (writer_of(admission) == NULL) {
         return TT_OK;
     }
     struct tt_err why;
     tt_err_init(&why);
-    int r = check_permissions(admission, *identity, object, old, &why);
-    if (r == TT_OK) {
-        r = keep_scope(subject, identity, object, old, &why);
-    }
-    if (r == TT_OK && is_former && replaces_identity(object, old)) {
+    int r =
+        replaces_identity(object, old) ? check_new_identity(admission, object, old, &why) : TT_OK;
+    if (r == TT_OK && resumes_former(admission, object, old)) {
         r = TT_FAIL(&why, TT_EFORBIDDEN,
-                    "\"%.*s\" wrote this object before its current namespace was created",
-                    TT_STR_ARG(identity->user));
+                    "a ServiceAccount wrote this object before its current namespace was created");
     }
     return r == TT_OK ? r
                       : admission_advise_takeover(admission->arena, old, account_of(old).len > 0, r,
@@ -406,7 +417,8 @@ static bool raises_permissions(const struct tt_admission *admission, const struc
                                const struct tt_subject *identity, yyjson_val *author)
 {
     const struct tt_subject *subject = tt_deputy_subject(admission->arena, author);
-    if (subject == NULL || tt_author_is_former(admission->version, author)) {
+    if (subject == NULL ||
+        tt_author_is_former(admission->version, tt_object_namespace(object), author)) {
         return true;
     }
     if (tt_str_eq(subject->user, identity->user) || !tt_auth_uses_rbac(subject)) {

@@ -15,21 +15,23 @@ static int record_author(struct tt_admission *admission, struct tt_object *objec
 }
 
 /* Appends a copy of the record `earlier`, unless it names the same user as `author`. */
-static bool add_earlier(yyjson_mut_doc *doc, yyjson_mut_val *all, yyjson_mut_val *author,
-                        yyjson_mut_val *earlier)
+static bool add_earlier(const struct tt_admission *admission, struct tt_object *object,
+                        yyjson_mut_val *all, yyjson_mut_val *author, yyjson_mut_val *earlier)
 {
-    if (yyjson_mut_arr_size(all) == EARLIER_MAX ||
-        tt_json_equal(yyjson_mut_obj_get(author, "username"),
-                      yyjson_mut_obj_get(earlier, "username"))) {
+    bool is_same = tt_json_equal(yyjson_mut_obj_get(author, "username"),
+                                 yyjson_mut_obj_get(earlier, "username")) &&
+                   !admission_author_is_former(admission, object, earlier);
+    if (is_same || yyjson_mut_arr_size(all) == EARLIER_MAX) {
         return true;
     }
-    yyjson_mut_val *copy = tt_json_copy(doc, earlier);
+    yyjson_mut_val *copy = tt_json_copy(object->doc, earlier);
     (void)yyjson_mut_obj_remove_key(copy, TT_SECRETS_EARLIER); /* may be absent */
     return yyjson_mut_arr_append(all, copy);
 }
 
 /* Lists the authors of `old`, newest first, in the record of the new author. */
-static int keep_earlier(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
+static int keep_earlier(const struct tt_admission *admission, struct tt_object *object,
+                        const struct tt_object *old, struct tt_err *err)
 {
     yyjson_mut_val *author = tt_json_mut_get(object->root, TT_SECRETS_AUTHOR);
     yyjson_mut_val *previous = tt_json_mut_get(old->root, TT_SECRETS_AUTHOR);
@@ -42,7 +44,7 @@ static int keep_earlier(struct tt_object *object, const struct tt_object *old, s
     bool ok = all != NULL;
     for (yyjson_mut_val *one = previous; ok && one != NULL;
          one = yyjson_mut_arr_iter_next(&others)) {
-        ok = add_earlier(object->doc, all, author, one);
+        ok = add_earlier(admission, object, all, author, one);
     }
     return ok && (yyjson_mut_arr_size(all) == 0 ||
                   tt_json_put(object->doc, author, TT_STR(TT_SECRETS_EARLIER), all))
@@ -68,7 +70,7 @@ static int update_author(struct tt_admission *admission, struct tt_object *objec
                              admission->arena, admission_manifest_text(admission, object, old),
                              object->root, tt_json_mut_get_str(old->root, "status.imported"))
                ? r
-               : keep_earlier(object, old, err);
+               : keep_earlier(admission, object, old, err);
 }
 
 const struct tt_admission_plugin admission_terraform_author_plugin = {
