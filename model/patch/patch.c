@@ -86,7 +86,9 @@ int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct 
         break;
     case TT_PATCH_STRATEGIC:
         tt_renames_convert_patch(original->kind, original->arena, body);
-        r = tt_strategic_merge(original->kind->type, original->doc, original->root, body, err);
+        size_t work; /* one merge limits itself */
+        r = tt_strategic_merge(original->kind->type, original->doc, original->root, body, &work,
+                               err);
         break;
     case TT_PATCH_APPLY:
         return TT_FAIL(err, TT_EBADREQUEST, "an apply patch requires a field manager");

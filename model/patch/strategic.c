@@ -12,6 +12,8 @@
 
 /* Comparison budget per patch, enough for two lists of 2000 elements. */
 enum { PAIRS_MAX = 4 << 20, DIRECTIVE_MAX = 256 };
+/* What takes as long as a comparison of short keys. */
+enum { PAIR_BYTES = 256, PAIR_MEMBERS = 16 };
 
 #define ORDER_PREFIX  TT_STR("$setElementOrder/")
 #define DELETE_PREFIX TT_STR("$deleteFromPrimitiveList/")
@@ -42,15 +44,47 @@ static int spend(struct merge *m, size_t a, size_t b)
     return TT_OK;
 }
 
+/* Returns the length of a list, in which an element counts several times if the search for its merge
+ * key, or the comparison of that key, takes long. An empty `key` selects the element itself. */
+static size_t list_weight(yyjson_mut_val *list, struct tt_str key)
+{
+    size_t i, n, weight = 0;
+    yyjson_mut_val *item;
+    yyjson_mut_arr_foreach(list, i, n, item)
+    {
+        yyjson_mut_val *value =
+            key.len > 0 && yyjson_mut_is_obj(item) ? tt_json_member(item, key) : item;
+        size_t size = yyjson_mut_is_ctn(value) ? 0 : yyjson_mut_get_len(value);
+        weight += 1 + yyjson_mut_obj_size(item) / PAIR_MEMBERS + size / PAIR_BYTES;
+    }
+    return weight;
+}
+
+/* Like list_weight, for the names of an object's members. */
+static size_t names_weight(yyjson_mut_val *object)
+{
+    size_t i, n, weight = 0;
+    yyjson_mut_val *key, *item;
+    yyjson_mut_obj_foreach(object, i, n, key, item)
+    {
+        weight += 1 + yyjson_mut_get_len(key) / PAIR_BYTES;
+    }
+    return weight;
+}
+
 static struct tt_str directive(yyjson_mut_val *val)
 {
     return tt_json_mut_str_of(yyjson_mut_obj_get(val, "$patch"));
 }
 
 /* Compares two merge keys. Objects and lists are not valid keys and never match, because the budget
- * assumes that a comparison is cheap. */
+ * assumes that a comparison is cheap. For the same reason, parsed numbers are compared as text. */
 static bool is_same_key(yyjson_mut_val *a, yyjson_mut_val *b)
 {
+    if (yyjson_mut_is_raw(a) && yyjson_mut_is_raw(b)) {
+        return tt_str_eq(tt_str(yyjson_mut_get_raw(a), yyjson_mut_get_len(a)),
+                         tt_str(yyjson_mut_get_raw(b), yyjson_mut_get_len(b)));
+    }
     return a != NULL && !yyjson_mut_is_ctn(a) && tt_json_equal(a, b);
 }
 
@@ -177,8 +211,8 @@ static int merge_list(struct merge *m, const struct tt_field *field, yyjson_mut_
 {
     size_t i, n;
     yyjson_mut_val *item;
-    int r = spend(m, yyjson_mut_arr_size(target) + yyjson_mut_arr_size(patch),
-                  yyjson_mut_arr_size(patch));
+    size_t weight = list_weight(patch, field->merge_key);
+    int r = spend(m, list_weight(target, field->merge_key) + weight, weight);
     if (r < 0) {
         return r;
     }
@@ -274,13 +308,9 @@ static int set_order(struct merge *m, struct tt_str key, yyjson_mut_val *list, s
     if (count == 0) {
         return TT_OK;
     }
-    size_t i, cost = 2 * size;
+    size_t i;
     yyjson_mut_val *item;
-    yyjson_mut_arr_foreach(order, i, n, item)
-    {
-        cost += yyjson_mut_obj_size(item) / 16; /* the search for its merge key */
-    }
-    int r = spend(m, count, cost);
+    int r = spend(m, list_weight(list, key), size + list_weight(order, key));
     if (r < 0) {
         return r;
     }
@@ -297,7 +327,7 @@ static int set_order(struct merge *m, struct tt_str key, yyjson_mut_val *list, s
 
 static int delete_scalars(struct merge *m, yyjson_mut_val *list, yyjson_mut_val *removed)
 {
-    int r = spend(m, yyjson_mut_arr_size(list), yyjson_mut_arr_size(removed));
+    int r = spend(m, yyjson_mut_arr_size(list), list_weight(removed, TT_STR("")));
     if (r < 0) {
         return r;
     }
@@ -315,7 +345,7 @@ static int retain_keys(struct merge *m, yyjson_mut_val *target, yyjson_mut_val *
     if (!yyjson_mut_is_arr(keys)) {
         return TT_FAIL(m->err, TT_EBADREQUEST, "$retainKeys is not a list");
     }
-    int r = spend(m, yyjson_mut_obj_size(target), yyjson_mut_arr_size(keys));
+    int r = spend(m, yyjson_mut_obj_size(target), list_weight(keys, TT_STR("")));
     if (r < 0) {
         return r;
     }
@@ -457,8 +487,7 @@ static int merge_object(struct merge *m, const struct tt_type *type, yyjson_mut_
     if (tt_str_eq(op, TT_STR("delete"))) {
         return TT_OK;
     }
-    int r = spend(m, yyjson_mut_obj_size(target) + yyjson_mut_obj_size(patch),
-                  yyjson_mut_obj_size(patch));
+    int r = spend(m, yyjson_mut_obj_size(target) + yyjson_mut_obj_size(patch), names_weight(patch));
     yyjson_mut_val *retain = yyjson_mut_obj_get(patch, "$retainKeys");
     if (r == TT_OK && retain != NULL) {
         r = retain_keys(m, target, retain);
@@ -477,11 +506,14 @@ static int merge_object(struct merge *m, const struct tt_type *type, yyjson_mut_
 }
 
 int tt_strategic_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *target,
-                       yyjson_mut_val *patch, struct tt_err *err)
+                       yyjson_mut_val *patch, size_t *ret_work, struct tt_err *err)
 {
     struct merge m = {.doc = doc, .err = err};
+    *ret_work = 0;
     if (!yyjson_mut_is_obj(target) || !yyjson_mut_is_obj(patch)) {
         return TT_FAIL(err, TT_EBADREQUEST, "a strategic merge patch must be an object");
     }
-    return merge_object(&m, type, target, patch);
+    int r = merge_object(&m, type, target, patch);
+    *ret_work = m.pairs;
+    return r;
 }

@@ -16,8 +16,9 @@
 /* Applies the strategic merge patch `patch` to `target`, an object of `type` in `doc`, in place.
  * Values are copied from the patch. Treats every member name that starts with '$' as a directive.
  * Returns TT_EBADREQUEST for a malformed patch, and TT_ETOOLARGE if the lists are too long to
- * merge; `target` may then be partly patched. */
+ * merge; `target` may then be partly patched. Sets *ret_work to the cost in comparisons of short
+ * keys, at most 4 million, which a caller that merges many patches must limit. */
 int tt_strategic_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *target,
-                       yyjson_mut_val *patch, struct tt_err *err) TT_MUST_USE;
+                       yyjson_mut_val *patch, size_t *ret_work, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -37,7 +37,7 @@ enum {
     OWNER_STEPS = 4,
     SITE_STEPS = 64,
     LABEL_STEPS_MAX = 16,
-    MERGE_STEPS_MAX = 4 << 20, /* as a strategic merge allows */
+    MERGE_STEPS = 4, /* for each comparison of a strategic merge */
 };
 
 /* A selected site and its assignment for one workload. */
@@ -152,17 +152,12 @@ static bool is_target(const struct decider *decider, yyjson_val *change, yyjson_
            (name.len == 0 || tt_str_eq(name, name_of(workload)));
 }
 
-/* Merges the override `change` into `manifest`, which was derived from `workload`. */
-static int apply_override(struct decider *decider, yyjson_val *change, yyjson_val *workload,
-                          yyjson_mut_val *manifest)
+/* Merges the override `change` into `manifest`. Charges the work afterwards, because it depends on
+ * what earlier overrides have added. */
+static int apply_override(struct decider *decider, yyjson_val *change, yyjson_mut_val *manifest)
 {
     yyjson_mut_doc *doc = decider->in->doc;
-    size_t patch_size = binder_count_values(yyjson_obj_get(change, "spec"));
-    size_t size = patch_size + binder_count_values(workload);
-    int r = charge(decider, size + tt_size_min(patch_size * size / 8, MERGE_STEPS_MAX));
-    if (r != TT_OK) {
-        return r;
-    }
+    size_t size = binder_count_values(yyjson_obj_get(change, "spec")), work = 0;
     yyjson_mut_val *patch = yyjson_mut_obj(doc);
     yyjson_mut_val *spec = yyjson_val_mut_copy(doc, yyjson_obj_get(change, "spec"));
     if (patch == NULL || spec == NULL || !tt_json_put(doc, patch, TT_STR("spec"), spec)) {
@@ -170,7 +165,8 @@ static int apply_override(struct decider *decider, yyjson_val *change, yyjson_va
     }
     /* The site accepts former field names, but authorization reads only the current ones. */
     tt_renames_convert_as(decider->kind, patch);
-    return tt_strategic_merge(decider->kind->type, doc, manifest, patch, decider->err);
+    int r = tt_strategic_merge(decider->kind->type, doc, manifest, patch, &work, decider->err);
+    return r == TT_OK ? charge(decider, (size + work) * MERGE_STEPS) : r;
 }
 
 /* Adds an override to binding->selection and binding->variant. */
@@ -208,7 +204,7 @@ static int override(struct decider *decider, yyjson_val *site, yyjson_val *workl
                         decider->err);
         if (r == TT_OK && matches && is_target(decider, change, workload)) {
             record_override(binding, change);
-            r = apply_override(decider, change, workload, manifest);
+            r = apply_override(decider, change, manifest);
         }
         if (r != TT_OK) {
             return TT_WRAP(decider->err, r, "spec.overrides[%zu]", index);

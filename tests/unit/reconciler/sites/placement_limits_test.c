@@ -183,6 +183,31 @@ static void matching_of_placements_and_objects_is_limited(void **state)
     check(world, delivery("shop.deployments.web"), "spec.remove", "");
 }
 
+static void overrides_pay_for_the_lists_that_earlier_ones_add(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_BUF struct tt_buf text;
+    tt_buf_init(&text, 1 << 20);
+    tt_buf_c(&text,
+             "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"kinds\":[\"Deployment\"],\"sites\":{},"
+             "\"selector\":{},\"overrides\":[{\"sites\":{},\"spec\":{\"x\":[null");
+    for (int i = 1; i < 20000; i++) {
+        tt_buf_c(&text, ",null");
+    }
+    tt_buf_c(&text, "]}}");
+    for (int i = 0; i < 20; i++) {
+        tt_buf_c(&text, ",{\"sites\":{},\"spec\":{\"$deleteFromPrimitiveList/x\":[1");
+        for (int value = 1; value < 200; value++) {
+            tt_buf_c(&text, ",1");
+        }
+        tt_buf_c(&text, "]}}");
+    }
+    tt_buf_c(&text, "]}}");
+    world_create(world, SITES, "Placement", "shop", text.ptr);
+    reconcile_shop(world);
+    assert_true(world_has_event(world, "too many or too large to match them with each other"));
+}
+
 static void add_labels(struct tt_object *object)
 {
     yyjson_mut_val *labels = tt_json_mut_get(object->root, "metadata.labels");
@@ -400,6 +425,7 @@ int main(void)
         TEST(deliveries_of_a_site_are_divided_among_namespaces),
         TEST(colliding_name_does_not_replace_a_delivery),
         TEST(matching_of_placements_and_objects_is_limited),
+        TEST(overrides_pay_for_the_lists_that_earlier_ones_add),
         TEST(matching_of_paused_placements_and_deliveries_is_limited),
         TEST(rejected_delivery_is_reported_in_the_status),
         TEST(exceeded_memory_limit_is_reported_in_the_status),
