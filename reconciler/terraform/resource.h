@@ -91,7 +91,7 @@ bool resource_record_identity(struct resource_pass *res) TT_MUST_USE;
  * res->pass. */
 bool resource_has_same_provider(const struct resource_pass *res);
 /* Reports whether the object is being deleted, and its Provider has both changed since the last run
- * and stopped allowing its namespace or type. Requires res->state. */
+ * and stopped allowing its namespace or type, which its deletion also does. Requires res->state. */
 bool resource_is_cleanup_denied(const struct resource_pass *res);
 /* Reports whether the object has a state from a Provider other than the one that it now names. */
 bool resource_is_moving(const struct resource_pass *res);

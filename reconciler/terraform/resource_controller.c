@@ -592,7 +592,8 @@ static int serve_plan(struct resource_pass *res, yyjson_val *request, struct tt_
                                           : TT_TOO_LARGE(err, "the plan request");
 }
 
-/* A namespace that has lost access may delete its resources, but not import one to delete. */
+/* Reports whether the next step only deletes the resource. A namespace that has lost access may do
+ * that, but may not import a resource to delete it. */
 static bool is_cleanup(const struct resource_pass *res)
 {
     return res->state.is_deleting && resource_decide(&res->state) != RESOURCE_REFRESH &&

@@ -2,6 +2,7 @@
  * taking over others (ADRs 0600, 0613 and 0763). Each request records:
  *
  *   providerHash        the hash of the Provider for this run
+ *   secretRevisions     the sum of the revisions of its Secrets, for a Provider that is deleted
  *   foundProviderHash   that of the last run that found the resource and planned no replacement
  *   missing             the last successful refresh did not find the resource
  *   verify              when and how the effector verifies the identity of the resource
@@ -55,11 +56,15 @@ static uint64_t secret_revisions(const struct tt_version *version, yyjson_val *s
 
 static uint64_t current_revisions(const struct resource_pass *res)
 {
-    return secret_revisions(res->pass->version, tt_json_get(res->provider.root, "spec.secrets"));
+    return secret_revisions(res->pass->version,
+                            res->provider.item != NULL
+                                ? tt_json_get(res->provider.root, "spec.secrets")
+                                : tt_json_get(res->run.request, "provider.secrets"));
 }
 
 /* Hashes the parts of the Provider that can select an account, a region or a version. For a
- * deleted Provider, returns the hash of the last run, whose settings a deletion uses. */
+ * deleted Provider, returns the hash of the last run, whose settings a deletion uses, or another
+ * value if its Secrets have changed since. */
 static int64_t provider_hash(const struct resource_pass *res)
 {
     static const char *const fields[] = {
@@ -67,7 +72,10 @@ static int64_t provider_hash(const struct resource_pass *res)
         "spec.source",        "spec.sha256",  "spec.version",          "status.lock.version"};
     uint64_t hash = TT_FNV_OFFSET_BASIS;
     if (res->provider.item == NULL) {
-        return tt_json_get_i64(res->run.request, "providerHash", 0);
+        int64_t last = tt_json_get_i64(res->run.request, "providerHash", 0);
+        int64_t revisions = (int64_t)current_revisions(res);
+        return tt_json_get_i64(res->run.request, "secretRevisions", revisions) == revisions ? last
+                                                                                            : -last;
     }
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         yyjson_val *value = tt_json_get(res->provider.root, fields[i]);
@@ -152,7 +160,6 @@ bool resource_is_move_denied(const struct resource_pass *res)
            !resource_has_same_provider(res) && tt_pass_has_tenants(res->pass, res->view.ref.ns);
 }
 
-/* Likewise for a Provider that now serves other namespaces or types with other settings. */
 bool resource_is_cleanup_denied(const struct resource_pass *res)
 {
     return res->state.is_deleting && !resource_has_same_provider(res) &&
@@ -239,6 +246,8 @@ bool resource_record_provider(struct resource_pass *res)
     /* No later change of the Provider is the cause of an external deletion. */
     bool is_deleted = res->state.existed && res->state.has_succeeded && !has_changed(res);
     return tt_json_put_i64(doc, res->request, TT_STR("providerHash"), provider_hash(res)) &&
+           tt_json_put_i64(doc, res->request, TT_STR("secretRevisions"),
+                           (int64_t)current_revisions(res)) &&
            tt_json_put_i64(doc, res->request, TT_STR("foundProviderHash"),
                            is_deleted ? 0 : found_hash(res)) &&
            record_verification(res) && expire_repair_request(res) &&

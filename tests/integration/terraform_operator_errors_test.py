@@ -68,6 +68,26 @@ class OperatorErrors(ProvidersTest):
         wait_for("the own resource's deletion", lambda: "shared" not in os.listdir(self.files))
         self.assertEqual(os.listdir(theirs), ["shared"])
 
+    def test_a_deleted_provider_deletes_nothing_with_changed_secrets(self):
+        os.mkdir(theirs := f"{self.files}/prod")
+        os.chmod(theirs, 0o777)
+        self.write("prod/same", "data")
+        self.cluster.call("POST", SECRETS, {"metadata": {"name": "prod"},
+                                            "stringData": {"token": self.files}}, codes=(201,))
+        folder = {**TOKEN, "argument": "folder", "secret": "prod"}
+        self.provide("fixture", [], "removed", secrets=[TOKEN, folder], checkSeconds=3600)
+        path = self.make("FixtureFile", "same", {"name": "same", "content": "data"},
+                         provider="removed")  # fmt: skip
+        self.wait_ready(path)
+        self.cluster.call("DELETE", "/apis/infra.tutti.dev/v1/providers/removed")
+        self.wait_ready(path, ("False", "ProviderNotReady"))
+        self.cluster.call("PATCH", f"{SECRETS}/prod", {"stringData": {"token": theirs}}, MERGE)
+        self.call("DELETE", path)
+        wait_for("the deletion waits",
+                 lambda: not os.listdir(theirs) or "restore the access" in str(self.status(path)))
+        self.assertEqual(os.listdir(theirs), ["same"])
+        self.change(path, deletionPolicy="Retain")
+
     def create_in_folder(self, name, **spec):
         """Creates a resource, and returns its path and a folder whose absence acts as an outage."""
         os.mkdir(folder := f"{self.files}/{name}")
