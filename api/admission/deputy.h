@@ -31,8 +31,8 @@ struct tt_subject *tt_deputy_account(struct tt_arena *arena, struct tt_str ns, s
 /* Returns the subject in a record like status.author, or NULL if the arena is full. */
 struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author);
 /* Reports whether `author`, a record in an object of the namespace `ns`, is a ServiceAccount whose
- * own namespace was created later. The name can then belong to another tenant (ADR 0912). `author`
- * may be NULL. */
+ * own namespace was created later. The name can then belong to another tenant (ADR 0912). For a
+ * record without a revision, a new account in another namespace counts. `author` may be NULL. */
 bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author);
 /* Calls tt_author_is_former for a record in `object`. Returns true if the arena is full. */
 bool admission_author_is_former(const struct tt_admission *admission,

@@ -86,7 +86,7 @@ int tt_object_patch(struct tt_object *original, enum tt_patch_type type, struct 
         break;
     case TT_PATCH_STRATEGIC:
         tt_renames_convert_patch(original->kind, original->arena, body);
-        size_t work; /* one merge limits itself */
+        size_t work; /* unused: the limit of a single merge suffices */
         r = tt_strategic_merge(original->kind->type, original->doc, original->root, body, &work,
                                err);
         break;

@@ -12,7 +12,7 @@
 
 /* Comparison budget per patch, enough for two lists of 2000 elements. */
 enum { PAIRS_MAX = 4 << 20, DIRECTIVE_MAX = 256 };
-/* What takes as long as a comparison of short keys. */
+/* Comparing this many bytes, or searching this many members, costs as much as one short key. */
 enum { PAIR_BYTES = 256, PAIR_MEMBERS = 16 };
 
 #define ORDER_PREFIX  TT_STR("$setElementOrder/")
@@ -44,8 +44,8 @@ static int spend(struct merge *m, size_t a, size_t b)
     return TT_OK;
 }
 
-/* Returns the length of a list, in which an element counts several times if the search for its merge
- * key, or the comparison of that key, takes long. An empty `key` selects the element itself. */
+/* Returns the length of a list, in which an element counts several times if the search for its
+ * merge key, or the comparison of that key, is slow. An empty `key` selects the element itself. */
 static size_t list_weight(yyjson_mut_val *list, struct tt_str key)
 {
     size_t i, n, weight = 0;
@@ -382,8 +382,9 @@ static int merge_list_member(struct merge *m, const struct tt_field *field, yyjs
             return no_memory(m);
         }
     }
+    bool is_new = old_count == 0; /* the merge then leaves it in the order of the patch */
     int r = patch != NULL ? merge_list(m, field, list, patch, order, &old_count) : TT_OK;
-    order = order != NULL ? order : patch;
+    order = order != NULL || is_new ? order : patch;
     if (r == TT_OK && yyjson_mut_is_arr(list) && yyjson_mut_is_arr(order)) {
         r = set_order(m, field->merge_key, list, old_count, order);
     }

@@ -37,7 +37,7 @@ enum {
     OWNER_STEPS = 4,
     SITE_STEPS = 64,
     LABEL_STEPS_MAX = 16,
-    MERGE_STEPS = 4, /* for each comparison of a strategic merge */
+    MERGE_STEPS = 2, /* for each comparison of a strategic merge */
 };
 
 /* A selected site and its assignment for one workload. */

@@ -195,7 +195,7 @@ static void overrides_pay_for_the_lists_that_earlier_ones_add(void **state)
         tt_buf_c(&text, ",null");
     }
     tt_buf_c(&text, "]}}");
-    for (int i = 0; i < 20; i++) {
+    for (int i = 0; i < 36; i++) {
         tt_buf_c(&text, ",{\"sites\":{},\"spec\":{\"$deleteFromPrimitiveList/x\":[1");
         for (int value = 1; value < 200; value++) {
             tt_buf_c(&text, ",1");
