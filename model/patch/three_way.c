@@ -1,4 +1,6 @@
-/* Recursion follows the manifest and is bounded by the depth limit of documents (64 levels). */
+/* Recursion follows the manifest and is bounded by the depth limit of documents (64 levels).
+ * Lists and objects are searched through sorted indexes, because one request or pass can merge many
+ * unvalidated manifests. */
 #include "model/patch/three_way.h"
 
 #include "lib/json/members.h"
@@ -15,14 +17,12 @@ enum {
     RETAINED_MAX = 64,
     FEW_MEMBERS_MAX = 12, /* insertion sort limit; covers most objects */
     HASH_SIZE = 32,
-    LIST_STEPS_MAX = 1 << 26, /* merging lists takes quadratic time */
 };
 #define HASH_NAME "sha256"
 
 struct merge {
     yyjson_mut_doc *doc; /* owns live */
-    bool is_full;        /* the arena is full, or the lists are too long */
-    uint64_t list_steps; /* upper bound of the item comparisons so far */
+    bool is_full;        /* the arena is full */
 };
 
 static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
@@ -53,18 +53,6 @@ static void replace(struct merge *m, yyjson_mut_val *key, yyjson_mut_val *val)
 
 /* ---- lists ---- */
 
-static bool contains(yyjson_mut_val *arr, yyjson_mut_val *val)
-{
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
-    yyjson_mut_val *item;
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (tt_json_equal(item, val)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A list item with its merge key, which is found and parsed only once. The last applied manifest is
  * not validated, so its items can have any number of members, and keys of any type. */
 struct keyed_item {
@@ -75,51 +63,104 @@ struct keyed_item {
     struct tt_str qualifier; /* the second list-map key, such as the protocol of a port, or "" */
 };
 struct keyed_list {
-    struct keyed_item *items; /* owned */
-    size_t count;
+    struct keyed_item *items;         /* owned; in the order of the list */
+    const struct keyed_item **sorted; /* owned; those with a key, in the order of `enum depth` */
+    size_t count, sorted_count;
 };
+/* How much of two items is compared. Each level includes the previous ones. */
+enum depth { BY_KEY, BY_QUALIFIER, BY_POSITION };
 
-static struct keyed_list read_keys(yyjson_mut_val *arr, struct tt_str name)
+/* Reports whether the key is a string or an integer. Any other key matches no item. */
+static bool has_key(const struct keyed_item *item)
 {
-    struct keyed_list list = {tt_xcalloc(yyjson_mut_arr_size(arr) + 1, sizeof *list.items), 0};
+    return item->is_number || item->text.ptr != NULL;
+}
+
+/* Orders two items that have keys. BY_POSITION requires items of the same list. */
+static int compare_items(const struct keyed_item *a, const struct keyed_item *b, enum depth depth)
+{
+    int order = a->is_number != b->is_number ? a->is_number - b->is_number
+                : a->is_number               ? (a->number > b->number) - (a->number < b->number)
+                                             : tt_str_cmp(a->text, b->text);
+    if (order == 0 && depth >= BY_QUALIFIER) {
+        order = tt_str_cmp(a->qualifier, b->qualifier);
+    }
+    return order == 0 && depth == BY_POSITION ? (a > b) - (a < b) : order;
+}
+
+static int by_position(const void *a, const void *b)
+{
+    const struct keyed_item *const *first = a, *const *second = b;
+    return compare_items(*first, *second, BY_POSITION);
+}
+
+/* Indexes a list by its items' member `name`, or by the items themselves if `name` is empty. The key
+ * can repeat if the schema has a `second` list-map key, which is a string field, or else NULL. */
+static struct keyed_list read_keys(yyjson_mut_val *arr, struct tt_str name,
+                                   const struct tt_field *second)
+{
+    size_t size = yyjson_mut_arr_size(arr) + 1;
+    struct keyed_list list = {.items = tt_xcalloc(size, sizeof *list.items),
+                              .sorted = tt_xcalloc(size, sizeof(const struct keyed_item *))};
     yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(arr);
     for (yyjson_mut_val *val; (val = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
         struct keyed_item *item = &list.items[list.count++];
-        yyjson_mut_val *key = tt_json_member(val, name);
+        yyjson_mut_val *key = name.len > 0 ? tt_json_member(val, name) : val;
         *item = (struct keyed_item){.val = val, .text = tt_json_mut_str_of(key)};
         item->is_number = tt_json_mut_to_i64(key, &item->number);
+        if (second != NULL) {
+            struct tt_str text = tt_json_mut_str_of(tt_json_member(val, second->name));
+            item->qualifier = text.len > 0 ? text : tt_json_str_of(second->default_value);
+        }
+        if (has_key(item)) {
+            list.sorted[list.sorted_count++] = item;
+        }
     }
+    qsort(list.sorted, list.sorted_count, sizeof(const struct keyed_item *), by_position);
     return list;
 }
 
-/* Reports whether two items have the same string or integer as their key. */
-static bool has_same_key(const struct keyed_item *a, const struct keyed_item *b)
-{
-    return a->is_number ? b->is_number && a->number == b->number
-                        : a->text.ptr != NULL && b->text.ptr != NULL && tt_str_eq(a->text, b->text);
-}
-
-/* Reads the items of the list `field`. Their merge key can repeat if the schema has a second
- * list-map key, which is then a string. */
+/* Indexes the list `field`, which may be a set. */
 static struct keyed_list read_items(yyjson_mut_val *arr, const struct tt_field *field)
 {
-    struct keyed_list list = read_keys(arr, field->merge_key);
     const struct tt_field *second =
         field->list_key_count > 1 ? tt_type_field(field->type->item, field->list_keys[1]) : NULL;
-    for (size_t i = 0; second != NULL && i < list.count; i++) {
-        struct tt_str text = tt_json_mut_str_of(tt_json_member(list.items[i].val, second->name));
-        list.items[i].qualifier = text.len > 0 ? text : tt_json_str_of(second->default_value);
+    return read_keys(arr, field->merge_key, second);
+}
+
+static void keyed_list_fini(struct keyed_list *list)
+{
+    tt_free(list->items);
+    tt_free(list->sorted);
+}
+
+/* Counts the sorted items that precede `like`, and with `or_equal` also those that equal it. */
+static size_t count_before(const struct keyed_list *list, const struct keyed_item *like,
+                           enum depth depth, bool or_equal)
+{
+    size_t low = 0, high = has_key(like) ? list->sorted_count : 0;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = compare_items(list->sorted[middle], like, depth);
+        if (order < 0 || (order == 0 && or_equal)) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    return list;
+    return low;
 }
 
 static size_t count_same_key(const struct keyed_list *list, const struct keyed_item *like)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < list->count; i++) {
-        count += has_same_key(&list->items[i], like);
-    }
-    return count;
+    return count_before(list, like, BY_KEY, true) - count_before(list, like, BY_KEY, false);
+}
+
+/* Counts the duplicates that precede `item`, which belongs to `list`. */
+static size_t count_earlier(const struct keyed_list *list, const struct keyed_item *item)
+{
+    return count_before(list, item, BY_POSITION, false) -
+           count_before(list, item, BY_QUALIFIER, false);
 }
 
 /* Returns the item of `list` that corresponds to `like`, an item of `desired`, or NULL. If the
@@ -129,17 +170,9 @@ static yyjson_mut_val *same_item(const struct keyed_list *list, const struct key
 {
     bool is_unique = like->qualifier.len == 0 ||
                      (count_same_key(list, like) == 1 && count_same_key(desired, like) == 1);
-    size_t skip = 0;
-    for (const struct keyed_item *item = desired->items; item != like; item++) {
-        skip += has_same_key(item, like) && tt_str_eq(item->qualifier, like->qualifier);
-    }
-    for (const struct keyed_item *item = list->items; item < list->items + list->count; item++) {
-        if (has_same_key(item, like) &&
-            (is_unique || tt_str_eq(item->qualifier, like->qualifier)) && skip-- == 0) {
-            return item->val;
-        }
-    }
-    return NULL;
+    enum depth depth = is_unique ? BY_KEY : BY_QUALIFIER;
+    size_t at = count_before(list, like, depth, false) + count_earlier(desired, like);
+    return at < count_before(list, like, depth, true) ? list->sorted[at]->val : NULL;
 }
 
 static void append(struct merge *m, yyjson_mut_val *arr, yyjson_mut_val *val)
@@ -165,13 +198,15 @@ static void retain_keys(yyjson_mut_val *live, yyjson_mut_val *next)
 {
     struct tt_str names[RETAINED_MAX];
     size_t count = 0;
+    struct tt_json_members listed = tt_json_members_of(next);
     yyjson_mut_obj_iter iter = yyjson_mut_obj_iter_with(live);
     yyjson_mut_val *key;
     while ((key = yyjson_mut_obj_iter_next(&iter)) != NULL && count < RETAINED_MAX) {
-        if (tt_json_member(next, key_of(key)) == NULL) {
+        if (tt_json_members_key(&listed, key_of(key)) == NULL) {
             names[count++] = key_of(key);
         }
     }
+    tt_json_members_fini(&listed);
     for (size_t i = 0; i < count; i++) {
         (void)tt_json_remove(live, names[i]); /* known to exist */
     }
@@ -226,7 +261,7 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
         }
         append(m, result, merged);
     }
-    struct keyed_list names = read_keys(result, TT_STR("name"));
+    struct keyed_list names = read_keys(result, TT_STR("name"), NULL);
     for (size_t i = 0; i < stored.count; i++) {
         const struct keyed_item *item = &stored.items[i];
         if (count_same_key(&desired, item) == 0 && count_same_key(&applied, item) == 0 &&
@@ -234,44 +269,37 @@ static yyjson_mut_val *merge_keyed(struct merge *m, const struct tt_field *field
             append(m, result, copy(m, item->val));
         }
     }
-    tt_free(names.items);
-    tt_free(stored.items);
-    tt_free(applied.items);
-    tt_free(desired.items);
+    keyed_list_fini(&names);
+    keyed_list_fini(&stored);
+    keyed_list_fini(&applied);
+    keyed_list_fini(&desired);
     return result;
 }
 
-static yyjson_mut_val *merge_set(struct merge *m, yyjson_mut_val *live, yyjson_mut_val *last,
-                                 yyjson_mut_val *next)
+/* Merges sets of scalars. The items that remain keep their order, and new ones follow. */
+static yyjson_mut_val *merge_set(struct merge *m, const struct tt_field *field,
+                                 yyjson_mut_val *live, yyjson_mut_val *last, yyjson_mut_val *next)
 {
+    struct keyed_list stored = read_items(live, field);
+    struct keyed_list applied = read_items(last, field);
+    struct keyed_list desired = read_items(next, field);
     yyjson_mut_val *result = yyjson_mut_arr(m->doc);
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(live);
-    yyjson_mut_val *item;
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (contains(next, item) || !contains(last, item)) {
-            append(m, result, copy(m, item));
+    for (size_t i = 0; i < stored.count; i++) {
+        const struct keyed_item *item = &stored.items[i];
+        if (count_same_key(&desired, item) > 0 || count_same_key(&applied, item) == 0) {
+            append(m, result, copy(m, item->val));
         }
     }
-    iter = yyjson_mut_arr_iter_with(next);
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (!contains(result, item)) {
-            append(m, result, copy(m, item));
+    for (size_t i = 0; i < desired.count; i++) {
+        const struct keyed_item *item = &desired.items[i];
+        if (count_same_key(&stored, item) == 0 && count_earlier(&desired, item) == 0) {
+            append(m, result, copy(m, item->val));
         }
     }
+    keyed_list_fini(&stored);
+    keyed_list_fini(&applied);
+    keyed_list_fini(&desired);
     return result;
-}
-
-/* Reports whether two lists have the same items in any order. */
-static bool same_items(yyjson_mut_val *a, yyjson_mut_val *b)
-{
-    yyjson_mut_arr_iter iter = yyjson_mut_arr_iter_with(a);
-    yyjson_mut_val *item;
-    while ((item = yyjson_mut_arr_iter_next(&iter)) != NULL) {
-        if (!contains(b, item)) {
-            return false;
-        }
-    }
-    return yyjson_mut_arr_size(a) == yyjson_mut_arr_size(b);
 }
 
 static yyjson_mut_val *merge_lists(struct merge *m, const struct tt_field *field,
@@ -281,15 +309,8 @@ static yyjson_mut_val *merge_lists(struct merge *m, const struct tt_field *field
     if (!merges) {
         return copy(m, next);
     }
-    uint64_t count =
-        yyjson_mut_arr_size(live) + yyjson_mut_arr_size(last) + yyjson_mut_arr_size(next);
-    m->list_steps += count * count;
-    if (m->list_steps > LIST_STEPS_MAX) {
-        return NULL;
-    }
     if (field->merge_key.len == 0) {
-        yyjson_mut_val *set = merge_set(m, live, last, next);
-        return same_items(set, live) ? copy(m, live) : set;
+        return merge_set(m, field, live, last, next);
     }
     return all_have(next, field->merge_key) ? merge_keyed(m, field, live, last, next)
                                             : copy(m, next);

@@ -23,7 +23,7 @@
  * value of doc, and deletes the fields removed since the previous manifest `last` (may be NULL).
  * The result borrows strings from next, which must live as long as doc. type is NULL for a kind
  * without a built-in schema, whose lists are replaced. A null in `next` deletes the field. Returns
- * TT_ETOOLARGE if the arena is full or the lists are too long to merge; `live` may then be partly
+ * TT_ETOOLARGE if the arena is full; `live` may then be partly
  * merged. */
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err) TT_MUST_USE;

@@ -486,19 +486,9 @@ static int compare_merged(const struct tt_stack_world *world, struct tt_stack_ch
     if (!start_from_old(change)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    struct tt_err cause;
-    tt_err_init(&cause);
-    size_t failure_count = tt_arena_failure_count(world->arena);
-    if (merge(world, change, manifest, removes, &cause) == TT_OK) {
-        return normalise(world, change, manifest, err);
-    }
-    if (tt_arena_failure_count(world->arena) != failure_count) {
-        return TT_TOO_LARGE(err, "the stack");
-    }
-    /* Any writer of the object can make its lists too long, which must not fail other resources. */
-    change->kind = TT_STACK_REJECTED;
-    change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
-    return TT_OK;
+    return merge(world, change, manifest, removes, NULL) == TT_OK
+               ? normalise(world, change, manifest, err)
+               : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Merges change->desired into the stored object and leaves the result in change->desired. */

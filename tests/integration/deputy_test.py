@@ -45,7 +45,7 @@ class Deputies(DeputyTest):
             return named("long", apiVersion="apps/v1", kind="Deployment", spec=spec)
 
         self.call("POST", self.path("apps", "deployments"), deployment("A"))
-        self.assertIn("too large to merge", self.plan(deployment("B")).text)
+        self.assertEqual(self.plan(deployment("B")).json["summary"]["update"], 1)
 
     def test_stack_pauses_and_resumes(self):
         self.grant("stacks", rule(INFRA, "stacks"))

@@ -293,6 +293,33 @@ static void costly_keys_are_parsed_once(void **state)
     assert_in_range(steps_parsed_numbers() - before, 0, 10 * 400);
 }
 
+static void items_of_a_set_are_parsed_once(void **state)
+{
+    struct fixture *fixture = *state;
+    TT_AUTO_BUF struct tt_buf items;
+    tt_buf_init(&items, 1 << 20);
+    for (int i = 1; i <= 400; i++) {
+        tt_buf_printf(&items, ",%d.0,[1e0,%d.0]", i, i);
+    }
+    const char *next =
+        tt_arena_printf(fixture->arena, "{\"metadata\":{\"finalizers\":[\"a\"%s]}}", items.ptr);
+    const char *const in[3] = {"{\"metadata\":{\"finalizers\":[\"a\"]}}", "{}", next};
+    uint64_t before = steps_parsed_numbers();
+    assert_merge(fixture, in, next);
+    assert_in_range(steps_parsed_numbers() - before, 0, 10 * 400);
+}
+
+static void duplicates_match_in_order(void **state)
+{
+#define ENV(items) POD("{\"name\":\"a\",\"env\":[" items "]}")
+    const char *const in[3] = {
+        ENV("{\"name\":\"B\",\"value\":\"1\"},{\"name\":\"A\"},{\"name\":\"B\",\"value\":\"2\"}"),
+        "{}", ENV("{\"name\":\"B\"},{\"name\":\"B\"},{\"name\":\"B\"}")};
+    assert_merge(*state, in,
+                 ENV("{\"name\":\"B\",\"value\":\"1\"},{\"name\":\"B\",\"value\":\"2\"},{\"name\":"
+                     "\"B\"},{\"name\":\"A\"}"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -314,6 +341,8 @@ int main(void)
         TEST(a_large_manifest_is_kept_as_its_hash),
         TEST(integer_keys_match_in_any_notation),
         TEST(costly_keys_are_parsed_once),
+        TEST(items_of_a_set_are_parsed_once),
+        TEST(duplicates_match_in_order),
     };
 #undef TEST
     return cmocka_run_group_tests(tests, NULL, NULL);
