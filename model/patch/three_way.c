@@ -94,8 +94,8 @@ static int by_position(const void *a, const void *b)
     return compare_items(*first, *second, BY_POSITION);
 }
 
-/* Indexes a list by its items' member `name`, or by the items themselves if `name` is empty. The key
- * can repeat if the schema has a `second` list-map key, which is a string field, or else NULL. */
+/* Indexes a list by its items' member `name`, or by the items themselves if `name` is empty. The
+ * key can repeat if the schema has a `second` list-map key, a string field, which may be NULL. */
 static struct keyed_list read_keys(yyjson_mut_val *arr, struct tt_str name,
                                    const struct tt_field *second)
 {

@@ -628,7 +628,7 @@ class Stacks(DeputyTest):
         status = self.finish(self.start("run", "empty", "ann"))
         self.assertIn("is protected", status.get("cause", ""))
 
-    def check_update_after(self, count, tamper):
+    def check_update_after(self, count, tamper, reason="Failed"):
         """Checks that `count` Deployments that ann has changed do not block another resource."""
         labels = {"labels": {"app": "a"}}
         container = {"name": "c", "image": "x", "args": ["x" * 40000], "env": [{"name": "A"}]}
@@ -643,12 +643,12 @@ class Stacks(DeputyTest):
             self.call("PATCH", path, tamper, "ann")
         self.edit(self.web, "admin", suspend=False, resources=[*resources, config_map("z")])
         wait_for("the ConfigMap exists", lambda: self.exists(f"{self.maps}/z"))
-        self.wait_reason(self.web, "Failed")
+        self.wait_reason(self.web, reason)
 
-    def test_unmergeable_object_fails_alone(self):
+    def test_long_list_of_another_writer_is_merged(self):
         env = [{"name": f"E{i}"} for i in range(9000)]
         pod = {"containers": [{"name": "c", "image": "x", "env": env}]}
-        self.check_update_after(1, {"spec": {"paused": True, "template": {"spec": pod}}})
+        self.check_update_after(1, {"spec": {"template": {"spec": pod}}}, "Synced")
 
     def test_rejected_large_objects_fail_alone(self):
         container = {"name": "other", "image": "x", "args": ["y" * 450000] + [""] * 140000}
