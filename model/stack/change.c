@@ -475,20 +475,28 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    return tt_applied_merge(kind->has_strategic ? kind->type : NULL, desired->doc, desired->root,
-                            removes ? last : NULL, manifest, err);
+    return tt_applied_merge_metered(kind->has_strategic ? kind->type : NULL, desired->doc,
+                                    desired->root, removes ? last : NULL, manifest,
+                                    world->read_size)
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the stack");
 }
 
 /* Merges `manifest` into a copy of change->old, and determines the kind of the change. */
 static int compare_merged(const struct tt_stack_world *world, struct tt_stack_change *change,
                           yyjson_mut_val *manifest, bool removes, struct tt_err *err)
 {
-    if (!start_from_old(change)) {
-        return TT_TOO_LARGE(err, "the stack");
+    struct tt_err cause;
+    tt_err_init(&cause);
+    /* Any writer of an object can make its lists long, which must not fail the whole pass. */
+    if (tt_work_charge(world->read_size, 0, &cause) != TT_OK) {
+        change->kind = TT_STACK_REJECTED;
+        change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
+        return TT_OK;
     }
-    return merge(world, change, manifest, removes, NULL) == TT_OK
-               ? normalise(world, change, manifest, err)
-               : TT_TOO_LARGE(err, "the stack");
+    int r = start_from_old(change) ? merge(world, change, manifest, removes, err)
+                                   : TT_TOO_LARGE(err, "the stack");
+    return r == TT_OK ? normalise(world, change, manifest, err) : r;
 }
 
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
