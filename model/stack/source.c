@@ -265,7 +265,7 @@ int tt_work_charge(size_t *work, size_t size, struct tt_err *err)
                : TT_FAIL(err, TT_EINVALID,
                          "the stack exceeds the total cost limit, because its references, loops, "
                          "expressions and lists process more than %d MiB: use fewer references to "
-                         "large objects, "
-                         "compute shared values once in spec.locals, or split the stack",
+                         "large objects, compute shared values once in spec.locals, or split the "
+                         "stack",
                          TT_STACK_READ_SIZE_MAX >> 20);
 }
