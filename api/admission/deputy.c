@@ -60,30 +60,34 @@ static bool is_replaced(const struct tt_version *version, const struct tt_object
            !tt_str_eq(uid, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
 }
 
-bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author)
+/* Implements tt_author_is_former for the fields of a record. */
+static bool is_former(const struct tt_version *version, struct tt_str ns, struct tt_str user,
+                      struct tt_str uid, int64_t revision)
 {
-    uint64_t revision = (uint64_t)tt_json_get_i64(author, "revision", 0);
     struct tt_object_ref account = {.group = TT_STR(""), .resource = TT_STR("serviceaccounts")};
-    if (!tt_service_account_parse(tt_json_get_str(author, "username"), &account.ns,
-                                  &account.name)) {
+    if (!tt_service_account_parse(user, &account.ns, &account.name)) {
         return false;
     }
     if (revision > 0) {
-        return tt_namespace_is_newer(version, account.ns, revision);
+        return tt_namespace_is_newer(version, account.ns, (uint64_t)revision);
     }
     /* Earlier versions recorded some authors without a revision. A record in the account's own
      * namespace would have been deleted with it. */
-    return !tt_str_eq(account.ns, ns) &&
-           is_replaced(version, &account, tt_json_get_str(author, "uid"));
+    return !tt_str_eq(account.ns, ns) && is_replaced(version, &account, uid);
+}
+
+bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author)
+{
+    return is_former(version, ns, tt_json_get_str(author, "username"),
+                     tt_json_get_str(author, "uid"), tt_json_get_i64(author, "revision", 0));
 }
 
 bool admission_author_is_former(const struct tt_admission *admission,
                                 const struct tt_object *object, yyjson_mut_val *author)
 {
-    yyjson_val *frozen = author != NULL ? admission_freeze(admission, author) : NULL;
-    return author != NULL &&
-           (frozen == NULL ||
-            tt_author_is_former(admission->version, tt_object_namespace(object), frozen));
+    return is_former(admission->version, tt_object_namespace(object),
+                     tt_json_mut_get_str(author, "username"), tt_json_mut_get_str(author, "uid"),
+                     tt_json_mut_get_i64(author, "revision", 0));
 }
 
 bool tt_author_may_restore(yyjson_val *current, yyjson_val *earlier)

@@ -34,7 +34,7 @@ struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author)
  * own namespace was created later. The name can then belong to another tenant (ADR 0912). For a
  * record without a revision, a new account in another namespace counts. `author` may be NULL. */
 bool tt_author_is_former(const struct tt_version *version, struct tt_str ns, yyjson_val *author);
-/* Calls tt_author_is_former for a record in `object`. Returns true if the arena is full. */
+/* Reports the same as tt_author_is_former, for a record in the mutable `object`. */
 bool admission_author_is_former(const struct tt_admission *admission,
                                 const struct tt_object *object, yyjson_mut_val *author);
 /* Reports whether a rollback to a spec of the author `earlier` may run as the author `current`:
