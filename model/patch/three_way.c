@@ -17,7 +17,7 @@ enum {
     RETAINED_MAX = 64,
     FEW_MEMBERS_MAX = 12, /* insertion sort limit; covers most objects */
     HASH_SIZE = 32,
-    COMPARISON_COST = 16, /* in bytes that take as long to copy and evaluate */
+    COMPARISON_COST = 16, /* of one comparison, in bytes of the Stack cost limit */
 };
 #define HASH_NAME "sha256"
 
