@@ -18,6 +18,7 @@
 #include "model/kinds/area.h"
 #include "model/kinds/storage/volume.h"
 #include "model/kinds/workloads/node_pressure.h"
+#include "model/lookup/item.h"
 #include "model/object/condition.h"
 #include "model/object/renames.h"
 #include "reconciler/engine/quarantine.h"
@@ -172,11 +173,7 @@ static bool lacks_pods(struct tt_str label, yyjson_val *root)
 static bool delays_binding(const struct count *count, struct tt_str class)
 {
     const struct tt_object_ref ref = {TT_STR(CLASS_GROUP), TT_STR(CLASSES), TT_STR(""), class};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = class.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(count->version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(count->version, &ref);
     return item != NULL &&
            tt_str_eq_c(tt_json_find_value(item->value.bytes, TT_STR("volumeBindingMode")),
                        "\"WaitForFirstConsumer\"");

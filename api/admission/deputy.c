@@ -9,6 +9,7 @@
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/infra/takeover.h"
+#include "model/lookup/item.h"
 #include "model/patch/three_way.h"
 
 enum { ACCOUNT_GROUP_COUNT = 3 };
@@ -52,10 +53,7 @@ struct tt_subject *tt_deputy_subject(struct tt_arena *arena, yyjson_val *author)
 static bool is_replaced(const struct tt_version *version, const struct tt_object_ref *ref,
                         struct tt_str uid)
 {
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item =
-        tt_key_object(&key, ref, NULL) == TT_OK ? tt_version_get(version, tt_buf_view(&key)) : NULL;
+    const struct tt_item *item = tt_object_item(version, ref);
     return item != NULL && uid.len > 0 &&
            !tt_str_eq(uid, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
 }

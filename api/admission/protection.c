@@ -12,6 +12,7 @@
 #include "api/admission/seal.h"
 #include "base/map.h"
 #include "model/crd/crd.h"
+#include "model/lookup/item.h"
 #include "model/object/renames.h"
 #include "model/object/secret.h"
 #include "model/stack/retention.h"
@@ -53,15 +54,12 @@ static int visit_item(const struct search *search, struct tt_arena *arena,
 {
     struct row row;
     struct tt_str name = tt_str_skip(item->key, sizeof ROWS - 1);
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
     if (!tt_str_cut(&name, '.', &row.stack.ns) || !tt_str_cut(&name, '.', &row.stack.name)) {
         return TT_OK;
     }
     int r = tt_inventory_get(search->version, arena, &row.stack, name, &row.entry, err);
     bool exists = r == TT_OK && row.entry.item != NULL &&
-                  tt_key_object(&key, &row.entry.ref, NULL) == TT_OK &&
-                  tt_version_get(search->version, tt_buf_view(&key)) != NULL;
+                  tt_object_item(search->version, &row.entry.ref) != NULL;
     return exists ? search->visit(search, &row, err) : r;
 }
 

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "base/mem.h"
-#include "model/object/keys.h"
+#include "model/lookup/item.h"
 
 enum { CACHED_MAX = 1 << 16 };
 
@@ -23,12 +23,8 @@ static uint64_t valid_until_ms(yyjson_val *object)
 static const struct tt_item *find_item(const struct tt_version *version, const char *resource,
                                        struct tt_str ns, struct tt_str name)
 {
-    TT_AUTO_BUF struct tt_buf key;
     const struct tt_object_ref ref = {TT_STR(""), tt_str_c(resource), ns, name};
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return name.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
-               ? tt_version_get(version, tt_buf_view(&key))
-               : NULL;
+    return tt_object_item(version, &ref);
 }
 
 int tt_token_find(const struct tt_token_source *source, const char *resource, struct tt_str ns,

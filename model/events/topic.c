@@ -11,6 +11,7 @@
 #include "base/share.h"
 #include "lib/json/find.h"
 #include "model/events/offsets.h"
+#include "model/lookup/item.h"
 #include "model/schema/quantity.h"
 #include "store/usage.h"
 
@@ -47,19 +48,11 @@ struct tt_topic tt_topic_of(const struct tt_item *item)
     return topic;
 }
 
-static const struct tt_item *find(const struct tt_version *version, const struct tt_object_ref *ref)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK ? tt_version_get(version, tt_buf_view(&key))
-                                                   : NULL;
-}
-
 int tt_topic_find(const struct tt_version *version, struct tt_str ns, struct tt_str name,
                   struct tt_topic *ret_topic, struct tt_err *err)
 {
     const struct tt_object_ref ref = {TT_STR(TT_EVENTS_GROUP), TT_STR("topics"), ns, name};
-    const struct tt_item *item = find(version, &ref);
+    const struct tt_item *item = tt_object_item(version, &ref);
     *ret_topic = item != NULL ? tt_topic_of(item) : (struct tt_topic){.item = NULL};
     return item != NULL
                ? TT_OK
@@ -83,7 +76,7 @@ bool tt_topic_stream_has_owner(const struct tt_version *version, struct tt_str s
     if (!tt_topic_stream_parse(stream, &ref, &uid)) {
         return true; /* not a stream of this module */
     }
-    const struct tt_item *item = find(version, &ref);
+    const struct tt_item *item = tt_object_item(version, &ref);
     return item != NULL &&
            tt_str_eq(uid, tt_json_find_str(item->value.bytes, TT_STR("metadata"), TT_STR("uid")));
 }

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/intmath.h"
 #include "model/events/offsets.h"
+#include "model/lookup/item.h"
 #include "model/object/condition.h"
 
 enum { WINDOW = 2048, FOUND_MAX = 20, TEXT_SIZE_MAX = 32 << 10, SCRATCH_MAX = 64 << 20 };
@@ -184,11 +185,7 @@ static void write_outcome(struct trace *trace, const struct tt_stream_record *re
     const struct tt_object_ref ref = {TT_STR(TT_EVENTS_GROUP), TT_STR("subscriptions"),
                                       trace->in->ns, tt_json_get_str(root, "metadata.name")};
     struct offer offer = {.record = *record};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(trace->in->version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(trace->in->version, &ref);
     if (item == NULL) {
         return;
     }

@@ -6,6 +6,7 @@
 #include "model/kinds/core/normalize.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/storage/stateful.h"
+#include "model/lookup/item.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
 #include "model/object/storable.h"
@@ -57,11 +58,7 @@ int tt_world_get(const struct tt_stack_world *world, const struct tt_object_ref 
 const struct tt_item *tt_world_item(const struct tt_stack_world *world,
                                     const struct tt_object_ref *ref)
 {
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK
-               ? tt_version_get(world->version, tt_buf_view(&key))
-               : NULL;
+    return tt_object_item(world->version, ref);
 }
 
 /* Returns the row that holds the final state of the resource's expired object, or NULL. */

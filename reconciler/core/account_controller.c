@@ -7,6 +7,7 @@
  * that one object whether the update finished. */
 #include "lib/json/build.h"
 #include "model/kinds/core/pod_account.h"
+#include "model/lookup/item.h"
 #include "reconciler/core/core.h"
 #include "reconciler/engine/attempt/attempt.h"
 
@@ -115,11 +116,7 @@ static bool has_changed_since_ca(const struct sweep *sweep, struct tt_str ns)
 {
     const struct tt_object_ref ref = {
         .resource = TT_STR("configmaps"), .ns = ns, .name = TT_STR(TT_ROOT_CA_CONFIG)};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(sweep->pass->version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(sweep->pass->version, &ref);
     return item != NULL && item->mod_revision > sweep->self->ca_revision;
 }
 

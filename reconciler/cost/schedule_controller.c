@@ -11,6 +11,7 @@
 #include "api/admission/plugins/cost/scaling.h"
 #include "lib/json/build.h"
 #include "model/cost/schedule.h"
+#include "model/lookup/item.h"
 #include "reconciler/cost/bounds.h"
 #include "reconciler/cost/cost.h"
 #include "reconciler/cost/instances.h"
@@ -258,12 +259,8 @@ static int read_bound_targets(struct schedule_pass *rec, struct tt_err *err)
         const struct tt_object_ref ref = {tt_str_c(target.kind->group),
                                           tt_str_c(target.kind->plural), rec->view->ref.ns,
                                           target.name};
-        TT_AUTO_BUF struct tt_buf key;
         struct tt_view view;
-        tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-        const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                         ? tt_version_get(rec->pass->version, tt_buf_view(&key))
-                                         : NULL;
+        const struct tt_item *item = tt_object_item(rec->pass->version, &ref);
         if (item != NULL && (r = tt_pass_peek(rec->pass, item, &view, err)) == TT_OK) {
             struct tt_scaling_decision woken = tt_scaling_decide(view.root, 0);
             target.is_woken = woken.is_bounded && woken.winner.source == TT_SOURCE_OVERRIDE;

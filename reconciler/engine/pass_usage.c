@@ -2,6 +2,7 @@
 #include "reconciler/engine/pass_usage.h"
 
 #include "base/intmath.h"
+#include "model/lookup/item.h"
 
 struct collector {
     const struct tt_usage_query *query;
@@ -27,14 +28,10 @@ static void collect(void *ctx, const struct tt_usage_hour *hour)
 static int skip_predecessor(struct tt_pass *pass, struct tt_usage_query *query, struct tt_err *err)
 {
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = query->workload.ns};
-    TT_AUTO_BUF struct tt_buf key;
     TT_AUTO(tt_arena) scratch = tt_arena_new(4096, TT_PASS_ARENA_MAX);
     yyjson_doc *doc = NULL;
     uint64_t created_ms = 0;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(pass->version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(pass->version, &ref);
     int r = item != NULL ? tt_json_read(scratch, item->value.bytes, &doc, err) : TT_OK;
     if (tt_time_parse(tt_json_get_str(yyjson_doc_get_root(doc), "metadata.creationTimestamp"),
                       &created_ms)) {

@@ -1,5 +1,6 @@
 /* Resolves the target of a Subscription in each pass, with the permissions of its identity. A
  * Subscription whose target is missing or forbidden waits and loses no event. */
+#include "model/lookup/item.h"
 #include "reconciler/events/delivery.h"
 
 #include <inttypes.h>
@@ -122,10 +123,7 @@ static int resolve_function(struct delivery *delivery, struct tt_str name, const
 
 static bool exists(const struct delivery *delivery, const struct tt_object_ref *ref)
 {
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK &&
-           tt_version_get(delivery->pass->version, tt_buf_view(&key)) != NULL;
+    return tt_object_item(delivery->pass->version, ref) != NULL;
 }
 
 /* Blocks the delivery unless the object `ref` exists. */

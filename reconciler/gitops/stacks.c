@@ -8,6 +8,7 @@
 #include "base/siphash.h"
 #include "lib/json/build.h"
 #include "model/kinds/infra/takeover.h"
+#include "model/lookup/item.h"
 #include "model/object/condition.h"
 #include "model/object/ready.h"
 #include "model/object/renames.h"
@@ -37,15 +38,6 @@ struct tt_object_ref gitops_stack_ref(const struct sync *sync, size_t part,
     }
     return (struct tt_object_ref){TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
                                   sync->view->ref.ns, tt_str_c(name)};
-}
-
-static const struct tt_item *item_of(const struct tt_pass *pass, const struct tt_object_ref *ref)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK
-               ? tt_version_get(pass->version, tt_buf_view(&key))
-               : NULL;
 }
 
 static struct tt_str metadata_of(yyjson_val *root, const char *map, const char *key)
@@ -120,7 +112,7 @@ int gitops_read_stacks(struct sync *sync, struct tt_err *err)
     for (size_t part = 0; r == TT_OK && part < GITOPS_PARTS_MAX; part++) {
         char name[GITOPS_NAME_SIZE];
         const struct tt_object_ref ref = gitops_stack_ref(sync, part, name);
-        const struct tt_item *item = item_of(sync->pass, &ref);
+        const struct tt_item *item = tt_object_item(sync->pass->version, &ref);
         if ((item != NULL ? item->mod_revision : 0) ==
             gitops_stack_at(repository, part).mod_revision) {
             continue;
@@ -190,7 +182,7 @@ static int read_stored_spec(const struct sync *sync, size_t part, struct tt_aren
     struct tt_str text;
     yyjson_doc *doc = NULL;
     tt_arena_hold_secret(arena);
-    if (!tt_item_json(sync->pass->seal, item_of(sync->pass, &ref), arena, &text) ||
+    if (!tt_item_json(sync->pass->seal, tt_object_item(sync->pass->version, &ref), arena, &text) ||
         tt_renames_read(arena, text, &doc, NULL) != TT_OK) {
         return TT_FAIL(err, TT_EUNAVAILABLE, "cannot read the Stack %s", name);
     }
@@ -336,7 +328,7 @@ struct lookup {
 static const struct tt_item *readable_item(struct lookup *lookup, const struct tt_object_ref *ref)
 {
     return lookup->has_identity && admission_allows_verb(&lookup->identity.admission, "get", ref)
-               ? item_of(lookup->sync->pass, ref)
+               ? tt_object_item(lookup->sync->pass->version, ref)
                : NULL;
 }
 

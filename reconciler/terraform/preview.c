@@ -1,20 +1,10 @@
 /* Builds the request that previews a provider's plan for an object that is about to be written. It
  * is a refresh request with the planned arguments and the stored state. */
 #include "lib/json/build.h"
+#include "model/lookup/item.h"
 #include "model/object/renames.h"
 #include "reconciler/terraform/claim.h"
 #include "reconciler/terraform/definition.h"
-
-/* Returns the stored item of an object, or NULL. */
-static const struct tt_item *find(const struct tt_preview_subject *subject,
-                                  const struct tt_object_ref *ref)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK
-               ? tt_version_get(subject->version, tt_buf_view(&key))
-               : NULL;
-}
 
 static int read_provider(const struct tt_preview_subject *subject, struct tt_arena *arena,
                          struct resource_pass *res, struct tt_err *err)
@@ -24,7 +14,7 @@ static int read_provider(const struct tt_preview_subject *subject, struct tt_are
     res->provider.ref = (struct tt_object_ref){.group = TT_STR("infra.tutti.dev"),
                                                .resource = TT_STR("providers"),
                                                .name = resource_provider_name(res)};
-    const struct tt_item *item = find(subject, &res->provider.ref);
+    const struct tt_item *item = tt_object_item(subject->version, &res->provider.ref);
     if (item == NULL || !tt_item_json(NULL, item, arena, &text)) {
         return TT_OK;
     }

@@ -11,6 +11,7 @@
  * A data source records the hash for its published attributes in status.appliedHash (ADR 0641). */
 #include "base/hash.h"
 #include "lib/json/build.h"
+#include "model/lookup/item.h"
 #include "model/object/repair.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/effects/effects.h"
@@ -33,11 +34,7 @@ static uint64_t secret_revision(const struct tt_version *version, yyjson_val *en
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"),
                                       tt_json_get_str(entry, "namespace"),
                                       tt_json_get_str(entry, "secret")};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(version, &ref);
     return item != NULL ? item->mod_revision : 0;
 }
 

@@ -19,6 +19,7 @@
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/workflow/resource.h"
+#include "model/lookup/item.h"
 #include "reconciler/engine/observer.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
@@ -217,13 +218,9 @@ static struct tt_str title_or(struct tt_str title, struct tt_str name)
 static struct tt_str arn_of(const struct event_log *log, const struct tt_observer *observer,
                             const struct tt_view *view)
 {
-    TT_AUTO_BUF struct tt_buf key;
     struct tt_str name = tt_view_str(view, "spec.stateMachine"), title = TT_STR("");
     const struct tt_object_ref ref = tt_workflow_machine(log->scratch, view->ref.ns, name, 0);
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *machine = tt_key_object(&key, &ref, NULL) == TT_OK
-                                        ? tt_version_get(observer->version, tt_buf_view(&key))
-                                        : NULL;
+    const struct tt_item *machine = tt_object_item(observer->version, &ref);
     if (machine != NULL) { /* valid names never need escapes */
         title = tt_json_find_str(machine->value.bytes, TT_STR("spec"), TT_STR("title"));
     }

@@ -7,6 +7,7 @@
  *
  * A key names one such object. It is enqueued when the object changes or one of its executions
  * finishes. A new leader checks all snapshots once. */
+#include "model/lookup/item.h"
 #include "reconciler/workflow/step.h"
 #include "reconciler/workflow/workflow.h"
 
@@ -41,13 +42,9 @@ static bool is_current(const struct tt_pass *pass, const struct tt_object_ref *r
     uint64_t number = 0;
     bool is_found = false;
     for (size_t i = 0; i < 2 && !is_found; i++) {
-        TT_AUTO_BUF struct tt_buf key;
         struct tt_object_ref one = *ref;
         one.resource = tt_str_c(resources[i]);
-        tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-        const struct tt_item *item = tt_key_object(&key, &one, NULL) == TT_OK
-                                         ? tt_version_get(pass->version, tt_buf_view(&key))
-                                         : NULL;
+        const struct tt_item *item = tt_object_item(pass->version, &one);
         is_found = item != NULL && tt_str_to_u64(revision, &number) && item->mod_revision == number;
     }
     return is_found;

@@ -5,7 +5,7 @@
 
 #include "api/serve/worker.h"
 #include "lib/json/json.h"
-#include "model/object/keys.h"
+#include "model/lookup/item.h"
 
 enum { GRACE_DAYS = 30, DAY_MS = 86400000, CLOCK_TOLERANCE_MS = 3600000 };
 
@@ -14,11 +14,8 @@ enum { GRACE_DAYS = 30, DAY_MS = 86400000, CLOCK_TOLERANCE_MS = 3600000 };
 static bool read_time(struct api_request *rq, struct tt_version *version,
                       const struct tt_object_ref *ref, const char *field, uint64_t *ret_ms)
 {
-    TT_AUTO_BUF struct tt_buf key;
     yyjson_doc *doc = NULL;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item =
-        tt_key_object(&key, ref, NULL) == TT_OK ? tt_version_get(version, tt_buf_view(&key)) : NULL;
+    const struct tt_item *item = tt_object_item(version, ref);
     if (item == NULL || tt_json_read(rq->arena, item->value.bytes, &doc, NULL) != TT_OK) {
         return false;
     }

@@ -5,6 +5,7 @@
 
 #include "api/admission/deputy.h"
 #include "api/admission/plugin.h"
+#include "model/lookup/item.h"
 #include "model/object/secret.h"
 
 enum { TEXT_SIZE_MAX = 512, SECRET_SIZE_MAX = 64 << 10 };
@@ -113,11 +114,7 @@ static const struct tt_item *find_secret(const struct tt_version *version, struc
                                          struct tt_str name)
 {
     const struct tt_object_ref ref = {TT_STR(""), TT_STR("secrets"), ns, name};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return name.len > 0 && tt_key_object(&key, &ref, NULL) == TT_OK
-               ? tt_version_get(version, tt_buf_view(&key))
-               : NULL;
+    return tt_object_item(version, &ref);
 }
 
 static bool is_too_large(const struct tt_version *version, struct tt_str ns, struct tt_str name)

@@ -8,6 +8,7 @@
 #include "api/admission/deputy.h"
 #include "base/map.h"
 #include "lib/json/find.h"
+#include "model/lookup/item.h"
 #include "model/object/deletion.h"
 #include "model/schema/kind_lookup.h"
 
@@ -105,11 +106,7 @@ static bool is_orphaning(const struct tt_admission *admission, const struct tt_k
 {
     const struct tt_object_ref ref = {kind->group, kind->plural, TT_STR(""),
                                       tt_json_mut_get_text(reference, "name")};
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_object(&key, &ref, NULL) == TT_OK
-                                     ? tt_version_get(admission->version, tt_buf_view(&key))
-                                     : NULL;
+    const struct tt_item *item = tt_object_item(admission->version, &ref);
     if (item == NULL) {
         return false;
     }

@@ -17,6 +17,7 @@
 #include "lib/json/build.h"
 #include "lib/json/find.h"
 #include "model/kinds/workflow/workflow.h"
+#include "model/lookup/item.h"
 
 enum {
     VERSIONS_MAX = 1000,            /* per StateMachine, as in Step Functions */
@@ -28,22 +29,13 @@ static int too_large(struct tt_err *err)
     return TT_FAIL(err, TT_ETOOLARGE, "the request is too large");
 }
 
-static const struct tt_item *find(const struct tt_admission *admission,
-                                  const struct tt_object_ref *ref)
-{
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, ref, NULL) == TT_OK
-               ? tt_version_get(admission->version, tt_buf_view(&key))
-               : NULL;
-}
-
 /* Ignores objects left over from an earlier StateMachine with the same name. */
 static const struct tt_item *find_owned(const struct tt_admission *admission, struct tt_str machine,
                                         const struct tt_object_ref *ref)
 {
     const struct tt_object_ref owner = tt_workflow_machine(admission->arena, ref->ns, machine, 0);
-    const struct tt_item *parent = find(admission, &owner), *item = find(admission, ref);
+    const struct tt_item *parent = tt_object_item(admission->version, &owner),
+                         *item = tt_object_item(admission->version, ref);
     return parent != NULL && item != NULL &&
                    tt_workflow_is_owned_by(item->value.bytes, parent->value.bytes)
                ? item
@@ -54,7 +46,8 @@ const struct tt_item *admission_machine(const struct tt_admission *admission, st
                                         struct tt_str machine, int64_t version)
 {
     const struct tt_object_ref ref = tt_workflow_machine(admission->arena, ns, machine, version);
-    return version > 0 ? find_owned(admission, machine, &ref) : find(admission, &ref);
+    return version > 0 ? find_owned(admission, machine, &ref)
+                       : tt_object_item(admission->version, &ref);
 }
 
 static struct tt_object_ref alias_ref(const struct tt_admission *admission, struct tt_str ns,

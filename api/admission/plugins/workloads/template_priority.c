@@ -5,6 +5,7 @@
 #include "api/admission/plugin.h"
 #include "api/admission/plugins/core/priority.h"
 #include "model/kinds/core/system_namespace.h"
+#include "model/lookup/item.h"
 
 static int template_create(struct tt_admission *admission, struct tt_object *object,
                            struct tt_err *err)
@@ -90,10 +91,7 @@ static bool is_new_class(const struct tt_admission *admission, const struct tt_o
         return false;
     }
     const struct tt_object_ref ref = admission_ref(object);
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    return tt_key_object(&key, &ref, NULL) == TT_OK &&
-           tt_version_get(admission->version, tt_buf_view(&key)) == NULL;
+    return tt_object_item(admission->version, &ref) == NULL;
 }
 
 void tt_admission_warn_priority(const struct tt_admission *admission,
