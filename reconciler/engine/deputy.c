@@ -295,10 +295,14 @@ static int check_account(struct tt_pass *pass, const struct tt_object_ref *ref,
         return TT_FAIL(err, TT_EFORBIDDEN, "the ServiceAccount does not exist");
     }
     identity->needs_takeover = tt_author_is_former(pass->version, pass->ns, author);
-    return identity->needs_takeover ? TT_FAIL(err, TT_EFORBIDDEN,
-                                              "the ServiceAccount's current namespace was created "
-                                              "after this spec was written")
-                                    : TT_OK;
+    if (!identity->needs_takeover) {
+        return TT_OK;
+    }
+    /* A record without a revision does not show whether the namespace was recreated too. */
+    bool has_revision = tt_json_get_i64(author, "revision", 0) > 0;
+    return TT_FAIL(err, TT_EFORBIDDEN, "%s was created after this spec was written",
+                   has_revision ? "the ServiceAccount's current namespace"
+                                : "the current ServiceAccount");
 }
 
 /* Checks a ServiceAccount, or that a user's certificates were not revoked after the user became

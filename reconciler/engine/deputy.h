@@ -28,9 +28,8 @@ struct tt_identity {
 /* Finds the identity that `object`, a stored object in the namespace `ns`, acts as: its
  * spec.serviceAccountName, else that of the Stack that still specifies it, else its author. Returns
  * TT_EFORBIDDEN for a missing ServiceAccount, an author whose namespace was recreated, a revoked
- * user or too deeply nested Stacks. Does not
- * set pass->deputy. *rbac is the controller's RBAC index, initially NULL, which this function
- * replaces when it is needed and stale. */
+ * user or too deeply nested Stacks. Does not set pass->deputy. *rbac is the controller's RBAC
+ * index, initially NULL, which this function replaces when it is needed and stale. */
 int tt_pass_identity(struct tt_pass *pass, struct tt_rbac **rbac, struct tt_str ns,
                      yyjson_val *object, struct tt_identity *ret_identity,
                      struct tt_err *err) TT_MUST_USE;

@@ -74,6 +74,7 @@ class Recreation(DeputyTest):
         self.assertEqual(response.code, 200, response.text)
         wait_for("the failure", lambda: "rollback keeps the identity" in str(self.status(path)))
         self.wait_paused(path)
+        self.assertIn("was written; change the spec", str(self.status(path)))
 
     def test_impersonated_former_account_pauses(self):
         user = {"Impersonate-User": f"system:serviceaccount:{self.ns}:ci"}

@@ -144,6 +144,16 @@ int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity,
     return r != TT_OK ? r : authorize_rollback(stack, ret_identity, err);
 }
 
+struct tt_str stack_pause(const struct stack_pass *stack, const struct tt_identity *identity,
+                          const struct tt_err *cause)
+{
+    /* A takeover does not replace the identity of a rollback. */
+    yyjson_val *earlier = tt_json_get(stack->view.root, "status.lastReadyIdentity");
+    return earlier != NULL && identity->author == earlier
+               ? tt_pass_pause_with_advice(stack->pass, identity, cause, "change the spec")
+               : tt_pass_pause(stack->pass, identity, cause);
+}
+
 bool stack_authorize_replacement(const struct stack_pass *stack,
                                  const struct tt_stack_change *change, struct stack_state *state)
 {

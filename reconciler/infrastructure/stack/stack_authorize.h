@@ -20,6 +20,9 @@ void stack_deleter_fini(struct stack_deleter *deleter);
  * it may apply that spec and prune the other objects. Initializes the zeroed `deleter`. */
 int stack_authorize(struct stack_pass *stack, struct tt_identity *ret_identity,
                     struct stack_deleter *deleter, struct tt_err *err) TT_MUST_USE;
+/* Calls tt_pass_pause with the results of a failed stack_authorize, and returns the message. */
+struct tt_str stack_pause(const struct stack_pass *stack, const struct tt_identity *identity,
+                          const struct tt_err *cause);
 /* Checks that stack->deleter, if there is one, may delete what the object `ref` of the resource
  * `name` manages. For a nested Stack, appends the objects that it must release to `releases`. */
 int stack_authorize_deletion(struct stack_pass *stack, struct tt_str name,

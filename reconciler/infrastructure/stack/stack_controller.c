@@ -289,7 +289,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     tt_err_init(&cause);
     stack_load_cache(stack->caches, stack);
     if (stack_authorize(stack, &identity, &deleter, &cause) != TT_OK) {
-        struct tt_str message = tt_pass_pause(pass, &identity, &cause);
+        struct tt_str message = stack_pause(stack, &identity, &cause);
         stack->is_paused = true;
         if (!stack_was_paused(stack)) {
             tt_pass_event(pass, &stack->view, TT_EVENT_WARNING, TT_REASON_PAUSED, "%.*s",

@@ -5,6 +5,7 @@
 #include "api/admission/deputy.h"
 #include "reconciler/engine/audit/record.h"
 #include "reconciler/engine/cost/resize.h"
+#include "reconciler/engine/deputy.h"
 #include "reconciler/engine/effects/effect.h"
 #include "store/audit.h"
 #include "tests/unit/store/store_support.h"
@@ -271,9 +272,42 @@ static void writes_on_behalf_of_a_user_have_the_limits_of_clients(void **state)
     world_free(world);
 }
 
+/* Returns the result of assuming the identity of a record that an earlier version wrote. */
+static int assume_without_revision(struct world *world, const char *ns, struct tt_err *err)
+{
+    static const char record[] = "{\"username\":\"system:serviceaccount:default:ci\","
+                                 "\"uid\":\"former\",\"groups\":[]}";
+    struct tt_pass *pass = world_pass(world);
+    struct tt_rbac *rbac = NULL;
+    struct tt_identity identity;
+    yyjson_doc *doc;
+    pass->ns = tt_str_c(ns);
+    assert_int_equal(tt_json_read(pass->arena, tt_str_c(record), &doc, NULL), TT_OK);
+    int r = tt_pass_author(pass, &rbac, yyjson_doc_get_root(doc), &identity, err);
+    assert_int_equal(identity.needs_takeover, r != TT_OK);
+    tt_rbac_unref(rbac);
+    world_commit(world, pass);
+    return r;
+}
+
+static void author_without_a_revision_is_compared_by_uid_in_other_namespaces(void **state)
+{
+    (void)state;
+    struct world *world = start();
+    struct tt_err err;
+    tt_err_init(&err);
+    world_create(world, "v1", "ServiceAccount", "default", "{\"metadata\":{\"name\":\"ci\"}}");
+    assert_int_equal(assume_without_revision(world, "default", &err), TT_OK);
+    assert_int_equal(assume_without_revision(world, "other", &err), TT_EFORBIDDEN);
+    assert_string_equal(tt_err_cause(&err),
+                        "the current ServiceAccount was created after this spec was written");
+    world_free(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(author_without_a_revision_is_compared_by_uid_in_other_namespaces),
         cmocka_unit_test(writes_on_behalf_of_a_user_have_the_limits_of_clients),
         cmocka_unit_test(a_generated_name_that_the_pass_has_used_is_drawn_again),
         cmocka_unit_test(impossible_writes_fail),
