@@ -341,6 +341,25 @@ subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
         self.assertEqual(vault["metadata"]["labels"], {"source": source["metadata"]["uid"]})
         self.assertIn("the rollback kept data", self.status()["resources"][1]["message"])
 
+    def test_long_stored_lists_count_toward_the_cost_limit(self):
+        keys = [f"k{i}" for i in range(45)]
+        manifest = HEAD + f"""\
+  resources:
+  - name: account
+    forEach: {json.dumps(keys)}
+    object: {{apiVersion: v1, kind: ServiceAccount, secrets: [{{name: one}}]}}
+"""
+        self.ctl("apply --wait", manifest)
+        patch = {"secrets": [{"name": f"{i:x}"} for i in range(55_000)]}
+        merge = {"Content-Type": "application/merge-patch+json"}
+        with self.cluster.client() as client:
+            for key in keys:
+                path = f"/api/v1/namespaces/{self.ns}/serviceaccounts/account-{key}"
+                response = client.call("PATCH", path, patch, merge)
+                self.assertEqual(response.code, 200, response.text[:300])
+        output = self.ctl("plan", manifest.replace("name: one", "name: two"), ok=False)
+        self.assertIn("total cost limit", output)
+
     def test_stacks_of_one_plan_share_a_cost_limit(self):
         def stack(name, **spec):
             return {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": name},

@@ -109,6 +109,31 @@ class Revocation(ProvidersTest):
         self.send("PATCH", f"{GROUP}/{self.path}", takeover_of(stored))
         self.wait_resumed()
 
+    def test_account_of_a_recreated_namespace_is_a_former_author(self):
+        def add_pipeline():
+            self.send("POST", "/api/v1/namespaces", named("ci"))
+            self.send("POST", "/api/v1/namespaces/ci/serviceaccounts", named("deploy"))
+
+        add_pipeline()
+        subjects = [{"kind": "ServiceAccount", "name": "deploy", "namespace": "ci"}]
+        self.send("PATCH", f"{BINDINGS}/ann", {"subjects": subjects})
+        with self.cluster.client() as client:
+            response = client.call(
+                "POST", f"{GROUP}/fixturefiles", named(self.name, **self.manifest(self.name)),
+                {"Impersonate-User": "system:serviceaccount:ci:deploy"})  # fmt: skip
+        self.assertEqual(response.code, 201, response.text)
+        self.wait_ready(self.path)
+        self.send("DELETE", "/api/v1/namespaces/ci")
+        wait_for("the deletion", lambda: self.send(
+            "GET", "/api/v1/namespaces/ci", codes=(200, 404))["kind"] == "Status")  # fmt: skip
+        add_pipeline()
+        self.rotate()
+        self.assertEqual(self.read(self.name), "first-value")
+        self.assertIn("namespace was created after", str(self.status(self.path)))
+        stored = self.send("GET", f"{GROUP}/{self.path}")
+        self.send("PATCH", f"{GROUP}/{self.path}", takeover_of(stored))
+        self.wait_resumed()
+
     def test_paused_resource_allows_its_deletion(self):
         self.create()
         self.revoke()
