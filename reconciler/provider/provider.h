@@ -56,7 +56,8 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
  * sealedPassword (for an activation; from the issue's result)}.
  * Result: startMs, expireMs and, after an issue, the encrypted `data` of a Secret and a user's
  * sealedPassword; or `gone` if the user does not exist. A revocation has only `gone`, or `remains`
- * if it has not dropped the user. A pki source adds `ca`, a CredentialCA. */
+ * if it has not dropped the user. A pki source adds `ca`, a CredentialCA. A check has only
+ * `privileged` if a user can keep its access through the permanent role. */
 struct tt_effector *tt_credentials_effector_new(const char *class, const struct tt_domain_env *env);
 /* Creates an effector of class "aws" or "aws-watch" for AWS resources, which are found by their
  * object's UID. An endpoint in the Secret must be in env->egress_hosts.

@@ -87,6 +87,20 @@ static int get_ca_revision(struct tt_pass *pass, const struct tt_view *view, int
     return r;
 }
 
+/* Returns the condition of a source that has passed its check. A privileged role leaves the source
+ * ready, because its applications would otherwise lose their database. */
+static struct tt_condition describe_check(yyjson_val *result)
+{
+    if (yyjson_is_true(yyjson_obj_get(result, "privileged"))) {
+        return (struct tt_condition){
+            "Ready", "True", "PrivilegedRole",
+            TT_STR("users can keep their access after a revocation, because spec.postgres.role or "
+                   "a role granted to it has LOGIN, CREATEROLE or SUPERUSER; remove those "
+                   "attributes, or use another role")};
+    }
+    return (struct tt_condition){"Ready", "True", "Checked", TT_STR("the source passed its check")};
+}
+
 static int reconcile_source(struct tt_controller *self, struct tt_pass *pass,
                             const struct tt_view *view, struct tt_err *err)
 {
@@ -114,8 +128,7 @@ static int reconcile_source(struct tt_controller *self, struct tt_pass *pass,
     }
     if (is_current && row.state == TT_EFFECT_DONE && row.code == TT_OK &&
         tt_json_iequal(yyjson_obj_get(row.request, "source"), yyjson_obj_get(view->root, "spec"))) {
-        struct tt_condition ready = {"Ready", "True", "Checked",
-                                     TT_STR("the source passed its check")};
+        struct tt_condition ready = describe_check(row.result);
         r = ca_rotation_accept(pass, view, &object, yyjson_obj_get(row.result, "ca"), &ready, err);
         return r == TT_OK ? report(pass, view, &object, &ready, err) : r;
     }

@@ -120,6 +120,16 @@ class Databases(Base):
             wait_for("the revocation", lambda: not self.get("credentialleases", name))
         self.wait_revoked()
 
+    def test_privileged_role_is_reported_and_still_issues_users(self):
+        self.db.sql("CREATE ROLE parent; GRANT parent TO shop")
+        changes = [("shop LOGIN", "PrivilegedRole"), ("shop NOLOGIN", "Checked"),
+                   ("parent CREATEROLE", "PrivilegedRole")]  # fmt: skip
+        for i, (change, reason) in enumerate(changes):
+            self.db.sql(f"ALTER ROLE {change}")
+            self.patch("credentialsources", self.ns, {"spec": {"ttl": f"{30 + i}m"}})
+            self.wait_reason("credentialsources", self.ns, reason)
+        self.lease("mine")
+
     def test_denied_termination_is_reported(self):
         session = self.starting_session(self.lease("mine"))
         privilege, shop = "EXECUTE ON FUNCTION pg_terminate_backend", self.db.superuser("shop")

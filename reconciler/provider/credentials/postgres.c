@@ -97,12 +97,19 @@ static int generate(struct issuer_job *job, struct tt_err *err)
     return r;
 }
 
-/* Creates a user and rolls that back, which tests the role and the administrator's privileges. */
+/* Creates a user and rolls that back, which tests the role and the administrator's privileges.
+ * Reports whether the user could assume a role with which it can create another login. */
 static void check(struct pq *pq)
 {
-    const char *owner_id = pq_identifier(pq, tt_json_get_str(pq->job->source, "postgres.role"));
+    struct tt_str role = tt_json_get_str(pq->job->source, "postgres.role");
     pq_run(pq, "BEGIN; CREATE ROLE tutti_check_%08x IN ROLE %s ROLE CURRENT_USER; ROLLBACK",
-           (unsigned)tt_random_u64(), owner_id);
+           (unsigned)tt_random_u64(), pq_identifier(pq, role));
+    if (*pq_run(pq,
+                "SELECT 1 FROM pg_roles WHERE (rolcanlogin OR rolcreaterole OR rolsuper) AND "
+                "pg_has_role(%s, oid, 'MEMBER') LIMIT 1",
+                pq_literal(pq, role)) != '\0') {
+        pq->job->result = TT_STR("{\"privileged\":true}");
+    }
 }
 
 /* Creates the user with the password in the request, because a tenant can replace the lease's
