@@ -139,6 +139,10 @@ enum tt_pod_security tt_admission_warn_level(struct tt_admission *admission,
  * PriorityClass (template_priority.c). */
 void tt_admission_warn_priority(const struct tt_admission *admission,
                                 const struct tt_object *object, struct tt_issues *warnings);
+/* Adds a warning if sites still have Deliveries from an earlier namespace with the name of a new
+ * Namespace (withdrawal.c). */
+void tt_admission_warn_deliveries(const struct tt_admission *admission,
+                                  const struct tt_object *object, struct tt_issues *warnings);
 
 /* Checks that the pod's PodDisruptionBudget, if any, allows an eviction (else TT_EBUSY), charges it
  * and adds the DisruptionTarget condition to `pod` (eviction.c). Does nothing for a pod that is

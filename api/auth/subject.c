@@ -32,17 +32,19 @@ static bool set_user(struct tt_arena *arena, const struct tt_peer_identity *peer
     return true;
 }
 
-static bool set_node_owner(struct tt_arena *arena, const char *owner, struct tt_subject *subject)
+static bool set_node_owner(struct tt_arena *arena, const struct tt_peer_identity *peer,
+                           struct tt_subject *subject)
 {
     struct tt_subject_extra *extra = tt_arena_alloc(arena, sizeof *extra);
     struct tt_str *value = tt_arena_alloc(arena, sizeof *value);
     if (extra == NULL || value == NULL) {
         return false;
     }
-    *value = tt_str_c(owner);
+    *value = tt_str_c(peer->owner);
     *extra = (struct tt_subject_extra){TT_STR(TT_SUBJECT_NODE_OWNER), value, 1};
     subject->extra = extra;
     subject->extra_count = 1;
+    subject->issued_revision = peer->issued_revision;
     return true;
 }
 
@@ -77,7 +79,7 @@ bool tt_subject_from_peer(struct tt_arena *arena, const struct tt_peer_identity 
         subject.groups = agent_groups;
         subject.group_count = 2;
         subject.node = tt_str_c(peer->name);
-        if (peer->owner[0] != '\0' && !set_node_owner(arena, peer->owner, &subject)) {
+        if (peer->owner[0] != '\0' && !set_node_owner(arena, peer, &subject)) {
             return false;
         }
         break;

@@ -167,16 +167,16 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     bool is_dependency = !is_workload(run, view);
     yyjson_val *manifest = tt_json_get(view->root, "spec.object");
     bool is_outside = deletes_outside(run, view->root);
-    bool is_guarded = is_outside || (hold->indirect == NULL &&
-                                     ((!is_dependency && has_lost_labels(run, hold, view->item)) ||
-                                      hold_deletes_data(run->pass->kinds, manifest)));
+    bool is_rbac = is_dependency && !may_be_dependency(run, view);
+    bool is_guarded = is_outside || has_lost_labels(run, hold, view->item) ||
+                      (hold->indirect == NULL && hold_deletes_data(run->pass->kinds, manifest));
     if (is_dependency && !is_guarded) {
         return TT_OK;
     }
     int r = indirect_find_source(indirect, hold->site, view->root, &source, err);
     /* A deletion on the hub is not authorized for the objects at the site (ADR 0860). */
     bool is_deleted = source == NULL && !is_outside;
-    orphan->is_exempt = is_deleted && !is_dependency;
+    orphan->is_exempt = is_deleted && (!is_dependency || is_rbac);
     if (r != TT_OK || is_deleted || !is_guarded) {
         return r;
     }

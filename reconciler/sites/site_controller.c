@@ -13,6 +13,8 @@
 
 enum { HEARTBEAT_TIMEOUT_MS = 30000, MESSAGE_SIZE_MAX = 1024 };
 #define GROUP "site.tutti.dev"
+/* On the namespace of a site's Deliveries, a copy of the Site's status.clusterId. */
+#define CLUSTER_ID_ANNOTATION GROUP "/cluster-id"
 
 /* Sets the time of the last heartbeat to now. Returns false if the size limit is exceeded. */
 static bool restart_timeout(struct tt_pass *pass, struct tt_object *object)
@@ -70,7 +72,7 @@ static bool check_cluster(struct tt_pass *pass, const struct tt_view *site,
 {
     struct tt_condition condition = {"ClusterAccepted", "True", "Accepted",
                                      TT_STR("no other cluster is pending")};
-    struct tt_str pending = tt_view_str(site, "status.pendingClusterId");
+    struct tt_str pending = tt_json_mut_get_str(object->root, "status.pendingClusterId");
     if (pending.len > 0) {
         condition.status = "False";
         condition.reason = "ClusterMismatch";
@@ -85,18 +87,52 @@ static bool check_cluster(struct tt_pass *pass, const struct tt_view *site,
     return condition.message.len > 0 && tt_pass_set_condition(pass, site, object, &condition);
 }
 
+static bool has_deliveries(const struct tt_pass *pass, struct tt_str ns)
+{
+    TT_AUTO_FREE char *from = tt_xasprintf("o/" GROUP "/deliveries/%.*s/", TT_STR_ARG(ns));
+    TT_AUTO_FREE char *to = tt_xasprintf("o/" GROUP "/deliveries/%.*s0", TT_STR_ARG(ns));
+    return tt_version_count_range(pass->version, tt_str_c(from), tt_str_c(to)) > 0;
+}
+
+/* Copies the Site's cluster ID to its namespace `ns`. A new Site that inherits Deliveries takes the
+ * ID from there instead, so that they do not reach another cluster (ADR 0913). */
+static int sync_cluster_id(struct tt_pass *pass, const struct tt_view *ns, struct tt_object *site,
+                           struct tt_err *err)
+{
+    struct tt_str id = tt_json_mut_get_str(site->root, "status.clusterId");
+    struct tt_str copy = tt_json_str_of(
+        yyjson_obj_get(tt_json_get(ns->root, "metadata.annotations"), CLUSTER_ID_ANNOTATION));
+    bool is_new = tt_json_mut_get(site->root, "status.conditions") == NULL;
+    struct tt_object object;
+    if (tt_str_eq(id, copy) || tt_view_is_deleting(ns)) {
+        return TT_OK;
+    }
+    if (is_new && copy.len > 0 && has_deliveries(pass, ns->ref.name)) {
+        bool ok = (id.len == 0 ||
+                   tt_json_set_str(site->doc, site->root, "status.pendingClusterId", id)) &&
+                  tt_json_set_str(site->doc, site->root, "status.clusterId", copy);
+        return ok ? TT_OK : TT_TOO_LARGE(err, "the Site status");
+    }
+    int r = tt_pass_edit(pass, ns, &object, err);
+    if (r == TT_OK) {
+        r = tt_object_annotate(&object, TT_STR(CLUSTER_ID_ANNOTATION), id, err);
+    }
+    return r == TT_OK ? tt_pass_update(pass, ns, &object, TT_PART_MAIN, err) : r;
+}
+
 /* Creates the namespace for the site's Deliveries. Deleting it removes them without notifying the
  * site. */
-static int ensure_namespace(struct tt_pass *pass, struct tt_str site, struct tt_err *err)
+static int ensure_namespace(struct tt_pass *pass, struct tt_object *site, struct tt_err *err)
 {
-    const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(site));
+    const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s",
+                                       TT_STR_ARG(tt_object_name(site)));
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
     struct tt_view view;
     int r = name != NULL
                 ? tt_pass_get(pass, &ref, &view, err)
                 : TT_FAIL(err, TT_ETOOLARGE, "the site's namespace exceeds the size limit");
     if (r != TT_OK || view.item != NULL) {
-        return r;
+        return r == TT_OK ? sync_cluster_id(pass, &view, site, err) : r;
     }
     yyjson_mut_doc *doc = tt_json_new(pass->arena);
     yyjson_mut_val *root = TT_JSON_BUILD(doc, "{metadata: {name: %}}", TT_IN(name));
@@ -113,9 +149,9 @@ static int reconcile_site(struct tt_controller *self, struct tt_pass *pass,
 {
     struct tt_object object;
     (void)self; /* the controller has no state */
-    int r = ensure_namespace(pass, view->ref.name, err);
+    int r = tt_pass_edit(pass, view, &object, err);
     if (r == TT_OK) {
-        r = tt_pass_edit(pass, view, &object, err);
+        r = ensure_namespace(pass, &object, err);
     }
     if (r != TT_OK) {
         return r;

@@ -286,6 +286,46 @@ class OperatorErrors(DeputyTest):
         self.cluster.ctl("site", "invite", self.ns)
         self.confirm(site)
 
+    def test_recreated_site_keeps_configuration_and_roles(self):
+        roles = self.path("rbac.authorization.k8s.io", "roles")
+        self.call("POST", f"{self.core}/secrets", named("tls"))
+        for name in "kept", "revoked":
+            self.call("POST", roles, named(name))
+        site = self.place(3, kinds=["Secret", "Role"])
+        self.call("DELETE", site)
+        self.cluster.ctl("site", "invite", self.ns)
+        self.wait_held(lambda: len(self.placed()) == 3)
+        self.call("DELETE", f"{roles}/revoked")
+        wait_for("the revocation", lambda: len(self.placed()) == 2)
+        self.confirm(site)
+
+    def test_recreated_site_keeps_its_cluster_while_it_has_deliveries(self):
+        self.call("POST", self.path("apps", "deployments"), named("web", spec=workload()))
+        site, home = self.place(1), f"/api/v1/namespaces/site-{self.ns}"
+        cluster_id = "3f0c5a1e-7b52-4d0e-9a43-6c1d2e8f9b70"
+
+        def recreate():
+            self.call("DELETE", site)
+            self.cluster.ctl("site", "invite", self.ns, "--labels", f"kind={self.ns}")
+            wait_for("the status", lambda: self.status(site).get("conditions"))
+            return self.status(site).get("clusterId")
+
+        self.cluster.ctl("site", "accept", self.ns, cluster_id)
+        wait_for("the copy of the ID", lambda: cluster_id in str(self.call("GET", home)))
+        self.assertEqual(recreate(), cluster_id)
+        self.call("DELETE", self.path("apps", "deployments") + "/web")
+        wait_for("the withdrawal", lambda: not self.placed())
+        self.call("DELETE", f"/apis/{SITE}/v1/namespaces/site-{self.ns}/deliveries")
+        self.assertIsNone(recreate())
+
+    def test_recreated_namespace_warns_about_its_deliveries(self):
+        self.call("POST", self.path("apps", "deployments"), named("web", spec=workload()))
+        self.place(1)
+        self.call("DELETE", self.core)
+        wait_for("the deletion", lambda: not self.exists(self.core))
+        response = self.send("POST", "/api/v1/namespaces", named(self.ns))
+        self.assertIn("earlier namespace", str(response.headers))
+
     def test_relabeled_site_keeps_data(self):
         self.call("POST", self.stacks, stack("db", claim_resource(), suspend=True))
         site = self.place(1, kinds=["Stack"])

@@ -340,6 +340,7 @@ class Restore(unittest.TestCase):
 
     def test_node_that_joined_after_the_backup_stays_dedicated(self):
         cluster = self.enterContext(Cluster(count=1))
+        cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}}, codes=(201,))
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
 
         def post(user, path, body):
@@ -371,6 +372,7 @@ class Restore(unittest.TestCase):
             return node["metadata"].get("labels", {}).get("tutti.dev/dedicated-namespace")
 
         certify("joined", "", "join", token=token("joined", "--owner", "shop"))
+        certify("former", "", "join", token=token("former", "--owner", "reused"))
         certify("shared", "", "join", token=token("shared"))
         token("older", "--owner", "shop")
         cluster.issue("agent", "older")  # without an owner, which its renewal adds
@@ -380,6 +382,14 @@ class Restore(unittest.TestCase):
         self.assertEqual([register(name) for name in ("joined", "older", "shared")],
                          ["shop", "shop", None])  # fmt: skip
         token("joined", "--owner", "shop")  # the namespace owns the name again
+
+        post("admin", "/api/v1/namespaces", {"metadata": {"name": "reused"}})
+        with self.assertRaisesRegex(AssertionError, "earlier namespace named reused"):
+            certify("former", "former", "certificates/renew")
+        self.assertEqual(register("former"), "namespace.deleted")
+        certify("former", "former", "certificates/renew")
+        cluster.call("DELETE", "/api/v1/nodes/former")
+        self.assertEqual(register("former"), "namespace.deleted")
 
     def test_new_permission_does_not_bypass_the_pause(self):
         """A request that is denied at first is authorized again on a newer version."""

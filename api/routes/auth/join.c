@@ -21,6 +21,7 @@
  * Failure: every invalid token gets the same message. A name conflict is reported only to the
  * holder of a valid token. */
 #include "api/admission/context.h"
+#include "api/auth/recreation.h"
 #include "api/routes/auth/reissue.h"
 #include "api/routes/auth/signer.h"
 #include "api/routes/features.h"
@@ -616,6 +617,24 @@ static void join_groups(const struct tt_peer_identity *peer, char out[GROUPS_SIZ
     }
 }
 
+/* Rejects the renewal for a node whose owner a restore has lost, if the namespace of that name is
+ * newer than the certificate. The new certificate would make the node pass as that namespace's. */
+static int check_owner(struct api_request *rq, struct tt_version *version,
+                       const struct tt_peer_identity *peer, struct tt_err *err)
+{
+    const char *recorded = "";
+    if (peer->role != TT_IDENTITY_AGENT ||
+        !tt_namespace_is_newer(version, tt_str_c(peer->owner), peer->issued_revision)) {
+        return TT_OK;
+    }
+    int r = api_name_owner(rq, version, peer->name, &recorded, err);
+    return r != TT_OK || recorded[0] != '\0'
+               ? r
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "the node %s belongs to an earlier namespace named %s: join it again",
+                         peer->name, peer->owner);
+}
+
 /* A renewal request. */
 struct renew_op {
     struct tt_str csr;      /* PEM; from the parsed body, in the arena */
@@ -646,7 +665,10 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
         .validity_s = tt_pki_renewal_validity_s(peer),
     };
     struct tt_str certificate;
-    int r = api_sign(rq, version, op->csr, &subject, &certificate, err);
+    int r = check_owner(rq, version, peer, err);
+    if (r == TT_OK) {
+        r = api_sign(rq, version, op->csr, &subject, &certificate, err);
+    }
     return r ? r : respond_certificate(rq, certificate, false, err);
 }
 
@@ -698,6 +720,9 @@ static int reissue_with(struct api_request *rq, struct tt_version *version, stru
                                            .validity_s = tt_pki_renewal_validity_s(&op->node)};
     struct tt_str certificate;
     int r = api_reissue_check(rq, version, &op->node, err);
+    if (r == TT_OK) {
+        r = check_owner(rq, version, &op->node, err);
+    }
     if (r == TT_OK) {
         r = api_sign(rq, version, op->csr, &subject, &certificate, err);
     }

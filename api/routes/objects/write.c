@@ -84,6 +84,7 @@ void api_write_warn(struct api_request *rq, struct api_write *op, const struct t
     tt_object_warnings(object, tt_admission_warn_level(&op->admission, object), &rq->warnings);
     tt_renames_warn(rq->kind, op->body, &rq->warnings);
     tt_admission_warn_priority(&op->admission, object, &rq->warnings);
+    tt_admission_warn_deliveries(&op->admission, object, &rq->warnings);
     warn_egress(rq, object);
     warn_unserved(rq, op, object);
 }

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "api/admission/plugin.h"
+#include "api/auth/recreation.h"
 #include "model/kinds/core/dedicated_node.h"
 #include "model/kinds/core/system_namespace.h"
 #include "model/kinds/infra/node_pool.h"
@@ -89,7 +90,8 @@ static struct tt_str certified_owner(const struct tt_admission *admission)
 }
 
 /* Sets *ret_owner to the namespace that owns the node, or to "". Records an owner that only the
- * certificate names, because the node joined after the backup that was restored. */
+ * certificate names, because the node joined after the backup that was restored. That owner counts
+ * as deleted if its namespace is newer than the certificate. */
 static int find_owner(struct tt_admission *admission, struct tt_str name, struct tt_str *ret_owner,
                       struct tt_err *err)
 {
@@ -100,19 +102,26 @@ static int find_owner(struct tt_admission *admission, struct tt_str name, struct
         return TT_OK; /* no token can have such a name */
     }
     const struct tt_item *row = tt_version_get(admission->version, tt_buf_view(&key));
+    struct tt_str record = *ret_owner;
     if (row != NULL && tt_deleted_owner(row->value.bytes).len > 0) {
         *ret_owner = TT_STR(TT_DEDICATED_TO_NONE);
+    } else if (row == NULL && record.len > 0 &&
+               tt_namespace_is_newer(admission->version, record,
+                                     admission->subject->issued_revision)) {
+        *ret_owner = TT_STR(TT_DEDICATED_TO_NONE);
+        record = tt_str_c(
+            tt_arena_printf(admission->arena, "%.*s" TT_OWNER_DELETED, TT_STR_ARG(record)));
     } else if (ret_owner->len == 0 && row != NULL &&
                format_dns1123_label(row->value.bytes) == NULL) {
         *ret_owner = row->value.bytes;
     }
     char *copy = tt_arena_strndup(admission->arena, key.ptr, key.len);
-    if (copy == NULL) {
+    if (copy == NULL || (row == NULL && ret_owner->len > 0 && record.len == 0)) {
         return TT_TOO_LARGE(err, "the request");
     }
     const struct tt_txn_op put = {.kind = TT_OP_PUT,
                                   .key = tt_str(copy, key.len),
-                                  .value = {.codec = TT_CODEC_RECORD, .bytes = *ret_owner}};
+                                  .value = {.codec = TT_CODEC_RECORD, .bytes = record}};
     int r = tt_admission_compare(admission, put.key, row != NULL ? row->mod_revision : 0, err);
     return r == TT_OK && row == NULL && ret_owner->len > 0
                ? tt_admission_add_op(admission, &put, err)

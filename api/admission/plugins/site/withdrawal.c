@@ -5,6 +5,7 @@
 
 #include "model/kinds/site/placed.h"
 #include "model/kinds/site/retention.h"
+#include "model/lookup/item.h"
 #include "model/object/renames.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
@@ -100,6 +101,20 @@ static int find_expansion(void *ctx, const struct tt_item *item, struct tt_err *
     return r == TT_OK && yyjson_is_true(tt_json_get(yyjson_doc_get_root(doc), "spec.expandStacks"))
                ? TT_EEXISTS
                : r;
+}
+
+void tt_admission_warn_deliveries(const struct tt_admission *admission,
+                                  const struct tt_object *object, struct tt_issues *warnings)
+{
+    const struct tt_object_ref ref = admission_ref(object);
+    if (ref.group.len == 0 && tt_str_eq_c(ref.resource, "namespaces") &&
+        tt_object_item(admission->version, &ref) == NULL &&
+        admission_has_deliveries(admission, ref.name)) {
+        tt_issues_add(warnings, TT_ISSUE_NOT_SUPPORTED, TT_STR(""),
+                      "sites still have objects of an earlier namespace with this name; before you "
+                      "give it to another tenant, confirm any held deletion and wait until "
+                      "\"tuttictl get deliveries -A\" lists none of them");
+    }
 }
 
 bool admission_may_be_placed(const struct tt_admission *admission, const struct tt_object *object)
