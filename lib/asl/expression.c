@@ -121,7 +121,7 @@ static size_t path_size(struct tt_str text)
  * States.Format template keeps its brace escapes, because that function interprets them. */
 static int parse_string(struct parser *p, bool is_format, struct asl_expression *out)
 {
-    char *text = tt_arena_alloc(p->arena, p->rest.len);
+    char *text = tt_arena_alloc(p->arena, tt_json_path_quoted_size(p->rest));
     size_t size = 0;
     if (text == NULL) {
         return fail_full(p);

@@ -11,8 +11,10 @@ static int eval(struct cel_run *run, const struct cel_node *node, struct tt_cel_
 
 int cel_fail(struct cel_run *run, const char *fmt, ...)
 {
+    enum { ERROR_COST = 4 }; /* a comprehension can ignore an error for each item */
     char text[TT_ERR_MSG_SIZE];
     va_list args;
+    cel_charge(run, ERROR_COST);
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof text, fmt, args); /* truncation is acceptable */
     va_end(args);
@@ -33,6 +35,7 @@ int cel_no_overload(struct cel_run *run)
 
 int cel_out_of_memory(struct cel_run *run)
 {
+    *run->budget = 0;
     tt_err_init(&run->err);
     return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
 }

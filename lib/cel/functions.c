@@ -86,6 +86,7 @@ static int fn_double(const struct cel_call *call, struct tt_cel_value *ret)
         return TT_OK;
     }
     (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(tt_str_head(of->text, 63)));
+    cel_charge_double(call->run, tt_str_c(text));
     ret->d = strtod(text, &end);
     return of->text.len > 0 && end == text + of->text.len
                ? TT_OK

@@ -192,6 +192,7 @@ static int to_number(struct cel_run *run, struct tt_cel_value *value)
         return TT_OK;
     }
     (void)snprintf(text, sizeof text, "%.*s", TT_STR_ARG(value->text));
+    cel_charge_double(run, value->text);
     double d = strtod(text, &end);
     if (strspn(text, "0123456789+-.eE") != value->text.len || *end != '\0' || !isfinite(d)) {
         return cel_wrong_type(run, "a number", value);

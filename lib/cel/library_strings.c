@@ -27,7 +27,7 @@ static int split(struct cel_run *run, struct tt_str text, struct tt_str separato
 {
     int r = TT_OK;
     while (r == TT_OK && text.len > 0) {
-        ptrdiff_t at = separator.len > 0 ? tt_str_find_str(text, separator)
+        ptrdiff_t at = separator.len > 0 ? cel_search(run, text, separator)
                                          : (ptrdiff_t)cel_text_head(text, 1).len;
         if (at < 0) {
             break;
@@ -148,7 +148,7 @@ static int fn_has_part(const struct cel_call *call, struct tt_cel_value *ret)
     struct tt_str text = call->args[0].text, part = call->args[1].text;
     *ret = cel_bool(call->variant < 0   ? tt_str_starts(text, part)
                     : call->variant > 0 ? tt_str_ends(text, part)
-                                        : part.len == 0 || tt_str_find_str(text, part) >= 0);
+                                        : cel_search(call->run, text, part) >= 0);
     return TT_OK;
 }
 

@@ -120,7 +120,8 @@ int cel_raise(struct cel_run *run, const struct tt_cel_value *failed);
 /* Records "no such overload" in `run`, for an operator or function that does not accept its operand
  * types, and returns TT_EINVALID. */
 int cel_no_overload(struct cel_run *run);
-/* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. */
+/* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. Also empties the budget,
+ * because an operation that fails to allocate may not have charged for its work. */
 int cel_out_of_memory(struct cel_run *run);
 /* Empties the budget, records that in `run` and returns TT_ETOOLARGE. */
 int cel_out_of_budget(struct cel_run *run);
@@ -133,11 +134,19 @@ TT_MUST_USE static inline int cel_spend(struct cel_run *run, uint64_t steps)
     *run->budget -= steps;
     return TT_OK;
 }
+/* Charges `steps` without failing. If that exhausts the budget, the next cel_spend fails. */
+static inline void cel_charge(struct cel_run *run, uint64_t steps)
+{
+    *run->budget -= steps < *run->budget ? steps : *run->budget;
+}
 
 /* ---- values (value.c) ---- */
 
-/* Converts like tt_cel_json, and charges for parsing a double. If that exhausts the budget, the
- * next cel_spend fails. */
+/* Charges for parsing `text` as a double. */
+void cel_charge_double(struct cel_run *run, struct tt_str text);
+/* Searches like tt_str_find_str, and charges the additional cost of a long `part`. */
+ptrdiff_t cel_search(struct cel_run *run, struct tt_str text, struct tt_str part);
+/* Converts like tt_cel_json, and charges for parsing a number that is not a plain integer. */
 struct tt_cel_value cel_from_json(struct cel_run *run, yyjson_mut_val *json);
 
 /* Returns the cost of comparing `name` with the keys of a JSON object of `count` members, beyond

@@ -28,7 +28,7 @@ static size_t limit_of(const struct cel_call *call, size_t index)
 static int fn_contains(const struct cel_call *call, struct tt_cel_value *ret)
 {
     const struct tt_cel_value *args = call->args;
-    *ret = cel_bool(args[1].text.len == 0 || tt_str_find_str(args[0].text, args[1].text) >= 0);
+    *ret = cel_bool(cel_search(call->run, args[0].text, args[1].text) >= 0);
     return read_text(call);
 }
 
@@ -225,7 +225,7 @@ static int fn_replace(const struct cel_call *call, struct tt_cel_value *ret)
     cel_text_begin(call->run, &out);
     int r = read_text(call);
     for (size_t i = 0; r == TT_OK && i < limit_of(call, 3); i++) {
-        ptrdiff_t at = from.len > 0 ? tt_str_find_str(rest, from)
+        ptrdiff_t at = from.len > 0 ? cel_search(call->run, rest, from)
                        : i > 0      ? (ptrdiff_t)character_size(rest)
                                     : 0;
         if (at < 0 || (i > 0 && rest.len == 0)) {
@@ -270,8 +270,8 @@ static int fn_split(const struct cel_call *call, struct tt_cel_value *ret)
     size_t limit = separator.len + rest.len > 0 ? limit_of(call, 2) : 0;
     int r = read_text(call);
     while (r == TT_OK && parts.count < limit) {
-        size_t at =
-            separator.len > 0 ? (size_t)tt_str_find_str(rest, separator) : character_size(rest);
+        size_t at = separator.len > 0 ? (size_t)cel_search(call->run, rest, separator)
+                                      : character_size(rest);
         bool is_last = at >= rest.len || parts.count + 1 == limit;
         r = cel_list_add(call->run, &parts, tt_cel_text(is_last ? rest : tt_str_head(rest, at)));
         if (is_last) {

@@ -93,15 +93,33 @@ struct tt_cel_value tt_cel_json(yyjson_mut_val *json)
     return value;
 }
 
+void cel_charge_double(struct cel_run *run, struct tt_str text)
+{
+    enum { DOUBLE_COST = 4, DIGITS_PER_STEP = 4 };
+    cel_charge(run, DOUBLE_COST + text.len / DIGITS_PER_STEP);
+}
+
+ptrdiff_t cel_search(struct cel_run *run, struct tt_str text, struct tt_str part)
+{
+    /* glibc's memmem can compare a part of up to 256 bytes at each position. */
+    enum { QUADRATIC_SIZE_MAX = 256, PART_BYTES_PER_READ = 64 };
+    ptrdiff_t at = tt_str_find_str(text, part);
+    size_t read_count = part.len > QUADRATIC_SIZE_MAX ? 0 : part.len / PART_BYTES_PER_READ;
+    cel_charge(run, read_count * (at < 0 ? text.len : (size_t)at) / CEL_BYTES_PER_STEP);
+    return at;
+}
+
 struct tt_cel_value cel_from_json(struct cel_run *run, yyjson_mut_val *json)
 {
-    enum { DOUBLE_COST = 4, DIGITS_PER_STEP = 8 };
-    struct tt_cel_value value = tt_cel_json(json);
-    if (value.type == TT_CEL_DOUBLE && yyjson_mut_is_raw(json)) {
-        uint64_t cost = DOUBLE_COST + yyjson_mut_get_len(json) / DIGITS_PER_STEP;
-        *run->budget -= cost < *run->budget ? cost : *run->budget;
+    if (yyjson_mut_is_raw(json)) {
+        struct tt_str text = tt_str(yyjson_mut_get_raw(json), yyjson_mut_get_len(json));
+        int64_t integer = 0;
+        if (tt_str_to_i64(text, &integer)) {
+            return cel_int(integer);
+        }
+        cel_charge_double(run, text);
     }
-    return value;
+    return tt_cel_json(json);
 }
 
 /* ---- lists and maps ---- */

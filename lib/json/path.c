@@ -71,12 +71,21 @@ static bool ends_name(const struct parser *p, char c)
     return c == '\0' || (!is_plain && strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL);
 }
 
+size_t tt_json_path_quoted_size(struct tt_str text)
+{
+    size_t at = 1;
+    while (at < text.len && text.ptr[at] != text.ptr[0]) {
+        at += text.ptr[at] == '\\' ? 2 : 1;
+    }
+    return at < text.len ? at + 1 : text.len;
+}
+
 /* Parses 'text' or "text", in which a backslash escapes the next character. */
 static int parse_quoted(struct parser *p, struct tt_str *ret)
 {
     char quote = peek(p);
     int r;
-    char *out = alloc_zeroed(p, p->rest.len, &r);
+    char *out = alloc_zeroed(p, tt_json_path_quoted_size(p->rest), &r);
     if (out == NULL) {
         return r;
     }
@@ -180,21 +189,24 @@ static int parse_brackets(struct parser *p, struct step *first)
 static int parse_name(struct parser *p, struct tt_str *ret)
 {
     size_t size = 0;
-    size_t at = 0;
+    size_t end = 0;
     int r;
-    char *out = alloc_zeroed(p, p->rest.len + 1, &r);
+    while (end < p->rest.len && !ends_name(p, p->rest.ptr[end])) {
+        end += p->rest.ptr[end] == '\\' && end + 1 < p->rest.len ? 2 : 1;
+    }
+    char *out = alloc_zeroed(p, end + 1, &r);
     if (out == NULL) {
         return r;
     }
-    while (at < p->rest.len && !ends_name(p, p->rest.ptr[at])) {
-        at += p->rest.ptr[at] == '\\' && at + 1 < p->rest.len;
-        out[size++] = p->rest.ptr[at++];
+    for (size_t at = 0; at < end; at++) {
+        at += p->rest.ptr[at] == '\\' && at + 1 < end;
+        out[size++] = p->rest.ptr[at];
     }
     if (size == 0) {
         return fail_here(p, "expected a name");
     }
     *ret = tt_str(out, size);
-    p->rest = tt_str_skip(p->rest, at);
+    p->rest = tt_str_skip(p->rest, end);
     return TT_OK;
 }
 

@@ -26,6 +26,9 @@ int tt_json_path_parse(struct tt_arena *arena, struct tt_str text, const struct 
  * lists, and the operators in, nin, subsetof, anyof, noneof, contains, size and empty. */
 int tt_json_path_parse_jayway(struct tt_arena *arena, struct tt_str text,
                               const struct tt_json_path **ret, struct tt_err *err) TT_MUST_USE;
+/* Returns the size, with its quotes, of the string that starts with the quote at the start of
+ * `text`. A backslash escapes the next character. Returns text.len if the string does not end. */
+size_t tt_json_path_quoted_size(struct tt_str text);
 bool tt_json_path_is_definite(const struct tt_json_path *path);
 bool tt_json_path_is_reference(const struct tt_json_path *path);
 

@@ -124,8 +124,8 @@ static int sync_cluster_id(struct tt_pass *pass, const struct tt_view *ns, struc
  * site. */
 static int ensure_namespace(struct tt_pass *pass, struct tt_object *site, struct tt_err *err)
 {
-    const char *name = tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s",
-                                       TT_STR_ARG(tt_object_name(site)));
+    const char *name =
+        tt_arena_printf(pass->arena, TT_SITE_NAMESPACE "%.*s", TT_STR_ARG(tt_object_name(site)));
     const struct tt_object_ref ref = {.resource = TT_STR("namespaces"), .name = tt_str_c(name)};
     struct tt_view view;
     int r = name != NULL

@@ -115,6 +115,14 @@ static void large_results_exhaust_the_budget(void **state)
         "range(1000).all(i, string(1e308) != '')",
         "range(1000).all(i, tostring(1e-300) != '')",
         "range(1000).all(i, format('%g', 1e308) != '')",
+        "cel.bind(l, range(10).map(i, format('1.%050d1', 0)), range(1000).all(i, max(l) > 0))",
+        "cel.bind(s, format('1.%050d1', 0), range(1000).all(i, [1, 2, 3, 4, 5, 6].all(k, "
+        "double(s) > 0.0)))",
+        "cel.bind(l, jsondecode('[' + join(',', range(10).map(i, format('1.%050d', 0))) + ']'), "
+        "range(1000).all(i, l.sum() > 0))",
+        "cel.bind(l, range(30), range(1000).exists(i, l.exists(x, x))) || true",
+        "cel.bind(s, format('%1000s', ''), cel.bind(part, format('%250s', 'x'), "
+        "range(1000).all(i, !s.contains(part))))",
     };
     TT_AUTO_BUF struct tt_buf result;
     (void)state;
@@ -169,6 +177,22 @@ static void long_field_names_are_charged(void **state)
     }
 }
 
+/* An operation that fails to allocate its result could otherwise be repeated without a charge. */
+static void exhausted_memory_cannot_be_ignored(void **state)
+{
+    TT_AUTO(tt_arena) arena = tt_arena_new(4 << 10, 1 << 20);
+    const char *text = "cel.bind(l, range(1000), l.exists(x, x || l.filter(y, y)) || true)";
+    uint64_t budget = BUDGET;
+    const struct tt_cel_run run = {arena, NULL, &budget};
+    struct tt_cel *cel = NULL;
+    struct tt_cel_value value;
+    (void)state;
+    assert_int_equal(
+        tt_cel_compile_with_library(arena, tt_str_c(text), &(struct tt_cel_names){0}, &cel, NULL),
+        TT_OK);
+    assert_int_equal(tt_cel_eval(cel, &run, &value, NULL), TT_ETOOLARGE);
+}
+
 static void every_function_is_documented(void **state)
 {
     const struct cel_library_function *const tables[] = {
@@ -197,6 +221,7 @@ int main(void)
         cmocka_unit_test(large_results_exhaust_the_budget),
         cmocka_unit_test(nested_optional_values_are_charged),
         cmocka_unit_test(long_field_names_are_charged),
+        cmocka_unit_test(exhausted_memory_cannot_be_ignored),
         cmocka_unit_test(every_function_is_documented),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -148,6 +148,25 @@ static void long_chains_do_not_overflow_the_stack(void **state)
     assert_int_equal(found.count, 1);
 }
 
+static void memory_is_linear_in_the_number_of_names(void **state)
+{
+    static const char *const forms[][3] = {{"[", "'a',", "'a']"}, {"[?(", "@.a||", "@.a)]"}};
+    TT_AUTO_BUF struct tt_buf text;
+    const struct tt_json_path *path = NULL;
+    (void)state;
+    tt_buf_init(&text, 1 << 20);
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(64 << 10, 16 << 20);
+        tt_buf_reset(&text);
+        tt_buf_c(&text, forms[i][0]);
+        for (size_t k = 0; k < 10000; k++) {
+            tt_buf_c(&text, forms[i][1]);
+        }
+        tt_buf_c(&text, forms[i][2]);
+        assert_int_equal(tt_json_path_parse(arena, tt_buf_view(&text), &path, NULL), TT_OK);
+    }
+}
+
 static void assert_puts(struct fixture *f, const char *text, int code, const char *expected)
 {
     const struct tt_json_path *path = NULL;
@@ -192,6 +211,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(syntax_errors_report_their_position, setup, teardown),
         cmocka_unit_test_setup_teardown(expensive_paths_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(long_chains_do_not_overflow_the_stack, setup, teardown),
+        cmocka_unit_test(memory_is_linear_in_the_number_of_names),
         cmocka_unit_test_setup_teardown(references_place_a_value_into_a_copy, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
