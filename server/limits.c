@@ -163,6 +163,13 @@ void server_limits_init(struct server_limits *limits, const struct server_option
         .options = options, .replica = replica, .headroom = tt_headroom_new(0)};
     measure(limits);
     tt_store_set_limits(tt_replica_store(replica), limits->own);
+    uint64_t safe = server_memory("") / MEMORY_DIVISOR;
+    if (options->store_limits.total > safe) {
+        TT_LOG(TT_LOG_WARN, "server",
+               "--store-limit exceeds a third of the memory, so the server may run out of memory "
+               "before the store is full",
+               TT_F_U64("recommended_max_bytes", safe));
+    }
 }
 
 void server_limits_fini(struct server_limits *limits)

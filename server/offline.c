@@ -11,9 +11,11 @@
 
 #include "audit/epochs.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/intmath.h"
 #include "model/events/offsets.h"
 #include "model/object/keys.h"
+#include "raft/storage/datadir.h"
 
 enum { TERM_JUMP = 1000000 };
 #define REVISION_JUMP  UINT64_C(1000000000000)
@@ -61,4 +63,21 @@ int offline_epoch_command(const struct tt_version *version, uint64_t last_id,
         TT_ASSERT(r == TT_OK);
     }
     return r;
+}
+
+int offline_check_name(const char *data_dir, const char *name, struct tt_err *err)
+{
+    struct tt_datadir *datadir = NULL;
+    struct tt_datadir_identity identity;
+    bool is_other = tt_path_exists(data_dir) &&
+                    tt_datadir_open(tt_disk_system(), data_dir, true, &datadir, NULL) == TT_OK &&
+                    tt_datadir_has_member(datadir) &&
+                    tt_datadir_identity(datadir, &identity, NULL) == TT_OK &&
+                    strcmp(identity.name, name) != 0;
+    tt_datadir_free(datadir);
+    return is_other ? TT_FAIL(err, TT_EBADREQUEST,
+                              "%s holds the data of the server %s, not of %s: use that name and a "
+                              "certificate for it, or restore again with --name %s",
+                              data_dir, identity.name, name, name)
+                    : TT_OK;
 }

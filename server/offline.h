@@ -25,6 +25,10 @@ struct tt_bytes *offline_bump_command(void);
 int offline_epoch_command(const struct tt_version *version, uint64_t last_id,
                           struct tt_bytes **ret_command, struct tt_err *err) TT_MUST_USE;
 
+/* Fails if `data_dir` holds a member that is not named `name`. Peers would reject the server, but
+ * a single one could otherwise run until it needs them. Leaves other failures to the replica. */
+int offline_check_name(const char *data_dir, const char *name, struct tt_err *err) TT_MUST_USE;
+
 int offline_restore(int argc, char **argv, struct tt_err *err) TT_MUST_USE;
 int offline_recover(int argc, char **argv, struct tt_err *err) TT_MUST_USE;
 

@@ -213,7 +213,7 @@ void server_reconcilers_write_metrics(const struct server_reconcilers *reconcile
     for (size_t id = 0; id < TT_ENGINE_COUNT; id++) {
         engines[id] = reconcilers->engines[id].engine;
     }
-    tt_engines_write_metrics(engines, TT_ENGINE_COUNT, buf);
+    tt_engines_write_metrics(engines, TT_ENGINE_COUNT, reconcilers->effects, buf);
     tt_effects_write_metrics(reconcilers->effects, tt_clock_ms(tt_clock_real()), buf);
     tt_gitops_write_metrics(server_reconcilers_find(reconcilers, TT_STR(TT_GITOPS_CONTROLLER)),
                             buf);

@@ -15,6 +15,8 @@
 #include <inttypes.h>
 #include <raft.h>
 #include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "audit/epochs.h"
 #include "base/options.h"
@@ -139,6 +141,14 @@ static int read_config(struct recovery *recovery, struct tt_err *err)
 
 static int open_all(struct recovery *recovery, struct tt_err *err)
 {
+    TT_AUTO_FREE char *member = tt_xasprintf("%s/member", recovery->data_dir);
+    struct stat status;
+    if (!recovery->is_dry_run && stat(member, &status) == 0 && status.st_uid != geteuid()) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "%s belongs to the user ID %u, which could not read the new files: run the "
+                       "command as that user, for example with \"runuser -u tutti --\"",
+                       member, (unsigned)status.st_uid);
+    }
     int r = tt_datadir_open(tt_disk_system(), recovery->data_dir, true, &recovery->datadir, err);
     if (r == TT_OK && !tt_datadir_has_member(recovery->datadir)) {
         r = TT_FAIL(err, TT_ENOTFOUND, "%s is not the data directory of a member",

@@ -39,6 +39,7 @@
 #include "server/join.h"
 #include "server/keys.h"
 #include "server/limits.h"
+#include "server/offline.h"
 #include "server/peers/reconnects.h"
 #include "server/reclaim.h"
 #include "server/reconcilers.h"
@@ -149,7 +150,8 @@ static int open_tls(struct server *server, struct tt_err *err)
     return r != TT_OK ? r : console_tls_new(&o->console, &server->console_tls, err);
 }
 
-/* Reads this server's identity from its certificate, and verifies that it matches --name. */
+/* Reads this server's identity from its certificate, and verifies that it matches --name and the
+ * data directory. */
 static int read_identity(struct server *server, struct tt_err *err)
 {
     struct tt_buf pem;
@@ -173,7 +175,7 @@ static int read_identity(struct server *server, struct tt_err *err)
     }
     (void)snprintf(server->cluster, sizeof server->cluster, "%s", info.identity.cluster);
     (void)snprintf(server->actor, sizeof server->actor, "%s", info.identity.uri);
-    return TT_OK;
+    return offline_check_name(server->options.data_dir, server->options.name, err);
 }
 
 /* Derives the cluster ID, in UUID format, from the CA's fingerprint, so that all initial members

@@ -272,6 +272,13 @@ static uint64_t not_ready_since(struct tt_str label, yyjson_val *root, uint64_t 
     return !ready_is_true(ready) && tt_time_parse(since, &since_ms) ? since_ms : 0;
 }
 
+/* Reports whether no controller has reported on an object of one of tutti's own kinds yet. */
+static bool awaits_first_condition(const struct tt_kind *kind, yyjson_val *root)
+{
+    return tt_str_ends(kind->group, TT_STR(".tutti.dev")) &&
+           yyjson_arr_size(tt_json_get(root, "status.conditions")) == 0;
+}
+
 static struct object_state read_state(struct count *count, const struct tt_kind *kind,
                                       struct tt_str label, const struct tt_item *item)
 {
@@ -299,8 +306,11 @@ static struct object_state read_state(struct count *count, const struct tt_kind 
         uint64_t read_ms = known != NULL ? (uint64_t)known->since_s * 1000
                                          : tt_clock_wall_ms(collector->config.clock);
         uint64_t since_ms = not_ready_since(label, root, read_ms);
-        object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
         object.state = (uint8_t)(is_claim ? claim_state(count, root) : state_of(kind, label, root));
+        if (object.state == STATE_NOT_READY && awaits_first_condition(kind, root)) {
+            since_ms = read_ms;
+        }
+        object.since_s = (uint32_t)tt_u64_min(since_ms / 1000, UINT32_MAX);
         object.flags = (uint8_t)flags_of(label, root);
         if (has_failing_source(object.state)) {
             add_failing_source(count, root);

@@ -72,7 +72,8 @@ static void write_controllers(const struct controller_row *rows, size_t count, s
     }
 }
 
-void tt_engines_write_metrics(struct tt_engine *const engines[], size_t count, struct tt_buf *buf)
+void tt_engines_write_metrics(struct tt_engine *const engines[], size_t count,
+                              const struct tt_effects *effects, struct tt_buf *buf)
 {
     static const struct tt_metric lag = {
         "tutti_reconcile_lag_seconds", "gauge",
@@ -83,6 +84,7 @@ void tt_engines_write_metrics(struct tt_engine *const engines[], size_t count, s
     }
     struct controller_row *rows = tt_xcalloc(total + 1, sizeof *rows);
     tt_metric_begin(buf, &lag);
+    tt_metric_write(buf, &lag, "effects", effects_lag_ms(effects));
     for (size_t e = 0; e < count; e++) {
         const struct tt_engine *engine = engines[e];
         uint64_t now = now_ms(engine);

@@ -43,9 +43,13 @@ void effect_tally_add(struct effect_tally *tally, const struct effect_times *tim
 void effect_metrics_publish(struct effect_metrics *metrics, const struct effect_tally *tally);
 /* Returns the metrics of the dispatcher's effect class at `index`, or NULL past the last class. */
 const struct effect_metrics *effects_metrics(const struct tt_effects *effects, size_t index);
+/* Returns for how long the dispatcher's thread has left a changed effect unread. */
+uint64_t effects_lag_ms(const struct tt_effects *effects);
 
-/* Appends the metrics of the controllers of `count` engines in the Prometheus text format. */
-void tt_engines_write_metrics(struct tt_engine *const engines[], size_t count, struct tt_buf *buf);
+/* Appends the metrics of the controllers of `count` engines in the Prometheus text format, and the
+ * lag of their threads and of the thread of `effects`. */
+void tt_engines_write_metrics(struct tt_engine *const engines[], size_t count,
+                              const struct tt_effects *effects, struct tt_buf *buf);
 /* Appends the metrics of each effect class. now_ms is the time on the dispatcher's clock. */
 void tt_effects_write_metrics(const struct tt_effects *effects, uint64_t now_ms,
                               struct tt_buf *buf);

@@ -41,6 +41,10 @@ static int check_destination(const struct backup_options *o, struct tt_err *err)
     if (o->dir != NULL && o->s3 != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--backup-dir and --backup-s3 are mutually exclusive");
     }
+    if (o->dir != NULL && strstr(o->dir, "://") != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--backup-dir is a local path; for S3, use --backup-s3");
+    }
     if (o->s3 == NULL && (o->s3_endpoint || o->s3_region || o->s3_credentials || o->s3_ca)) {
         return TT_FAIL(err, TT_EBADREQUEST, "the --backup-s3-* options require --backup-s3");
     }

@@ -175,6 +175,7 @@ tests:
       - {series: 'tutti_audit_records_total{job="tutti", chain="overflow"}', values: 0+1x70}
       - {series: 'tutti_raft_term{job="tutti"}', values: 0+1x70}
       - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1801x70}
+      - {series: 'tutti_backup_age_seconds{job="tutti"}', values: -1x70}
       - {series: 'tutti_memory_headroom_bytes{job="tutti"}', values: 0x70}
       - {series: 'tutti_memory_read_error{job="tutti"}', values: 1x70}
       - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 98x70}
@@ -212,6 +213,7 @@ tests:
           - {labels: '{alertname="TuttiAutoscalerAtMaximum"}', value: 1}
           - {labels: '{alertname="TuttiAutoscalerFailing"}', value: 1}
           - {labels: '{alertname="TuttiBackupFailing"}', value: 1}
+          - {labels: '{alertname="TuttiBackupMissing"}', value: 1}
           - {labels: '{alertname="TuttiClockSkew"}', value: 1}
           - {labels: '{alertname="TuttiClusterPaused"}', value: 1}
           - {labels: '{alertname="TuttiControllerBehind"}', value: 1}
@@ -263,6 +265,8 @@ tests:
       - {series: 'tutti_audit_records_total{job="tutti", chain="overflow"}', values: 5x70}
       - {series: 'tutti_raft_term{job="tutti"}', values: 2x70}
       - {series: 'tutti_backup_overdue_seconds{job="tutti"}', values: 1800x70}
+      - {series: 'tutti_backup_age_seconds{job="tutti", instance="s1"}', values: -1x70}
+      - {series: 'tutti_backup_age_seconds{job="tutti", instance="s2"}', values: 0x70}
       - {series: 'tutti_memory_headroom_bytes{job="tutti"}', values: 1x70}
       - {series: 'tutti_memory_read_error{job="tutti"}', values: 0x70}
       - {series: 'tutti_store_usage_bytes{job="tutti"}', values: 80x70}

@@ -151,6 +151,7 @@ class Backups(unittest.TestCase):
                 (["--backup-schedule", "@daily"], "requires --backup-dir"),
                 (["--backup-dir", "x", "--backup-schedule", "0 0 30 2 *"], "cron schedule"),
                 (["--backup-dir", "x", "--backup-retention", "0"], "between 1 and"),
+                (["--backup-dir", "s3://bucket"], "is a local path"),
                 (["--backup-s3", "bucket"], "must be s3://"),
                 (["--backup-s3", "s3://bucket"], "requires --backup-s3-credentials"),
             ):

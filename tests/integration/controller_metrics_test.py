@@ -3,6 +3,7 @@
 
 Usage: controller_metrics_test.py [unittest arguments]
 """
+import ctypes
 import itertools
 import os
 import pathlib
@@ -123,6 +124,26 @@ class Controllers(unittest.TestCase):
         self.wait_metric('tutti_objects_not_ready{kind="Job"}', lambda n: n == 1)
         for kind in ("Job", "PersistentVolumeClaim"):
             self.wait_metric(f'tutti_objects_longest_not_ready_seconds{{kind="{kind}"}}', bool)
+
+    def test_blocked_effects_thread_and_its_objects_are_reported(self):
+        seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), wait(2)
+        tasks = pathlib.Path(f"/proc/{self.cluster.first[0].pid}/task").iterdir()
+        tid = next(int(task.name) for task in tasks if (task / "comm").read_text() == "effects\n")
+        ptrace = ctypes.CDLL(None).ptrace
+        lag = 'tutti_reconcile_lag_seconds{thread="effects"}'
+        if ptrace(seize, tid, None, None) != 0:
+            self.skipTest("stopping a thread requires ptrace")
+        ptrace(interrupt, tid, None, None)
+        os.waitpid(tid, all_threads)
+        try:
+            server = {"metadata": {"name": "blocked"}, "spec": {"provider": "hangs"}}
+            self.cluster.call("POST", f"{INFRA}/servers", server, codes=(201,))
+            self.wait_metric(lag, bool)
+            self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Server"}', bool)
+        finally:
+            ptrace(detach, tid, None, None)
+        self.wait_metric(lag, lambda seconds: seconds == 0)
+        self.cluster.call("DELETE", f"{INFRA}/servers/blocked", codes=(200, 202))
 
     def test_guides_name_every_controller_and_effect_class(self):
         for guide, pattern in (("quarantine.md", r'workqueue_depth{controller="(.*)"'),

@@ -7,11 +7,12 @@ import http.server
 import json
 import os
 import shutil
+import subprocess
 import threading
 import time
 import unittest
 
-from cluster import Cluster, run_tests, wait_for
+from cluster import HANG_S, Cluster, run_tests, wait_for
 from link import Link
 from security_test import openssl
 
@@ -88,9 +89,9 @@ class Restore(unittest.TestCase):
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
         server.kill()
 
-        def restore_to(path, *options, code=0):
+        def restore_to(path, *options, name="s1", code=0):
             cluster.ctl("cluster", "restore", "--from", f"{cluster.dir}/backup", "--data-dir", path,
-                        "--name", "s1", "--peer-address", server.peer_address, *options,
+                        "--name", name, "--peer-address", server.peer_address, *options,
                         code=code)  # fmt: skip
 
         new, disk, used = (f"{cluster.dir}/{name}" for name in ("new", "disk", "used"))
@@ -109,8 +110,18 @@ class Restore(unittest.TestCase):
         restore_to(disk)
         self.assertCountEqual(os.listdir(disk), ["lock", "lost+found", "member"])
         self.assertEqual(os.stat(disk).st_ino, inode)
+        if os.geteuid() == 0:
+            os.chown(f"{disk}/member", 1, -1)
+            with self.assertRaisesRegex(RuntimeError, "belongs to the user ID 1,"):
+                cluster.ctl("cluster", "recover", "--data-dir", disk)
+            os.chown(f"{disk}/member", 0, -1)
         cluster.ctl("cluster", "recover", "--data-dir", f"{disk}/")
-        server.data_dir, server.membership = disk, []
+
+        server.data_dir, server.membership = f"{cluster.dir}/misnamed", []
+        restore_to(server.data_dir, name="s2")
+        done = subprocess.run(server.command(), text=True, capture_output=True, timeout=HANG_S)
+        self.assertIn("the server s2, not of s1", done.stderr)
+        server.data_dir = disk
         server.start(wait=True)
         cluster.call("GET", f"{FLOW}/statemachines/kept")
 

@@ -281,6 +281,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The scheduled backup of {{ $labels.instance }} is failing or overdue.
+      - alert: TuttiBackupMissing
+        expr: max by (job) (tutti_backup_age_seconds) < 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: No server of {{ $labels.job }} has a scheduled backup.
       - alert: TuttiClockSkew
         expr: abs(tutti_clock_skew_seconds) > 2
         for: 5m

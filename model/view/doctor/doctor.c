@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/elide.h"
+#include "base/intmath.h"
 #include "base/map.h"
 #include "lib/json/json.h"
 #include "model/object/condition.h"
@@ -170,7 +171,7 @@ static void check_namespaces(struct findings *findings, struct tt_str metrics)
             add_hint(findings,
                      "delete objects, or: kubectl annotate --overwrite namespace %.*s "
                      "tutti.dev/store-limit=%" PRIu64 "Mi",
-                     TT_STR_ARG(ns), limit >> 19);
+                     TT_STR_ARG(ns), tt_u64_max(limit, usage) >> 19);
         }
     }
 }

@@ -111,6 +111,11 @@ const struct effect_metrics *effects_metrics(const struct tt_effects *effects, s
     return index < effects->config.effector_count ? &effects->lanes[index].metrics : NULL;
 }
 
+uint64_t effects_lag_ms(const struct tt_effects *effects)
+{
+    return tt_metric_age_ms(atomic_load(&effects->offered_since_ms), now_ms(effects));
+}
+
 /* ---- run lifecycle ---- */
 
 static void keep_ticking(struct tt_effects *effects)
@@ -649,6 +654,7 @@ struct offer_msg {
 static void on_offer(struct tt_msg *msg)
 {
     struct offer_msg *offered = TT_CONTAINER_OF(msg, struct offer_msg, msg);
+    atomic_store(&offered->effects->offered_since_ms, 0);
     offer(offered->effects, tt_str(offered->key, offered->key_size));
     tt_free(offered);
 }
@@ -660,6 +666,8 @@ void tt_effects_offer(struct tt_effects *effects, struct tt_str key)
     offered->effects = effects;
     offered->key_size = key.len;
     memcpy(offered->key, key.ptr, key.len);
+    uint64_t none = 0;
+    (void)atomic_compare_exchange_strong(&effects->offered_since_ms, &none, now_ms(effects));
     if (tt_mailbox_post_response(tt_loop_mailbox(effects->loop), &offered->msg) != TT_OK) {
         tt_free(offered); /* the dispatcher is stopping */
     }

@@ -63,6 +63,7 @@ struct tt_effects {
     struct tt_timer tick;                      /* runs while there is work */
     bool is_ticking;                           /* `tick` is started */
     atomic_size_t running;                     /* running calls, for other threads */
+    _Atomic uint64_t offered_since_ms;         /* monotonic; an offer has waited since; 0: none */
     struct preview_runner previews;
     struct tt_cpu_share *cpu; /* owned; effectors charge their own steps to it */
 };
