@@ -151,16 +151,13 @@ static int parse_constant(struct parser *p, struct asl_expression *out)
 {
     size_t size = path_size(p->rest);
     struct tt_str text = tt_str_head(p->rest, size);
-    yyjson_mut_doc *doc = NULL;
     bool is_scalar = size > 0 && strchr("{[\"", text.ptr[0]) == NULL;
-    if (!is_scalar ||
-        tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) != TT_OK) {
+    if (!is_scalar || !tt_json_path_parse_constant(p->doc, text, &out->constant)) {
         return fail_here(p,
                          "expected a path, a 'string', a number, true, false, null or a function");
     }
-    out->constant = yyjson_mut_doc_get_root(doc);
     p->rest = tt_str_skip(p->rest, size);
-    return TT_OK;
+    return out->constant != NULL ? TT_OK : fail_full(p);
 }
 
 static int parse_argument(struct parser *p, unsigned depth, bool is_format,

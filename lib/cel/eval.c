@@ -35,7 +35,6 @@ int cel_no_overload(struct cel_run *run)
 
 int cel_out_of_memory(struct cel_run *run)
 {
-    *run->budget = 0;
     tt_err_init(&run->err);
     return TT_FAIL(&run->err, TT_ETOOLARGE, "the expression exceeds the memory limit");
 }
@@ -309,20 +308,21 @@ static int eval_not(struct cel_run *run, const struct cel_node *node, struct tt_
     return r;
 }
 
-/* Evaluates `&&` or `||`. An operand that determines the result overrides an error in the other. */
+/* Evaluates `&&` or `||`. An operand that determines the result overrides an error in the other,
+ * unless that has exceeded a limit. */
 static int eval_logic(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)
 {
     bool deciding = node->op == CEL_OR;
     bool left, right;
     int r = eval_bool(run, node->first, &left);
-    if (r == TT_OK && left == deciding) {
+    if (r == TT_ETOOLARGE || (r == TT_OK && left == deciding)) {
         *ret = cel_bool(deciding);
-        return TT_OK;
+        return r;
     }
     int other = eval_bool(run, node->last, &right);
     bool is_decided = other == TT_OK && right == deciding;
     *ret = cel_bool(is_decided ? deciding : !deciding);
-    return is_decided ? TT_OK : r ? r : other;
+    return is_decided || other == TT_ETOOLARGE || r == TT_OK ? other : r;
 }
 
 static int eval_if(struct cel_run *run, const struct cel_node *node, struct tt_cel_value *ret)

@@ -66,7 +66,9 @@ static void write_string(struct tt_buf *buf, struct tt_str text, bool escapes_ht
             tt_buf_char(buf, letters[found - special]);
         } else if (c < 0x20 ||
                    (escapes_html ? tt_str_find(TT_STR("<>&"), (char)c) >= 0 : c == 0x7f)) {
-            tt_buf_printf(buf, "\\u%04x", c);
+            char escape[] = "\\u0000";
+            tt_hex_encode(&c, 1, escape + strlen("\\u00"));
+            tt_buf_c(buf, escape);
         } else if (c == 0xe2 && (tt_str_starts(rest, TT_STR("\u2028")) ||
                                  tt_str_starts(rest, TT_STR("\u2029")))) {
             tt_buf_c(buf, rest.ptr[2] == '\xa8' ? "\\u2028" : "\\u2029");

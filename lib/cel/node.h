@@ -120,8 +120,8 @@ int cel_raise(struct cel_run *run, const struct tt_cel_value *failed);
 /* Records "no such overload" in `run`, for an operator or function that does not accept its operand
  * types, and returns TT_EINVALID. */
 int cel_no_overload(struct cel_run *run);
-/* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. Also empties the budget,
- * because an operation that fails to allocate may not have charged for its work. */
+/* Records in `run` that the arena is exhausted and returns TT_ETOOLARGE. No operator may ignore
+ * that code, because an operation that fails to allocate may not have charged for its work. */
 int cel_out_of_memory(struct cel_run *run);
 /* Empties the budget, records that in `run` and returns TT_ETOOLARGE. */
 int cel_out_of_budget(struct cel_run *run);

@@ -22,6 +22,7 @@ struct parser {
     unsigned depth;         /* filter nesting */
     bool is_jayway;         /* see tt_json_path_parse_jayway */
     struct tt_err *err;     /* borrowed; may be NULL */
+    yyjson_mut_doc *doc;    /* holds the constants; NULL until the first one */
 };
 
 static int parse_path(struct parser *p, const struct tt_json_path **ret);
@@ -69,6 +70,18 @@ static bool ends_name(const struct parser *p, char c)
 {
     bool is_plain = p->is_jayway && strchr(p->depth == 0 ? "@<>=!&|" : "@", c) != NULL;
     return c == '\0' || (!is_plain && strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL);
+}
+
+bool tt_json_path_parse_constant(yyjson_mut_doc *doc, struct tt_str text, yyjson_mut_val **ret)
+{
+    enum { CHUNK = 2 << 10, SCRATCH_MAX = 32 << 20 };
+    TT_AUTO(tt_arena) scratch = tt_arena_new(CHUNK, SCRATCH_MAX);
+    yyjson_mut_doc *parsed = NULL;
+    if (tt_json_parse(scratch, text, TT_JSON_DUPLICATES_REJECT, NULL, &parsed, NULL) != TT_OK) {
+        return false;
+    }
+    *ret = doc != NULL ? tt_json_copy(doc, yyjson_mut_doc_get_root(parsed)) : NULL;
+    return true;
 }
 
 size_t tt_json_path_quoted_size(struct tt_str text)
@@ -256,26 +269,23 @@ static int parse_path(struct parser *p, const struct tt_json_path **ret)
 static int parse_constant(struct parser *p, struct operand *ret)
 {
     int r = TT_OK;
-    yyjson_mut_doc *doc = NULL;
+    p->doc = p->doc != NULL ? p->doc : tt_json_new(p->arena);
     if (peek(p) == '\'' || peek(p) == '"') {
         struct tt_str text = TT_STR_NONE;
         r = parse_quoted(p, &text);
-        doc = r == TT_OK ? tt_json_new(p->arena) : NULL;
-        ret->constant = doc != NULL ? yyjson_mut_strn(doc, text.ptr, text.len) : NULL;
+        ret->constant = r == TT_OK ? yyjson_mut_strn(p->doc, text.ptr, text.len) : NULL;
     } else {
         size_t size = 0;
         while (size < p->rest.len && strchr(" \t<>=!&|()],", p->rest.ptr[size]) == NULL) {
             size++;
         }
         struct tt_str text = tt_str_head(p->rest, size);
-        bool is_json =
-            tt_json_parse(p->arena, text, TT_JSON_DUPLICATES_REJECT, NULL, &doc, NULL) == TT_OK;
+        bool is_json = tt_json_path_parse_constant(p->doc, text, &ret->constant);
         if (size == 0 || (!is_json && (!p->is_jayway || strchr("[{/~", text.ptr[0]) != NULL))) {
             return fail_here(p, "expected a path or a constant");
         }
         p->rest = tt_str_skip(p->rest, size);
-        ret->constant = is_json ? yyjson_mut_doc_get_root(doc)
-                                : yyjson_mut_strncpy(tt_json_new(p->arena), text.ptr, text.len);
+        ret->constant = is_json ? ret->constant : yyjson_mut_strncpy(p->doc, text.ptr, text.len);
     }
     if (r == TT_OK && ret->constant == NULL) {
         r = TT_FAIL(p->err, TT_ETOOLARGE, "the path exceeds the memory limit");

@@ -29,6 +29,9 @@ int tt_json_path_parse_jayway(struct tt_arena *arena, struct tt_str text,
 /* Returns the size, with its quotes, of the string that starts with the quote at the start of
  * `text`. A backslash escapes the next character. Returns text.len if the string does not end. */
 size_t tt_json_path_quoted_size(struct tt_str text);
+/* Parses the JSON `text` into a value of `doc`, which takes far less memory than a document for
+ * each constant. Returns false if it is invalid. *ret is NULL if `doc` is NULL or full. */
+bool tt_json_path_parse_constant(yyjson_mut_doc *doc, struct tt_str text, yyjson_mut_val **ret);
 bool tt_json_path_is_definite(const struct tt_json_path *path);
 bool tt_json_path_is_reference(const struct tt_json_path *path);
 

@@ -95,8 +95,9 @@ static struct tt_condition describe_check(yyjson_val *result)
         return (struct tt_condition){
             "Ready", "True", "PrivilegedRole",
             TT_STR("users can keep their access after a revocation, because spec.postgres.role or "
-                   "a role granted to it has LOGIN, CREATEROLE or SUPERUSER; remove those "
-                   "attributes, or use another role")};
+                   "a role granted to it has LOGIN, CREATEROLE, SUPERUSER or access to the "
+                   "server's files or programs; remove that, and change the spec to repeat the "
+                   "check")};
     }
     return (struct tt_condition){"Ready", "True", "Checked", TT_STR("the source passed its check")};
 }

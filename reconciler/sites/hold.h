@@ -33,6 +33,7 @@ struct hold {
     const char *indirect;           /* a Delivery whose change needs confirmation, or NULL */
     bool reaches_outside;           /* `indirect` may delete objects of other namespaces */
     const struct tt_item *source;   /* the hub object of a withdrawn `indirect`, or NULL */
+    bool has_bindings;              /* a Placement still gives the site an object */
     bool keeps_dependencies;        /* the update of a workload may wait for its wave */
 };
 /* Reports whether updating the manifest of an object delivered to a site from `before` to `now`

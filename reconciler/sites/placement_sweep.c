@@ -140,7 +140,7 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
 }
 
 /* Reports whether the Site was recreated without labels after the Delivery, as by a repeated
- * invitation, and now gets nothing from a Placement that selects sites by label. */
+ * invitation, and a Placement selects sites by label. */
 static bool has_lost_labels(const struct placement_pass *run, const struct hold *hold,
                             const struct tt_item *delivery)
 {
@@ -168,7 +168,10 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     yyjson_val *manifest = tt_json_get(view->root, "spec.object");
     bool is_outside = deletes_outside(run, view->root);
     bool is_rbac = is_dependency && !may_be_dependency(run, view);
-    bool is_guarded = is_outside || has_lost_labels(run, hold, view->item) ||
+    /* At a site that still gets objects, the withdrawal of a Secret or a Role is routine. */
+    bool is_excluded =
+        has_lost_labels(run, hold, view->item) && !(is_dependency && hold->has_bindings);
+    bool is_guarded = is_outside || is_excluded ||
                       (hold->indirect == NULL && hold_deletes_data(run->pass->kinds, manifest));
     if (is_dependency && !is_guarded) {
         return TT_OK;
@@ -286,6 +289,8 @@ static int sweep(struct placement_pass *run, struct tt_err *err)
             yyjson_obj_size(tt_json_get(run->rows.placements.items[i], "spec.sites")) > 0;
     }
     for (size_t i = 0; r == TT_OK && i < run->bindings.count; i++) {
+        struct hold *hold = tt_map_get(run->holds_by_site, run->bindings.items[i].site);
+        hold->has_bindings = true;
         r = run->locations[i].is_taken ? TT_OK
                                        : tt_map_set(desired, run->locations[i].key, run, err);
     }

@@ -122,10 +122,13 @@ class Databases(Base):
 
     def test_privileged_role_is_reported_and_still_issues_users(self):
         self.db.sql("CREATE ROLE parent; GRANT parent TO shop")
-        changes = [("shop LOGIN", "PrivilegedRole"), ("shop NOLOGIN", "Checked"),
-                   ("parent CREATEROLE", "PrivilegedRole")]  # fmt: skip
+        changes = [("ALTER ROLE shop LOGIN", "PrivilegedRole"),
+                   ("ALTER ROLE shop NOLOGIN", "Checked"),
+                   ("ALTER ROLE parent CREATEROLE", "PrivilegedRole"),
+                   ("REVOKE parent FROM shop", "Checked"),
+                   ("GRANT pg_execute_server_program TO shop", "PrivilegedRole")]  # fmt: skip
         for i, (change, reason) in enumerate(changes):
-            self.db.sql(f"ALTER ROLE {change}")
+            self.db.sql(change)
             self.patch("credentialsources", self.ns, {"spec": {"ttl": f"{30 + i}m"}})
             self.wait_reason("credentialsources", self.ns, reason)
         self.lease("mine")

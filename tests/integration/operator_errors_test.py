@@ -299,6 +299,19 @@ class OperatorErrors(DeputyTest):
         wait_for("the revocation", lambda: len(self.placed()) == 2)
         self.confirm(site)
 
+    def test_recreated_site_that_is_selected_by_name_holds_no_revocation(self):
+        roles = self.path("rbac.authorization.k8s.io", "roles")
+        for name in "kept", "revoked":
+            self.call("POST", roles, {"metadata": {"name": name, "labels": {"to": "site"}}})
+        site = self.place(2, kinds=["Role"], selector={"matchLabels": {"to": "site"}}, sites={},
+                          siteNames=[self.ns])  # fmt: skip
+        self.call("POST", self.path(SITE, "placements"), named("other", spec={
+            "selector": {}, "sites": {"matchLabels": {"kind": "other"}}}))  # fmt: skip
+        self.call("DELETE", site)
+        self.cluster.ctl("site", "invite", self.ns)
+        self.call("PATCH", f"{roles}/revoked", {"metadata": {"labels": None}})
+        wait_for("the revocation", lambda: len(self.placed()) == 1)
+
     def test_recreated_site_keeps_its_cluster_while_it_has_deliveries(self):
         self.call("POST", self.path("apps", "deployments"), named("web", spec=workload()))
         site, home = self.place(1), f"/api/v1/namespaces/site-{self.ns}"

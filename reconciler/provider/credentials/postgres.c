@@ -105,8 +105,9 @@ static void check(struct pq *pq)
     pq_run(pq, "BEGIN; CREATE ROLE tutti_check_%08x IN ROLE %s ROLE CURRENT_USER; ROLLBACK",
            (unsigned)tt_random_u64(), pq_identifier(pq, role));
     if (*pq_run(pq,
-                "SELECT 1 FROM pg_roles WHERE (rolcanlogin OR rolcreaterole OR rolsuper) AND "
-                "pg_has_role(%s, oid, 'MEMBER') LIMIT 1",
+                "SELECT 1 FROM pg_roles WHERE (rolcanlogin OR rolcreaterole OR rolsuper OR "
+                "rolname ~ '^pg_(execute|read|write)_server_') AND pg_has_role(%s, oid, 'MEMBER') "
+                "LIMIT 1",
                 pq_literal(pq, role)) != '\0') {
         pq->job->result = TT_STR("{\"privileged\":true}");
     }

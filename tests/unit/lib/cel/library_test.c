@@ -191,6 +191,7 @@ static void exhausted_memory_cannot_be_ignored(void **state)
         tt_cel_compile_with_library(arena, tt_str_c(text), &(struct tt_cel_names){0}, &cel, NULL),
         TT_OK);
     assert_int_equal(tt_cel_eval(cel, &run, &value, NULL), TT_ETOOLARGE);
+    assert_true(budget > BUDGET / 2); /* admission policies share a budget */
 }
 
 static void every_function_is_documented(void **state)

@@ -148,9 +148,11 @@ static void long_chains_do_not_overflow_the_stack(void **state)
     assert_int_equal(found.count, 1);
 }
 
-static void memory_is_linear_in_the_number_of_names(void **state)
+static void names_and_constants_take_little_memory(void **state)
 {
-    static const char *const forms[][3] = {{"[", "'a',", "'a']"}, {"[?(", "@.a||", "@.a)]"}};
+    static const char *const forms[][3] = {{"[", "'a',", "'a']"},
+                                           {"[?(", "@.a||", "@.a)]"},
+                                           {"[?(@.a in [", "1,2,3,4,5,6,7,8,", "1])]"}};
     TT_AUTO_BUF struct tt_buf text;
     const struct tt_json_path *path = NULL;
     (void)state;
@@ -163,7 +165,7 @@ static void memory_is_linear_in_the_number_of_names(void **state)
             tt_buf_c(&text, forms[i][1]);
         }
         tt_buf_c(&text, forms[i][2]);
-        assert_int_equal(tt_json_path_parse(arena, tt_buf_view(&text), &path, NULL), TT_OK);
+        assert_int_equal(tt_json_path_parse_jayway(arena, tt_buf_view(&text), &path, NULL), TT_OK);
     }
 }
 
@@ -211,7 +213,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(syntax_errors_report_their_position, setup, teardown),
         cmocka_unit_test_setup_teardown(expensive_paths_are_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(long_chains_do_not_overflow_the_stack, setup, teardown),
-        cmocka_unit_test(memory_is_linear_in_the_number_of_names),
+        cmocka_unit_test(names_and_constants_take_little_memory),
         cmocka_unit_test_setup_teardown(references_place_a_value_into_a_copy, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
