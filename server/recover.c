@@ -143,7 +143,7 @@ static int open_all(struct recovery *recovery, struct tt_err *err)
 {
     TT_AUTO_FREE char *member = tt_xasprintf("%s/member", recovery->data_dir);
     struct stat status;
-    if (!recovery->is_dry_run && stat(member, &status) == 0 && status.st_uid != geteuid()) {
+    if (geteuid() == 0 && stat(member, &status) == 0 && status.st_uid != 0) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "%s belongs to the user ID %u, which could not read the new files: run the "
                        "command as that user, for example with \"runuser -u tutti --\"",

@@ -72,27 +72,6 @@ static bool ends_name(const struct parser *p, char c)
     return c == '\0' || (!is_plain && strchr(" \t\r\n.[]*?@(){}'\"<>=!&|,", c) != NULL);
 }
 
-bool tt_json_path_parse_constant(yyjson_mut_doc *doc, struct tt_str text, yyjson_mut_val **ret)
-{
-    enum { CHUNK = 2 << 10, SCRATCH_MAX = 32 << 20 };
-    TT_AUTO(tt_arena) scratch = tt_arena_new(CHUNK, SCRATCH_MAX);
-    yyjson_mut_doc *parsed = NULL;
-    if (tt_json_parse(scratch, text, TT_JSON_DUPLICATES_REJECT, NULL, &parsed, NULL) != TT_OK) {
-        return false;
-    }
-    *ret = doc != NULL ? tt_json_copy(doc, yyjson_mut_doc_get_root(parsed)) : NULL;
-    return true;
-}
-
-size_t tt_json_path_quoted_size(struct tt_str text)
-{
-    size_t at = 1;
-    while (at < text.len && text.ptr[at] != text.ptr[0]) {
-        at += text.ptr[at] == '\\' ? 2 : 1;
-    }
-    return at < text.len ? at + 1 : text.len;
-}
-
 /* Parses 'text' or "text", in which a backslash escapes the next character. */
 static int parse_quoted(struct parser *p, struct tt_str *ret)
 {

@@ -332,6 +332,7 @@ static int run(struct evaluator *ev, const struct tt_expression *expression,
         return TT_EINVALID;
     }
     if (r == TT_ETOOLARGE) {
+        ret_result->exceeds_limit = true;
         /* Even the limit that was exceeded can depend on a secret value. */
         return TT_FAIL(err, TT_EINVALID, "%s",
                        ev->is_secret ? "the expression exceeds a size, memory or cost limit"

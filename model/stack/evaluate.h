@@ -66,6 +66,7 @@ enum { TT_EXPRESSION_STEP_SIZE = 32 };
 struct tt_evaluation {
     yyjson_mut_val *value; /* NULL: known only after apply */
     struct tt_str unknown; /* if `value` is NULL: the reference to wait for */
+    bool exceeds_limit;    /* set on a failure that the expression's own limits caused */
 };
 /* Evaluates the expression `text`, the text between the braces, into *ret_result. A value that is
  * not known yet is not an error. Sensitive values cause TT_EINVALID unless is_secret_field is set

@@ -66,6 +66,10 @@ static void find_instance(const struct tt_interpolate *interp, struct tt_str sel
             source->why = "the key uses a parameter that the outer Stack computes from a resource";
             return;
         }
+        if (result.exceeds_limit) { /* try() would catch a missing key */
+            source->why = "the key exceeds the memory or cost limit of an expression";
+            return;
+        }
         key = tt_json_mut_str_of(result.value);
     }
     const struct tt_stack_item *item = tt_template_item(template, key);

@@ -140,13 +140,15 @@ int placement_withdraw_all(struct placement_pass *run, struct tt_err *err)
 }
 
 /* Reports whether the Site was recreated without labels after the Delivery, as by a repeated
- * invitation, and a Placement selects sites by label. */
+ * invitation, and a Placement selects sites by label. At a site that still gets objects, this
+ * applies only to workloads, because the withdrawal of a Secret or a Role is routine there. */
 static bool has_lost_labels(const struct placement_pass *run, const struct hold *hold,
-                            const struct tt_item *delivery)
+                            const struct tt_view *delivery)
 {
     const struct tt_view *site = &run->rows.sites.views[hold - run->holds];
-    return run->selects_by_label && site->item->create_revision > delivery->create_revision &&
-           yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0;
+    return run->selects_by_label && site->item->create_revision > delivery->item->create_revision &&
+           yyjson_obj_size(tt_json_get(site->root, "metadata.labels")) == 0 &&
+           (is_workload(run, delivery) || !hold->has_bindings);
 }
 
 /* Reports whether withdrawing the Delivery can delete objects that the namespace's tenants may not
@@ -168,10 +170,7 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     yyjson_val *manifest = tt_json_get(view->root, "spec.object");
     bool is_outside = deletes_outside(run, view->root);
     bool is_rbac = is_dependency && !may_be_dependency(run, view);
-    /* At a site that still gets objects, the withdrawal of a Secret or a Role is routine. */
-    bool is_excluded =
-        has_lost_labels(run, hold, view->item) && !(is_dependency && hold->has_bindings);
-    bool is_guarded = is_outside || is_excluded ||
+    bool is_guarded = is_outside || has_lost_labels(run, hold, view) ||
                       (hold->indirect == NULL && hold_deletes_data(run->pass->kinds, manifest));
     if (is_dependency && !is_guarded) {
         return TT_OK;

@@ -89,9 +89,23 @@ static struct tt_str certified_owner(const struct tt_admission *admission)
     return TT_STR("");
 }
 
-/* Sets *ret_owner to the namespace that owns the node, or to "". Records an owner that only the
- * certificate names, because the node joined after the backup that was restored. That owner counts
- * as deleted if its namespace is newer than the certificate. */
+/* Records the owner that only the certificate names, because the node joined after the backup that
+ * was restored. That owner counts as deleted if its namespace is newer than the certificate. */
+static int record_owner(struct tt_admission *admission, struct tt_str key, struct tt_str *owner,
+                        struct tt_err *err)
+{
+    struct tt_txn_op put = {
+        .kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = *owner}};
+    if (tt_namespace_is_newer(admission->version, *owner, admission->subject->issued_revision)) {
+        put.value.bytes = tt_str_c(
+            tt_arena_printf(admission->arena, "%.*s" TT_OWNER_DELETED, TT_STR_ARG(*owner)));
+        *owner = TT_STR(TT_DEDICATED_TO_NONE);
+    }
+    return put.value.bytes.len > 0 ? tt_admission_add_op(admission, &put, err)
+                                   : TT_TOO_LARGE(err, "the request");
+}
+
+/* Sets *ret_owner to the namespace that owns the node, or to "". */
 static int find_owner(struct tt_admission *admission, struct tt_str name, struct tt_str *ret_owner,
                       struct tt_err *err)
 {
@@ -102,29 +116,20 @@ static int find_owner(struct tt_admission *admission, struct tt_str name, struct
         return TT_OK; /* no token can have such a name */
     }
     const struct tt_item *row = tt_version_get(admission->version, tt_buf_view(&key));
-    struct tt_str record = *ret_owner;
     if (row != NULL && tt_deleted_owner(row->value.bytes).len > 0) {
         *ret_owner = TT_STR(TT_DEDICATED_TO_NONE);
-    } else if (row == NULL && record.len > 0 &&
-               tt_namespace_is_newer(admission->version, record,
-                                     admission->subject->issued_revision)) {
-        *ret_owner = TT_STR(TT_DEDICATED_TO_NONE);
-        record = tt_str_c(
-            tt_arena_printf(admission->arena, "%.*s" TT_OWNER_DELETED, TT_STR_ARG(record)));
     } else if (ret_owner->len == 0 && row != NULL &&
                format_dns1123_label(row->value.bytes) == NULL) {
         *ret_owner = row->value.bytes;
     }
     char *copy = tt_arena_strndup(admission->arena, key.ptr, key.len);
-    if (copy == NULL || (row == NULL && ret_owner->len > 0 && record.len == 0)) {
+    if (copy == NULL) {
         return TT_TOO_LARGE(err, "the request");
     }
-    const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                  .key = tt_str(copy, key.len),
-                                  .value = {.codec = TT_CODEC_RECORD, .bytes = record}};
-    int r = tt_admission_compare(admission, put.key, row != NULL ? row->mod_revision : 0, err);
+    const struct tt_str row_key = tt_str(copy, key.len);
+    int r = tt_admission_compare(admission, row_key, row != NULL ? row->mod_revision : 0, err);
     return r == TT_OK && row == NULL && ret_owner->len > 0
-               ? tt_admission_add_op(admission, &put, err)
+               ? record_owner(admission, row_key, ret_owner, err)
                : r;
 }
 

@@ -162,6 +162,8 @@ static const struct {
     {WITH(LOOP, "${values(z).map(o, o.data.id).join()}"),
      "z[a]=z-a;z[b]=z-b;c=c<z[a]<z[b] z-az-b;"},
     {WITH(MAP("d", OFF, ""), "${try(d.data.id, parameters.m.none, 'off')}"), "c=c off;"},
+    {WITH(LOOP, "${try(z[string(range(1000).all(i, range(1000).all(j, j >= 0)))].data.id, '')}"),
+     "!the key exceeds"},
     {WITH(PLAIN("new"), "${try(new.status.id, 'none')}"), "!no such field"},
     {WITH(PLAIN("new"), "${try(new.data.other, 'none')}"), "new=new;c=c<new ?;"},
     {WITH(PLAIN("d"), "${try(d.data.other, 'none')}"), "d=d;c=c<d none;"},
