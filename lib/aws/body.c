@@ -208,7 +208,7 @@ static void write_form(struct form *form, const struct aws_value *value)
         write_field(form, TT_STR(""));
     }
     for (const struct aws_value *child = value->first; child != NULL; child = child->next) {
-        if (child->is_null) {
+        if (child->is_null || !tt_buf_ok(form->out)) {
             continue;
         }
         if (value->shape.type == AWS_STRUCTURE) {

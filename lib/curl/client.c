@@ -6,6 +6,7 @@
  * curl's last callback before sending (PREREQ) marks a request as possibly executed. curl resends a
  * request if a reused connection turns out to be closed, which could duplicate a POST, so only GET
  * and HEAD reuse connections. Only HTTP/1.1 is used, so a lost connection affects one call.
+ * A finished call stays RUNNING, outside curl, while its tenant waits for CPU time.
  * A call reserves its maximum response size when the body begins. A call that is reading therefore
  * never waits for another, which prevents deadlock.
  * DNS lookups run on a curl thread that cannot be stopped. A call that ends earlier does not wait
@@ -14,14 +15,9 @@
 
 #include <stdio.h>
 
-#include "base/buf.h"
-#include "base/crash.h"
 #include "base/mem.h"
 #include "base/networks.h"
-#include "base/share.h"
-#include "base/sm.h"
-#include "lib/curl/loader.h"
-#include "lib/curl/lookups.h"
+#include "lib/curl/call.h"
 #include "lib/curl/sockets.h"
 #include "lib/curl/syntax.h"
 #include "lib/tls/address.h"
@@ -37,52 +33,6 @@ enum {
     RESPONSE_SIZE_LIMIT = 64 << 20, /* upper bound for response_size_max */
 };
 enum state { RUNNING, CANCELLED, ENDED };
-
-struct tt_web_client {
-    struct tt_loop *loop;         /* borrowed */
-    struct curl curl;             /* loaded by the first call */
-    CURLM *multi;                 /* owned; NULL before the first call */
-    struct tt_timer timer;        /* curl's timeout */
-    size_t handle_count;          /* open libuv handles: the timer and one per socket */
-    size_t call_count;            /* calls in progress */
-    struct tt_list waiting;       /* calls waiting for a reservation */
-    struct tt_share_pool *shares; /* owned; bytes reserved for responses; NULL: unlimited */
-    struct tt_web_limits limits;
-    struct lookups lookups;
-};
-
-struct watcher {
-    uv_poll_t poll;                         /* polls one curl socket */
-    struct tt_web_client *client;           /* borrowed */
-    struct tt_crash_context *crash_context; /* owned; of the call that uses the socket */
-};
-
-struct tt_web_call {
-    struct tt_sm sm;               /* enum state */
-    struct tt_web_client *client;  /* borrowed */
-    CURL *easy;                    /* owned */
-    struct curl_slist *headers;    /* owned; request headers */
-    struct tt_buf body;            /* response body */
-    size_t size_max;               /* limit of body */
-    char *tenant;                  /* owned */
-    char *networks;                /* owned; may be NULL */
-    struct tt_share *lookup;       /* while curl may be resolving the host name */
-    struct tt_share_claim claim;   /* of client->shares; empty until the body begins */
-    struct tt_list wait_link;      /* in client->waiting, or unlinked */
-    size_t headers_size;           /* response header bytes so far */
-    const char *rejection;         /* static; why the call was rejected; NULL: it was not */
-    int rejection_code;            /* error code of the rejection */
-    const char *tls_problem;       /* static; why the certificates were rejected, or NULL */
-    char message[CURL_ERROR_SIZE]; /* curl's error message */
-    uint64_t deadline_ms;          /* on the loop's clock; 0: none */
-    uint32_t redirects_left;
-    bool is_safe;            /* GET or HEAD: no side effects */
-    bool is_sent;            /* the request may have reached the server */
-    struct tt_msg cancelled; /* posted to the loop on cancel */
-    void (*done)(void *ctx, const struct tt_web_result *end);
-    void *ctx;
-    struct tt_crash_context *crash_context; /* owned; may be NULL */
-};
 
 static bool invariant(const struct tt_sm *sm, uint32_t state)
 {
@@ -156,7 +106,14 @@ static void complete(struct tt_web_call *call, struct tt_web_result *end)
     end->call = call;
     tt_sm_move(&call->sm, ENDED);
     call->client->call_count--;
-    call->done(call->ctx, end);
+    struct tt_cpu_queue *cpu = call->client->limits.cpu;
+    if (cpu == NULL) {
+        call->done(call->ctx, end);
+    } else {
+        struct tt_cpu_step step = tt_cpu_share_begin(cpu->share, call->deferred.account);
+        call->done(call->ctx, end);
+        tt_cpu_share_end(cpu->share, step);
+    }
     release_response(call);
     tt_sm_fini(&call->sm);
     call_free(call);
@@ -213,20 +170,14 @@ static bool follow_redirect(struct tt_web_call *call)
     return curl->multi_add_handle(call->client->multi, call->easy) == CURLM_OK;
 }
 
-static void finished(struct tt_web_call *call, CURLcode result)
+static void report(struct tt_cpu_deferred *deferred)
 {
+    struct tt_web_call *call = TT_CONTAINER_OF(deferred, struct tt_web_call, deferred);
     TT_CRASH_SCOPE(call->crash_context);
     const struct curl *curl = &call->client->curl;
-    long status = 0;
-    CURLMcode removed = curl->multi_remove_handle(call->client->multi, call->easy);
-    TT_ASSERT(removed == CURLM_OK);
-    if (result != CURLE_OPERATION_TIMEDOUT) {
-        tt_share_release(TT_TAKE(call->lookup));
-    }
+    const CURLcode result = call->result;
     bool ok = result == CURLE_OK && call->rejection == NULL;
-    if (ok && follow_redirect(call)) {
-        return;
-    }
+    long status = 0;
     struct tt_web_result end = {.code = ok ? TT_OK : curl_error_code(result)};
     if (ok || call->rejection_code == TT_ETOOLARGE) {
         CURLcode r = curl->easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
@@ -246,6 +197,25 @@ static void finished(struct tt_web_call *call, CURLcode result)
         end.message = call->message[0] != '\0' ? call->message : curl->easy_strerror(result);
     }
     complete(call, &end);
+}
+
+static void finished(struct tt_web_call *call, CURLcode result)
+{
+    TT_CRASH_SCOPE(call->crash_context);
+    struct tt_web_client *client = call->client;
+    CURLMcode removed = client->curl.multi_remove_handle(client->multi, call->easy);
+    TT_ASSERT(removed == CURLM_OK);
+    if (result != CURLE_OPERATION_TIMEDOUT) {
+        tt_share_release(TT_TAKE(call->lookup));
+    }
+    if (result == CURLE_OK && call->rejection == NULL && follow_redirect(call)) {
+        return;
+    }
+    tt_list_remove(&call->wait_link); /* a call can time out while it is paused */
+    call->result = result;
+    if (client->limits.cpu == NULL || !tt_cpu_queue_defer(client->limits.cpu, &call->deferred)) {
+        report(&call->deferred);
+    }
 }
 
 static void collect(struct tt_web_client *client)
@@ -732,6 +702,9 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     call->size_max = size_max;
     call->tenant = tt_str_xdup(request->tenant);
     tt_list_init(&call->wait_link);
+    call->deferred.account = tt_cpu_account(request->tenant);
+    call->deferred.run = report;
+    tt_list_init(&call->deferred.link);
     set_hooks(call, request);
     r = set_method(call, request, err);
     if (r == TT_OK) {
@@ -773,8 +746,12 @@ void tt_web_cancel(struct tt_web_call *call)
     }
     tt_sm_move(&call->sm, CANCELLED);
     tt_list_remove(&call->wait_link);
-    CURLMcode removed = call->client->curl.multi_remove_handle(call->client->multi, call->easy);
-    TT_ASSERT(removed == CURLM_OK);
+    if (tt_cpu_is_deferred(&call->deferred)) {
+        tt_list_remove(&call->deferred.link);
+    } else {
+        CURLMcode removed = call->client->curl.multi_remove_handle(call->client->multi, call->easy);
+        TT_ASSERT(removed == CURLM_OK);
+    }
     call->cancelled.run = on_cancelled;
     int r = tt_mailbox_post_response(tt_loop_mailbox(call->client->loop), &call->cancelled);
     TT_ASSERT(r == TT_OK); /* the loop outlives its calls */

@@ -82,11 +82,13 @@ struct tt_web_request {
     void *ctx;                                                /* retained until done */
 };
 
+struct tt_cpu_queue;
 struct tt_web_limits {
     size_t calls_max; /* concurrent calls; more fail with TT_EBUSY */
     /* Total bytes reserved for the responses being read, divided among tenants (base/share.h). A
      * call whose maximum response size does not fit is paused until others finish. 0: unlimited. */
     size_t responses_size_max;
+    struct tt_cpu_queue *cpu; /* borrowed; charges and defers a tenant's `done`; may be NULL */
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);

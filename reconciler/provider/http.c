@@ -333,6 +333,7 @@ struct tt_effector *tt_http_effector_new(const char *class, const struct tt_doma
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .waits_for_room = true,
+                                      .is_cpu_metered = true,
                                       .open = tt_web_effector_open,
                                       .start = start,
                                       .cancel = cancel,

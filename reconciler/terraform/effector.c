@@ -556,7 +556,7 @@ static int start_operation(struct work *work, struct tt_err *err)
     *op = (struct tf_operation){
         .session = work->member.session,
         .arena = work->arena,
-        .cpu = work->effector->base.cpu,
+        .cpu = work->effector->base.cpu->share,
         .account = work->throttled.account,
         .type_name = tt_json_get_str(request, "type"),
         .derives_arguments = yyjson_obj_get(request, "arguments") == NULL &&
@@ -598,7 +598,7 @@ static void ready(struct tf_member *member, const struct tt_err *problem)
 {
     struct work *work = TT_CONTAINER_OF(member, struct work, member);
     TT_CRASH_SCOPE(work->call->crash_context);
-    struct tt_cpu_share *cpu = work->effector->base.cpu;
+    struct tt_cpu_share *cpu = work->effector->base.cpu->share;
     struct tt_cpu_step step = tt_cpu_share_begin(cpu, work->throttled.account);
     struct tt_err err;
     tt_err_init(&err);
@@ -756,7 +756,7 @@ static void cancel(struct tt_effector *self, struct tt_effect_call *call)
 static void open_effector(struct tt_effector *base)
 {
     struct terraform_effector *self = TT_CONTAINER_OF(base, struct terraform_effector, base);
-    tf_throttle_open(&self->throttle, base->loop, base->cpu);
+    tf_throttle_open(&self->throttle, base->loop, base->cpu->share);
     self->host = tf_host_new(base->loop, self->sandbox, self->memory_size);
     self->installer = tf_installer_new(base->loop, self->options, self->data_dir);
 }

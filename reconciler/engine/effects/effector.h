@@ -12,7 +12,7 @@
 #define RECONCILER_ENGINE_EFFECTS_EFFECTOR_H
 
 #include "api/admission/preview.h"
-#include "base/cpu_share.h"
+#include "base/cpu_queue.h"
 #include "base/crash.h"
 #include "base/loop.h"
 #include "reconciler/engine/effects/effect.h"
@@ -56,8 +56,9 @@ struct tt_effector {
     uint32_t starts_per_s;  /* rate limit */
     bool waits_for_room;    /* no deletion needs its calls, so the store's limits may delay them */
     bool keeps_results;     /* it bounds their size itself, as with tt_effect_has_room */
+    bool is_cpu_metered;    /* the dispatcher charges `start` to the namespace, and may defer it */
     struct tt_loop *loop;   /* set by the dispatcher before `open`; valid until `close` returns */
-    struct tt_cpu_share *cpu; /* like `loop`; divides its CPU time among namespaces */
+    struct tt_cpu_queue *cpu; /* like `loop`; divides its CPU time among namespaces */
     /* The object that is responsible for work that calls share, such as a provider's startup. Its
      * Quarantine suspends all of these calls. */
     struct {

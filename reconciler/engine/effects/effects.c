@@ -90,32 +90,6 @@ static bool is_quarantined(const struct run *run)
             effect_is_shared_owner_quarantined(config, run->lane->effector, run->row.request));
 }
 
-/* ---- metrics ---- */
-
-static void publish_metrics(struct tt_effects *effects, uint64_t now)
-{
-    struct effect_tally tallies[TT_EFFECTORS_MAX] = {0};
-    for (struct tt_list *at = effects->runs.next; at != &effects->runs; at = at->next) {
-        const struct run *run = TT_CONTAINER_OF(at, struct run, link);
-        if (tt_sm_state(&run->sm) <= RUNNING) { /* implies that it has a lane */
-            effect_tally_add(&tallies[run->lane - effects->lanes], &run->times, now);
-        }
-    }
-    for (size_t i = 0; i < effects->config.effector_count; i++) {
-        effect_metrics_publish(&effects->lanes[i].metrics, &tallies[i]);
-    }
-}
-
-const struct effect_metrics *effects_metrics(const struct tt_effects *effects, size_t index)
-{
-    return index < effects->config.effector_count ? &effects->lanes[index].metrics : NULL;
-}
-
-uint64_t effects_lag_ms(const struct tt_effects *effects)
-{
-    return tt_metric_age_ms(atomic_load(&effects->offered_since_ms), now_ms(effects));
-}
-
 /* ---- run lifecycle ---- */
 
 static void keep_ticking(struct tt_effects *effects)
@@ -144,6 +118,7 @@ static void end(struct run *run)
     effect_crash_contexts_fini(&run->call);
     tt_sm_fini(&run->sm);
     tt_list_remove(&run->link);
+    tt_list_remove(&run->deferred.link);
     (void)tt_map_remove(effects->by_key, run->key); /* always present */
     tt_buf_fini(&run->result);
     tt_arena_free(run->arena);
@@ -296,10 +271,14 @@ static void start(struct run *run, uint64_t revision)
     effect_crash_contexts_init(&run->call, run->lane->effector, &run->row, revision);
     atomic_fetch_add(&effects->running, 1);
     tt_loop_mark(effects->loop, run->lane->effector->class);
-    const struct tt_cpu_step step = {tt_cpu_account(run->call.ns), run->times.started_ms};
-    tt_cpu_share_record(effects->cpu, step, 0, step.began_ms); /* the thread is contended */
+    struct tt_effector *effector = run->lane->effector;
+    const struct tt_cpu_step step = tt_cpu_share_begin(effects->cpu.share, run->deferred.account);
+    tt_cpu_share_record(effects->cpu.share, step, 0, step.began_ms); /* the thread is contended */
     TT_CRASH_SCOPE(run->call.crash_context);
-    run->lane->effector->start(run->lane->effector, &run->call);
+    effector->start(effector, &run->call);
+    if (effector->is_cpu_metered) {
+        tt_cpu_share_end(effects->cpu.share, step);
+    }
 }
 
 /* ---- claiming and confirming ---- */
@@ -361,18 +340,29 @@ static void confirmed(struct tt_read_op *op)
         end(run);
         return;
     }
-    start(run, tt_version_revision(version));
+    run->deferred.account = tt_cpu_account(namespace_of(run));
+    if (!run->lane->effector->is_cpu_metered ||
+        !tt_cpu_queue_defer(&effects->cpu, &run->deferred)) {
+        start(run, tt_version_revision(version));
+    }
 }
 
-static void confirm(struct run *run)
+/* Requests the read index. A run that has waited for CPU time needs a new one. */
+static void read_index(struct tt_cpu_deferred *deferred)
 {
+    struct run *run = TT_CONTAINER_OF(deferred, struct run, deferred);
     struct tt_effects *effects = run->effects;
-    tt_sm_move(&run->sm, CONFIRMING);
     run->read =
         (struct tt_read_op){.reply = tt_loop_mailbox(effects->loop), .done = confirmed, .ctx = run};
     if (effects->config.cluster->read_index(effects->config.cluster, &run->read) != TT_OK) {
         requeue_run(run);
     }
+}
+
+static void confirm(struct run *run)
+{
+    tt_sm_move(&run->sm, CONFIRMING);
+    read_index(&run->deferred);
 }
 
 static void claimed(struct tt_propose_op *op)
@@ -451,6 +441,8 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     run->term = effects->term;
     run->times.queued_ms = now_ms(effects);
+    run->deferred.run = read_index;
+    tt_list_init(&run->deferred.link);
     tt_buf_init(&run->result, TT_EFFECT_RESULT_SIZE_MAX);
     char *key = tt_arena_strndup(run->arena, item->key.ptr, item->key.len);
     run->key = tt_str(key, item->key.len);
@@ -587,7 +579,7 @@ static void on_tick(struct tt_timer *timer)
         effects->next_scan_ms = now + SCAN_EVERY_MS;
         scan(effects);
     }
-    publish_metrics(effects, now);
+    effects_publish_metrics(effects, now);
     bool is_scanning = effects->is_scan_due || effects->scanned.len > 0;
     if (tt_list_empty(&effects->runs) && !is_scanning && !effects->is_stopping) {
         tt_timer_stop(&effects->tick);
@@ -607,7 +599,7 @@ static void release_runs(struct tt_effects *effects)
         struct run *run = TT_CONTAINER_OF(at, struct run, link);
         uint32_t state = tt_sm_state(&run->sm);
         run->is_offered_again = false;
-        if (state == WAITING || state == DELAYED) {
+        if (state == WAITING || state == DELAYED || tt_cpu_is_deferred(&run->deferred)) {
             end(run);
         } else {
             cancel(run);
@@ -690,11 +682,12 @@ static void loop_started(void *ctx)
     struct tt_effects *effects = ctx;
     tt_crash_thread_start_untimed(crash_handler_of(effects));
     tt_timer_init(&effects->tick, effects->loop, on_tick);
+    tt_cpu_queue_open(&effects->cpu, effects->loop, effects->cpu.share, effects->config.clock);
     preview_runner_open(&effects->previews);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;
         effector->loop = effects->loop;
-        effector->cpu = effects->cpu;
+        effector->cpu = &effects->cpu;
         if (effector->open != NULL) {
             effector->open(effector);
         }
@@ -711,6 +704,7 @@ static void maybe_close(struct tt_effects *effects)
     }
     effects->is_ticking = false;
     tt_timer_close(&effects->tick, NULL);
+    tt_cpu_queue_close(&effects->cpu);
     preview_runner_close(&effects->previews);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;
@@ -739,7 +733,7 @@ int tt_effects_new(const struct tt_effects_config *config, struct tt_effects **r
     TT_ASSERT(config->effector_count <= TT_EFFECTORS_MAX);
     effects->config = *config;
     effects->by_key = tt_map_new(RUNS_MAX, NULL);
-    effects->cpu = tt_cpu_share_new(config->clock, CPU_QUIET_FACTOR);
+    effects->cpu.share = tt_cpu_share_new(config->clock, CPU_QUIET_FACTOR);
     tt_buf_init(&effects->scanned, TT_KEY_SIZE_MAX + 1);
     tt_list_init(&effects->runs);
     for (size_t i = 0; i < config->effector_count; i++) {
@@ -782,7 +776,7 @@ void tt_effects_free(struct tt_effects *effects)
         lane_fini(&effects->lanes[i].queue);
     }
     tt_map_free(effects->by_key);
-    tt_cpu_share_free(effects->cpu);
+    tt_cpu_share_free(effects->cpu.share);
     tt_buf_fini(&effects->scanned);
     tt_free(effects);
 }

@@ -1,4 +1,4 @@
-/* The state of the effect dispatcher and its runs, private to effects.c.
+/* The state of the effect dispatcher and its runs, private to effects.c and run_metrics.c.
  *
  * Ownership: the dispatcher owns its lanes and runs.
  * Thread: the dispatcher's, unless a member says otherwise.
@@ -37,16 +37,17 @@ struct run {
     bool is_offered_again;      /* the row changed: read it again when the run ends */
     bool is_cancelled;          /* `cancel` was called */
     struct effect_times times;
-    uint64_t deadline_ms;         /* monotonic; of the call, then of the result's backoff */
-    uint64_t backoff_ms;          /* after the latest write of the result began */
-    struct tt_effect_call call;   /* lent to the effector while RUNNING */
-    struct tt_msg ended;          /* posted by tt_effect_done */
-    atomic_bool is_ended;         /* set by tt_effect_done, on any thread */
-    int code;                     /* the loop may read it after `ended` has run */
-    struct tt_str message;        /* like `code`; in the arena */
-    struct tt_buf result;         /* like `code` */
-    struct tt_propose_op propose; /* the claim, then the result */
-    struct tt_read_op read;       /* confirms leadership */
+    uint64_t deadline_ms;            /* monotonic; of the call, then of the result's backoff */
+    uint64_t backoff_ms;             /* after the latest write of the result began */
+    struct tt_effect_call call;      /* lent to the effector while RUNNING */
+    struct tt_msg ended;             /* posted by tt_effect_done */
+    atomic_bool is_ended;            /* set by tt_effect_done, on any thread */
+    int code;                        /* the loop may read it after `ended` has run */
+    struct tt_str message;           /* like `code`; in the arena */
+    struct tt_buf result;            /* like `code` */
+    struct tt_propose_op propose;    /* the claim, then the result */
+    struct tt_read_op read;          /* confirms leadership */
+    struct tt_cpu_deferred deferred; /* in CONFIRMING, while its namespace waits for CPU time */
 };
 
 struct tt_effects {
@@ -65,7 +66,10 @@ struct tt_effects {
     atomic_size_t running;                     /* running calls, for other threads */
     _Atomic uint64_t offered_since_ms;         /* monotonic; an offer has waited since; 0: none */
     struct preview_runner previews;
-    struct tt_cpu_share *cpu; /* owned; effectors charge their own steps to it */
+    struct tt_cpu_queue cpu; /* its share is owned; effectors charge their own steps to it */
 };
+
+/* Publishes the counts and ages of the unfinished runs in the metrics of their classes. */
+void effects_publish_metrics(struct tt_effects *effects, uint64_t now);
 
 #endif

@@ -606,6 +606,7 @@ struct tt_effector *tt_aws_effector_new(const char *class, const struct tt_domai
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
+                                      .is_cpu_metered = true,
                                       .open = tt_web_effector_open,
                                       .start = start,
                                       .cancel = cancel,

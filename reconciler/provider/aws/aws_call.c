@@ -387,6 +387,7 @@ struct tt_effector *tt_aws_call_effector_new(const char *class, const struct tt_
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
                                       .waits_for_room = true,
+                                      .is_cpu_metered = true,
                                       .open = tt_web_effector_open,
                                       .start = start,
                                       .cancel = cancel,

@@ -8,6 +8,7 @@
 #include <spawn.h>
 #include <sys/wait.h>
 
+#include "base/cpu_queue.h"
 #include "lib/tls/address.h"
 #include "lib/tls/pki_internal.h"
 #include "tests/unit/lib/tls/fixture.h"
@@ -21,6 +22,7 @@ struct world {
     int server_input;             /* the server exits when this is closed */
     unsigned port, plain_port;    /* the server's HTTPS and HTTP ports */
     struct tt_web_client *client; /* under test */
+    struct tt_cpu_queue cpu;      /* open during one test */
     struct tt_web_call *call;     /* most recent call */
     bool is_done;                 /* that call completed; its result follows */
     int code;
@@ -429,6 +431,39 @@ static void cancel_completes_once_and_client_stays_usable(void **state)
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
 }
 
+static bool has_deferred(void *ctx)
+{
+    return !tt_list_empty(&((struct world *)ctx)->cpu.deferred);
+}
+
+static void response_waits_for_its_tenants_cpu_share(void **state)
+{
+    struct world *world = *state;
+    const struct tt_web_limits limits = {.calls_max = CALLS_MAX, .cpu = &world->cpu};
+    struct tt_cpu_share *share = tt_cpu_share_new(tt_clock_real(), TT_CPU_ALWAYS_CONTENDED);
+    struct tt_cpu_step step = tt_cpu_share_begin(share, tt_cpu_account(TT_STR("greedy")));
+    struct tt_web_request request = GET(.tenant = TT_STR("greedy"));
+    tt_cpu_share_record(share, step, 1000 * TT_CPU_BURST_MS, step.began_ms);
+    tt_cpu_queue_open(&world->cpu, world->tls.loop, share, tt_clock_real());
+    tt_web_client_close(world->client);
+    world->client = tt_web_client_new(world->tls.loop, &limits);
+
+    assert_int_equal(start(world, &request, "/echo"), TT_OK);
+    struct tt_web_call *deferred = world->call;
+    assert_true(fixture_turn_until(&world->tls, has_deferred, world));
+    assert_int_equal(call(world, GET(.tenant = TT_STR("other")), "/echo"), TT_OK);
+    world->is_done = false;
+    tt_web_cancel(deferred);
+    assert_false(has_deferred(world));
+    assert_true(fixture_turn_until(&world->tls, is_done, world));
+    assert_int_equal(world->code, TT_ECANCELED);
+
+    tt_web_client_close(world->client);
+    tt_cpu_queue_close(&world->cpu);
+    tt_cpu_share_free(share);
+    open_client(world);
+}
+
 static void concurrent_calls_are_limited(void **state)
 {
     struct world *world = *state;
@@ -554,6 +589,7 @@ int main(void)
         cmocka_unit_test(metadata_addresses_are_blocked),
         cmocka_unit_test(invalid_requests_are_rejected_immediately),
         cmocka_unit_test(cancel_completes_once_and_client_stays_usable),
+        cmocka_unit_test(response_waits_for_its_tenants_cpu_share),
         cmocka_unit_test(concurrent_calls_are_limited),
         cmocka_unit_test(response_waits_only_for_its_tenants_share),
         cmocka_unit_test(unread_body_does_not_affect_the_next_request),

@@ -582,6 +582,28 @@ static void assert_last_token(struct fake *fake, const char *expected)
     (void)pthread_mutex_unlock(&fake->lock);
 }
 
+static void slow_start(struct tt_effector *self, struct tt_effect_call *call)
+{
+    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + TT_CPU_SLICE_MS;
+    while (tt_clock_ms(tt_clock_real()) <= end_ms) {
+        (void)sched_yield();
+    }
+    fake_start(self, call);
+}
+
+static void slow_starts_of_one_namespace_let_others_overtake(void **state)
+{
+    struct fixture *f = *state;
+    f->fake->base.start = slow_start;
+    f->fake->base.is_cpu_metered = true;
+    request_effect(f, "a", 1, "fake");
+    request_effect(f, "b", 1, "fake");
+    request_effect_in(f, "d", 1, "fake", "other");
+    tt_effects_set_term(f->effects, 1);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 3);
+    assert_last_token(f->fake, "token-of-b");
+}
+
 static void namespace_at_its_limit_does_not_block_others(void **state)
 {
     struct fixture *f = *state;
@@ -726,6 +748,7 @@ int main(void)
         TEST(a_class_has_its_own_bound),
         TEST(class_start_rate_is_limited),
         TEST(namespace_at_its_limit_does_not_block_others),
+        TEST(slow_starts_of_one_namespace_let_others_overtake),
         TEST(large_request_delays_only_its_namespace),
         TEST(failed_result_write_is_retried_with_backoff),
         TEST(many_effects_each_run_once),
