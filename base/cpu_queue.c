@@ -50,20 +50,25 @@ void tt_cpu_queue_open(struct tt_cpu_queue *queue, struct tt_loop *loop, struct 
     tt_timer_init(&queue->timer, loop, on_turn);
 }
 
-void tt_cpu_queue_close(struct tt_cpu_queue *queue)
+void tt_cpu_queue_close(struct tt_cpu_queue *queue, void (*closed)(struct tt_timer *timer))
 {
-    tt_timer_close(&queue->timer, NULL);
+    tt_timer_close(&queue->timer, closed);
 }
 
-bool tt_cpu_queue_defer(struct tt_cpu_queue *queue, struct tt_cpu_deferred *step)
+void tt_cpu_queue_push(struct tt_cpu_queue *queue, struct tt_cpu_deferred *step)
 {
-    if (wait_ms(queue, step->account) == 0) {
-        return false;
-    }
     tt_list_push_back(&queue->deferred, &step->link);
     if (!queue->is_turn_due) {
         queue->is_turn_due = true;
         tt_timer_start(&queue->timer, 1, 0);
     }
-    return true;
+}
+
+bool tt_cpu_queue_defer(struct tt_cpu_queue *queue, struct tt_cpu_deferred *step)
+{
+    bool must_wait = wait_ms(queue, step->account) > 0;
+    if (must_wait) {
+        tt_cpu_queue_push(queue, step);
+    }
+    return must_wait;
 }

@@ -26,10 +26,11 @@ struct tt_cpu_queue {
 
 void tt_cpu_queue_open(struct tt_cpu_queue *queue, struct tt_loop *loop, struct tt_cpu_share *share,
                        const struct tt_clock *clock);
-/* Closes the timer. No step may be deferred. */
-void tt_cpu_queue_close(struct tt_cpu_queue *queue);
-/* Returns false if the step's account may run now. Otherwise queues the step, and calls step->run
- * in a later turn of the loop. */
+/* Closes queue->timer like tt_timer_close. No step may be deferred. */
+void tt_cpu_queue_close(struct tt_cpu_queue *queue, void (*closed)(struct tt_timer *timer));
+/* Queues the step, and calls step->run in a later turn of the loop, once its account may run. */
+void tt_cpu_queue_push(struct tt_cpu_queue *queue, struct tt_cpu_deferred *step);
+/* Returns false if the step's account may run now. Otherwise calls tt_cpu_queue_push. */
 TT_MUST_USE bool tt_cpu_queue_defer(struct tt_cpu_queue *queue, struct tt_cpu_deferred *step);
 /* Reports whether the step is in a queue. */
 static inline bool tt_cpu_is_deferred(const struct tt_cpu_deferred *step)

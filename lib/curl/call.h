@@ -1,4 +1,4 @@
-/* The state of the HTTP client and its calls, private to client.c.
+/* The state of the HTTP client and its calls, private to client.c and call_tls.c.
  *
  * Ownership: the client owns its watchers and calls.
  * Thread: the loop's.
@@ -11,6 +11,7 @@
 #include "base/crash.h"
 #include "base/share.h"
 #include "base/sm.h"
+#include "lib/curl/bundles.h"
 #include "lib/curl/client.h"
 #include "lib/curl/loader.h"
 #include "lib/curl/lookups.h"
@@ -20,12 +21,14 @@ struct tt_web_client {
     struct curl curl;             /* loaded by the first call */
     CURLM *multi;                 /* owned; NULL before the first call */
     struct tt_timer timer;        /* curl's timeout */
-    size_t handle_count;          /* open libuv handles: the timer and one per socket */
+    size_t handle_count;          /* open libuv handles: two timers and one per socket */
     size_t call_count;            /* calls in progress */
     struct tt_list waiting;       /* calls waiting for a reservation */
     struct tt_share_pool *shares; /* owned; bytes reserved for responses; NULL: unlimited */
     struct tt_web_limits limits;
     struct lookups lookups;
+    struct bundles bundles;
+    struct tt_cpu_queue own_cpu; /* paces the parsing of bundles if limits.cpu is NULL */
 };
 
 struct watcher {
@@ -56,11 +59,27 @@ struct tt_web_call {
     bool is_safe;                    /* GET or HEAD: no side effects */
     bool is_sent;                    /* the request may have reached the server */
     struct tt_msg cancelled;         /* posted to the loop on cancel */
-    struct tt_cpu_deferred deferred; /* while the tenant may not process the response */
+    struct tt_cpu_deferred deferred; /* the parsing of `ca_pem`, or the report of the result */
+    struct tt_buf ca_pem;            /* a long bundle, until it is parsed */
+    struct bundle *bundle;           /* referenced; NULL: libcurl parses the CAs */
     CURLcode result;                 /* of the finished transfer */
     void (*done)(void *ctx, const struct tt_web_result *end);
     void *ctx;
     struct tt_crash_context *crash_context; /* owned; may be NULL */
 };
+
+/* Sets a curl option. The options used here fail only if memory is exhausted or libcurl was built
+ * without a required feature. */
+#define SET(call, option, value)                                                                   \
+    do {                                                                                           \
+        CURLcode set_ = (call)->client->curl.easy_setopt((call)->easy, (option), (value));         \
+        TT_ASSERT(set_ == CURLE_OK);                                                               \
+    } while (0)
+
+/* Sets the call's TLS options. A long bundle that is not cached is copied to call->ca_pem, and
+ * needs call_load_bundle before the transfer. */
+int call_set_tls(struct tt_web_call *call, const struct tt_web_request *request,
+                 struct tt_err *err) TT_MUST_USE;
+int call_load_bundle(struct tt_web_call *call, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -6,7 +6,8 @@
  * curl's last callback before sending (PREREQ) marks a request as possibly executed. curl resends a
  * request if a reused connection turns out to be closed, which could duplicate a POST, so only GET
  * and HEAD reuse connections. Only HTTP/1.1 is used, so a lost connection affects one call.
- * A finished call stays RUNNING, outside curl, while its tenant waits for CPU time.
+ * A call is RUNNING, but outside curl, while it waits for CPU time: to parse a long CA bundle
+ * before the transfer, or to report the result after it.
  * A call reserves its maximum response size when the body begins. A call that is reading therefore
  * never waits for another, which prevents deadlock.
  * DNS lookups run on a curl thread that cannot be stopped. A call that ends earlier does not wait
@@ -21,7 +22,6 @@
 #include "lib/curl/sockets.h"
 #include "lib/curl/syntax.h"
 #include "lib/tls/address.h"
-#include "lib/tls/pem/reader.h"
 
 enum {
     CONNECT_MS_MAX = 10000,
@@ -46,14 +46,6 @@ static const struct tt_sm_state states[] = {
 };
 static const struct tt_sm_def machine = {"web", states, 3, invariant};
 
-/* Sets a curl option. The options used here fail only if memory is exhausted or libcurl was built
- * without a required feature. */
-#define SET(call, option, value)                                                                   \
-    do {                                                                                           \
-        CURLcode set_ = (call)->client->curl.easy_setopt((call)->easy, (option), (value));         \
-        TT_ASSERT(set_ == CURLE_OK);                                                               \
-    } while (0)
-
 /* ---- completion ---- */
 
 static void call_free(struct tt_web_call *call)
@@ -62,6 +54,8 @@ static void call_free(struct tt_web_call *call)
     curl->easy_cleanup(call->easy);
     curl->slist_free_all(call->headers);
     tt_buf_fini(&call->body);
+    tt_buf_fini(&call->ca_pem);
+    bundle_unref(call->bundle);
     tt_free(call->tenant);
     tt_free(call->networks);
     tt_crash_context_unref(call->crash_context);
@@ -213,6 +207,7 @@ static void finished(struct tt_web_call *call, CURLcode result)
     }
     tt_list_remove(&call->wait_link); /* a call can time out while it is paused */
     call->result = result;
+    call->deferred.run = report;
     if (client->limits.cpu == NULL || !tt_cpu_queue_defer(client->limits.cpu, &call->deferred)) {
         report(&call->deferred);
     }
@@ -357,7 +352,9 @@ struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_we
     client->limits = *limits;
     client->shares =
         limits->responses_size_max > 0 ? tt_share_pool_new(limits->responses_size_max) : NULL;
-    client->handle_count = 1;
+    client->handle_count = 2;
+    tt_cpu_queue_open(&client->own_cpu, loop,
+                      tt_cpu_share_new(tt_clock_real(), TT_CPU_ALWAYS_CONTENDED), tt_clock_real());
     lookups_init(&client->lookups, limits->calls_max);
     tt_list_init(&client->waiting);
     tt_timer_init(&client->timer, loop, on_timer);
@@ -374,6 +371,11 @@ static void timer_closed(struct tt_timer *timer)
     client_unref(TT_CONTAINER_OF(timer, struct tt_web_client, timer));
 }
 
+static void cpu_closed(struct tt_timer *timer)
+{
+    client_unref(TT_CONTAINER_OF(timer, struct tt_web_client, own_cpu.timer));
+}
+
 void tt_web_client_close(struct tt_web_client *client)
 {
     if (client == NULL) {
@@ -387,6 +389,9 @@ void tt_web_client_close(struct tt_web_client *client)
     }
     tt_share_pool_free(client->shares);
     lookups_fini(&client->lookups);
+    bundles_fini(&client->bundles);
+    tt_cpu_share_free(client->own_cpu.share);
+    tt_cpu_queue_close(&client->own_cpu, cpu_closed);
     tt_timer_close(&client->timer, timer_closed);
 }
 
@@ -563,34 +568,6 @@ static int set_credentials(struct tt_web_call *call, const struct tt_web_request
     return r == TT_OK && is_signed ? set_text(call, CURLOPT_AWS_SIGV4, request->scope, err) : r;
 }
 
-static void set_pem(struct tt_web_call *call, CURLoption option, struct tt_str pem)
-{
-    struct curl_blob blob = {.len = pem.len, .flags = CURL_BLOB_COPY};
-    memcpy(&blob.data, &pem.ptr, sizeof blob.data); /* curl does not modify it */
-    if (pem.len > 0) {
-        SET(call, option, &blob);
-    }
-}
-
-static int set_tls(struct tt_web_call *call, const struct tt_web_request *request,
-                   struct tt_err *err)
-{
-    TT_AUTO_BUF struct tt_buf cas = {0};
-    int r = request->ca_pem.len > 0 ? tt_pem_filter_bundle(request->ca_pem, &cas, err) : TT_OK;
-    SET(call, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-    SET(call, CURLOPT_SSL_VERIFYPEER, 1L);
-    SET(call, CURLOPT_SSL_VERIFYHOST, 2L);
-    SET(call, CURLOPT_CAPATH, NULL); /* otherwise system CAs are trusted in addition to ca_pem */
-    SET(call, CURLOPT_SSL_CTX_FUNCTION, curl_limit_handshakes);
-    SET(call, CURLOPT_SSL_CTX_DATA, &call->tls_problem);
-    SET(call, CURLOPT_SSLCERTTYPE, "PEM");
-    SET(call, CURLOPT_SSLKEYTYPE, "PEM");
-    set_pem(call, CURLOPT_CAINFO_BLOB, tt_buf_view(&cas));
-    set_pem(call, CURLOPT_SSLCERT_BLOB, request->cert_pem);
-    set_pem(call, CURLOPT_SSLKEY_BLOB, request->key_pem);
-    return r;
-}
-
 static int set_target(struct tt_web_call *call, const struct tt_web_request *request,
                       struct tt_err *err)
 {
@@ -624,7 +601,7 @@ static int set_target(struct tt_web_call *call, const struct tt_web_request *req
         SET(call, CURLOPT_FRESH_CONNECT, 1L); /* a cached connection would skip open_socket */
         SET(call, CURLOPT_FORBID_REUSE, 1L);
     }
-    return is_secure ? set_tls(call, request, err) : TT_OK;
+    return is_secure ? call_set_tls(call, request, err) : TT_OK;
 }
 
 static int set_method(struct tt_web_call *call, const struct tt_web_request *request,
@@ -674,6 +651,43 @@ static void set_hooks(struct tt_web_call *call, const struct tt_web_request *req
     SET(call, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
 }
 
+static struct tt_cpu_queue *cpu_of(struct tt_web_client *client)
+{
+    return client->limits.cpu != NULL ? client->limits.cpu : &client->own_cpu;
+}
+
+static void send_request(struct tt_web_call *call)
+{
+    CURLMcode added = call->client->curl.multi_add_handle(call->client->multi, call->easy);
+    TT_ASSERT(added == CURLM_OK);
+}
+
+/* Parses the call's CA bundle on its tenant's account, and starts the transfer. */
+static void load_and_send(struct tt_cpu_deferred *deferred)
+{
+    struct tt_web_call *call = TT_CONTAINER_OF(deferred, struct tt_web_call, deferred);
+    TT_CRASH_SCOPE(call->crash_context);
+    struct tt_cpu_share *share = cpu_of(call->client)->share;
+    uint64_t now = tt_loop_now_ms(call->client->loop);
+    struct tt_err err;
+    tt_err_init(&err);
+    struct tt_cpu_step step = tt_cpu_share_begin(share, deferred->account);
+    int r = call->deadline_ms == 0 || now < call->deadline_ms
+                ? call_load_bundle(call, &err)
+                : TT_FAIL(&err, TT_EUNAVAILABLE,
+                          "timed out while waiting for CPU time to parse the CA bundle; remove its "
+                          "unused certificates");
+    tt_cpu_share_end(share, step);
+    if (r != TT_OK) {
+        complete(call, &(struct tt_web_result){.code = r, .message = tt_err_cause(&err)});
+        return;
+    }
+    if (call->deadline_ms != 0) {
+        SET(call, CURLOPT_TIMEOUT_MS, (long)(call->deadline_ms - now));
+    }
+    send_request(call);
+}
+
 int tt_web_start(struct tt_web_client *client, const struct tt_web_request *request,
                  struct tt_web_call **ret_call, struct tt_err *err)
 {
@@ -703,7 +717,6 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     call->tenant = tt_str_xdup(request->tenant);
     tt_list_init(&call->wait_link);
     call->deferred.account = tt_cpu_account(request->tenant);
-    call->deferred.run = report;
     tt_list_init(&call->deferred.link);
     set_hooks(call, request);
     r = set_method(call, request, err);
@@ -722,8 +735,12 @@ int tt_web_start(struct tt_web_client *client, const struct tt_web_request *requ
     }
     client->call_count++;
     tt_sm_init(&call->sm, &machine, RUNNING);
-    CURLMcode added = client->curl.multi_add_handle(client->multi, call->easy);
-    TT_ASSERT(added == CURLM_OK);
+    if (call->ca_pem.len > 0) {
+        call->deferred.run = load_and_send;
+        tt_cpu_queue_push(cpu_of(client), &call->deferred);
+    } else {
+        send_request(call);
+    }
     *ret_call = call;
     return TT_OK;
 }

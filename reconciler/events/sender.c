@@ -20,6 +20,7 @@ enum {
     REQUESTS_SIZE_MAX = 128 << 20, /* of all requests in flight; see tt_domain_budget */
     BODY_SIZE_MAX = 2 * TT_EVENT_SIZE_MAX,
     RETRY_AFTER_S_MAX = 3600,
+    PARSED_CA_FACTOR = 8, /* a parsed bundle of 64 KiB takes up to about 420 KiB */
 };
 
 struct sender {
@@ -226,7 +227,7 @@ struct sender_request *sender_start(struct sender *sender, const struct sender_e
     struct tt_share_pool *pool = is_service ? sender->service_shares : sender->url_shares;
     struct tt_share *share = sender->loop != NULL ? tt_share_take(pool, endpoint->ns) : NULL;
     const struct tt_web_request *web = &endpoint->web;
-    size_t credentials_size = web->ca_pem.len + web->user.len + web->secret.len;
+    size_t credentials_size = PARSED_CA_FACTOR * web->ca_pem.len + web->user.len + web->secret.len;
     /* The largest size is claimed first, so that a waiting event is not encoded repeatedly. */
     struct tt_share_claim bytes = {0};
     if (share == NULL ||

@@ -39,7 +39,8 @@ enum {
     SHARE_DIVISOR = 32,
     SHARE_SIZE_MIN = 4 << 20,
     CPU_QUIET_FACTOR = 10,
-    CANCEL_MS = 2000, /* a cancelled call that takes longer is logged */
+    CONFIRMATION_MS = 250, /* a start that waits longer for CPU time needs a new read index */
+    CANCEL_MS = 2000,      /* a cancelled call that takes longer is logged */
 };
 
 /* Checks the invariant that a run holds a slot of its lane exactly from CLAIMING to RUNNING. */
@@ -323,14 +324,13 @@ static void requeue_run(struct run *run)
 
 /* Starts the call if this server still leads and the row is unchanged. After the read index, the
  * newest version contains everything committed before it. */
-static void confirmed(struct tt_read_op *op)
+static void try_start(struct run *run)
 {
-    struct run *run = op->ctx;
     struct tt_effects *effects = run->effects;
     struct tt_cluster_status status;
     effects->config.cluster->status(effects->config.cluster, &status);
     bool leads = status.state == TT_STATE_LEADER && status.term == run->term;
-    if (op->code != TT_OK || !is_current_term(run) || !leads) {
+    if (run->read.code != TT_OK || !is_current_term(run) || !leads) {
         requeue_run(run);
         return;
     }
@@ -347,10 +347,15 @@ static void confirmed(struct tt_read_op *op)
     }
 }
 
-/* Requests the read index. A run that has waited for CPU time needs a new one. */
-static void read_index(struct tt_cpu_deferred *deferred)
+static void confirmed(struct tt_read_op *op)
 {
-    struct run *run = TT_CONTAINER_OF(deferred, struct run, deferred);
+    struct run *run = op->ctx;
+    run->deadline_ms = now_ms(run->effects) + CONFIRMATION_MS;
+    try_start(run);
+}
+
+static void read_index(struct run *run)
+{
     struct tt_effects *effects = run->effects;
     run->read =
         (struct tt_read_op){.reply = tt_loop_mailbox(effects->loop), .done = confirmed, .ctx = run};
@@ -362,7 +367,13 @@ static void read_index(struct tt_cpu_deferred *deferred)
 static void confirm(struct run *run)
 {
     tt_sm_move(&run->sm, CONFIRMING);
-    read_index(&run->deferred);
+    read_index(run);
+}
+
+static void resume(struct tt_cpu_deferred *deferred)
+{
+    struct run *run = TT_CONTAINER_OF(deferred, struct run, deferred);
+    (now_ms(run->effects) < run->deadline_ms ? try_start : read_index)(run);
 }
 
 static void claimed(struct tt_propose_op *op)
@@ -441,7 +452,7 @@ static struct run *new_run(struct tt_effects *effects, const struct tt_item *ite
     run->arena = tt_arena_new(ARENA_CHUNK, ARENA_MAX);
     run->term = effects->term;
     run->times.queued_ms = now_ms(effects);
-    run->deferred.run = read_index;
+    run->deferred.run = resume;
     tt_list_init(&run->deferred.link);
     tt_buf_init(&run->result, TT_EFFECT_RESULT_SIZE_MAX);
     char *key = tt_arena_strndup(run->arena, item->key.ptr, item->key.len);
@@ -704,7 +715,7 @@ static void maybe_close(struct tt_effects *effects)
     }
     effects->is_ticking = false;
     tt_timer_close(&effects->tick, NULL);
-    tt_cpu_queue_close(&effects->cpu);
+    tt_cpu_queue_close(&effects->cpu, NULL);
     preview_runner_close(&effects->previews);
     for (size_t i = 0; i < effects->config.effector_count; i++) {
         struct tt_effector *effector = effects->lanes[i].effector;

@@ -37,7 +37,7 @@ struct run {
     bool is_offered_again;      /* the row changed: read it again when the run ends */
     bool is_cancelled;          /* `cancel` was called */
     struct effect_times times;
-    uint64_t deadline_ms;            /* monotonic; of the call, then of the result's backoff */
+    uint64_t deadline_ms;            /* monotonic; of the read index, the call or the backoff */
     uint64_t backoff_ms;             /* after the latest write of the result began */
     struct tt_effect_call call;      /* lent to the effector while RUNNING */
     struct tt_msg ended;             /* posted by tt_effect_done */

@@ -8,7 +8,7 @@
 #include <spawn.h>
 #include <sys/wait.h>
 
-#include "base/cpu_queue.h"
+#include "lib/curl/call.h"
 #include "lib/tls/address.h"
 #include "lib/tls/pki_internal.h"
 #include "tests/unit/lib/tls/fixture.h"
@@ -317,6 +317,55 @@ static void unusable_ca_bundle_is_rejected_immediately(void **state)
     assert_int_equal(tt_web_start(world->client, &request, &world->call, NULL), TT_ETLS);
 }
 
+/* Makes the calls trust a long bundle, which ends with the server's CA if `is_trusting`. */
+static void lengthen_bundle(struct world *world, const struct tt_buf *own, bool is_trusting)
+{
+    TT_PKI_AUTO_CERT ca = NULL;
+    BIO *pem = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    assert_int_equal(tt_pki_cert_from_pem(tt_buf_view(own), &ca, NULL), TT_OK);
+    X509_NAME *other = X509_NAME_new(); /* shorter, so libcurl gets the same one for both bundles */
+    assert_true(X509_set_subject_name(ca, other) && i2d_re_X509_tbs(ca, NULL) > 0);
+    for (int i = 0; i < 8; i++) {
+        assert_true(PEM_write_bio_X509(pem, ca));
+    }
+    size_t size = (size_t)BIO_get_mem_data(pem, &text);
+    tt_buf_init(&world->ca, size + own->len + 1);
+    tt_buf_append(&world->ca, text, size);
+    tt_buf_str(&world->ca, is_trusting ? tt_buf_view(own) : TT_STR(""));
+    X509_NAME_free(other);
+    BIO_free(pem);
+}
+
+static void long_bundles_are_parsed_once_and_share_no_trust(void **state)
+{
+    struct world *world = *state;
+    struct tt_buf own = world->ca;
+    lengthen_bundle(world, &own, true);
+    struct tt_web_request cancelled = GET(.timeout_ms = 0), cached = cancelled;
+    assert_int_equal(start(world, &cancelled, "/echo"), TT_OK);
+    assert_true(tt_cpu_is_deferred(&world->call->deferred));
+    tt_web_cancel(world->call);
+    assert_true(fixture_turn_until(&world->tls, is_done, world));
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_OK);
+    assert_int_equal(start(world, &cached, "/echo"), TT_OK);
+    assert_false(tt_cpu_is_deferred(&world->call->deferred));
+    assert_true(fixture_turn_until(&world->tls, is_done, world));
+    assert_int_equal(world->code, TT_OK);
+    tt_buf_fini(&world->ca);
+
+    lengthen_bundle(world, &own, false);
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_ETLS);
+    tt_buf_reset(&world->ca);
+    for (int i = 0; i < 8; i++) {
+        tt_buf_c(&world->ca, "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n");
+    }
+    assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_ETLS);
+    assert_non_null(strstr(world->message, "no usable certificate"));
+    tt_buf_fini(&world->ca);
+    world->ca = own;
+}
+
 static void long_certificate_list_is_rejected(void **state)
 {
     (void)state;
@@ -459,7 +508,7 @@ static void response_waits_for_its_tenants_cpu_share(void **state)
     assert_int_equal(world->code, TT_ECANCELED);
 
     tt_web_client_close(world->client);
-    tt_cpu_queue_close(&world->cpu);
+    tt_cpu_queue_close(&world->cpu, NULL);
     tt_cpu_share_free(share);
     open_client(world);
 }
@@ -583,6 +632,7 @@ int main(void)
         cmocka_unit_test(redirects_are_followed_on_request_and_on_the_same_host_only),
         cmocka_unit_test(untrusted_servers_are_rejected),
         cmocka_unit_test(unusable_ca_bundle_is_rejected_immediately),
+        cmocka_unit_test(long_bundles_are_parsed_once_and_share_no_trust),
         cmocka_unit_test(long_certificate_list_is_rejected),
         cmocka_unit_test(ca_with_many_name_constraints_is_rejected),
         cmocka_unit_test(plain_http_requires_opt_in),
