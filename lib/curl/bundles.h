@@ -29,7 +29,7 @@ struct bundles {
     size_t next; /* index of the next entry to replace */
 };
 
-/* Reports whether `pem` has too many blocks for libcurl to parse. */
+/* Reports whether `pem` has too many blocks or bytes for libcurl to parse. */
 bool bundle_is_long(struct tt_str pem);
 /* Returns a new reference to the cached bundle of `pem`, or NULL. */
 struct bundle *bundles_find(const struct bundles *cache, struct tt_str pem);

@@ -317,8 +317,8 @@ static void unusable_ca_bundle_is_rejected_immediately(void **state)
     assert_int_equal(tt_web_start(world->client, &request, &world->call, NULL), TT_ETLS);
 }
 
-/* Makes the calls trust a long bundle, which ends with the server's CA if `is_trusting`. */
-static void lengthen_bundle(struct world *world, const struct tt_buf *own, bool is_trusting)
+/* Makes the calls trust a long bundle of TRUSTED CERTIFICATE blocks, followed by `last`. */
+static void lengthen_bundle(struct world *world, const struct tt_buf *own, struct tt_str last)
 {
     TT_PKI_AUTO_CERT ca = NULL;
     BIO *pem = BIO_new(BIO_s_mem());
@@ -327,12 +327,12 @@ static void lengthen_bundle(struct world *world, const struct tt_buf *own, bool 
     X509_NAME *other = X509_NAME_new(); /* shorter, so libcurl gets the same one for both bundles */
     assert_true(X509_set_subject_name(ca, other) && i2d_re_X509_tbs(ca, NULL) > 0);
     for (int i = 0; i < 8; i++) {
-        assert_true(PEM_write_bio_X509(pem, ca));
+        assert_true(PEM_write_bio_X509_AUX(pem, ca));
     }
     size_t size = (size_t)BIO_get_mem_data(pem, &text);
-    tt_buf_init(&world->ca, size + own->len + 1);
+    tt_buf_init(&world->ca, size + last.len + 1);
     tt_buf_append(&world->ca, text, size);
-    tt_buf_str(&world->ca, is_trusting ? tt_buf_view(own) : TT_STR(""));
+    tt_buf_str(&world->ca, last);
     X509_NAME_free(other);
     BIO_free(pem);
 }
@@ -341,7 +341,7 @@ static void long_bundles_are_parsed_once_and_share_no_trust(void **state)
 {
     struct world *world = *state;
     struct tt_buf own = world->ca;
-    lengthen_bundle(world, &own, true);
+    lengthen_bundle(world, &own, tt_buf_view(&own));
     struct tt_web_request cancelled = GET(.timeout_ms = 0), cached = cancelled;
     assert_int_equal(start(world, &cancelled, "/echo"), TT_OK);
     assert_true(tt_cpu_is_deferred(&world->call->deferred));
@@ -354,7 +354,7 @@ static void long_bundles_are_parsed_once_and_share_no_trust(void **state)
     assert_int_equal(world->code, TT_OK);
     tt_buf_fini(&world->ca);
 
-    lengthen_bundle(world, &own, false);
+    lengthen_bundle(world, &own, TT_STR(""));
     assert_int_equal(call(world, GET(.timeout_ms = 0), "/echo"), TT_ETLS);
     tt_buf_reset(&world->ca);
     for (int i = 0; i < 8; i++) {
@@ -364,6 +364,27 @@ static void long_bundles_are_parsed_once_and_share_no_trust(void **state)
     assert_non_null(strstr(world->message, "no usable certificate"));
     tt_buf_fini(&world->ca);
     world->ca = own;
+}
+
+static void long_bundle_keeps_trust_settings(void **state)
+{
+    struct world *world = *state;
+    struct tt_buf own = world->ca;
+    for (int is_rejected = 0; is_rejected < 2; is_rejected++) {
+        TT_PKI_AUTO_CERT ca = NULL;
+        BIO *pem = BIO_new(BIO_s_mem());
+        char *text = NULL;
+        assert_int_equal(tt_pki_cert_from_pem(tt_buf_view(&own), &ca, NULL), TT_OK);
+        assert_true(!is_rejected || X509_add1_reject_object(ca, OBJ_nid2obj(NID_server_auth)));
+        assert_true(PEM_write_bio_X509_AUX(pem, ca));
+        size_t size = (size_t)BIO_get_mem_data(pem, &text);
+        lengthen_bundle(world, &own, tt_str(text, size));
+        BIO_free(pem);
+        int r = call(world, GET(.timeout_ms = 0), "/echo");
+        tt_buf_fini(&world->ca);
+        world->ca = own;
+        assert_int_equal(r, is_rejected ? TT_ETLS : TT_OK);
+    }
 }
 
 static void long_certificate_list_is_rejected(void **state)
@@ -633,6 +654,7 @@ int main(void)
         cmocka_unit_test(untrusted_servers_are_rejected),
         cmocka_unit_test(unusable_ca_bundle_is_rejected_immediately),
         cmocka_unit_test(long_bundles_are_parsed_once_and_share_no_trust),
+        cmocka_unit_test(long_bundle_keeps_trust_settings),
         cmocka_unit_test(long_certificate_list_is_rejected),
         cmocka_unit_test(ca_with_many_name_constraints_is_rejected),
         cmocka_unit_test(plain_http_requires_opt_in),
