@@ -582,9 +582,11 @@ static void assert_last_token(struct fake *fake, const char *expected)
     (void)pthread_mutex_unlock(&fake->lock);
 }
 
+/* Uses up the namespace's time slice. The namespace "slowest" also outlasts CONFIRMATION_MS. */
 static void slow_start(struct tt_effector *self, struct tt_effect_call *call)
 {
-    uint64_t end_ms = tt_clock_ms(tt_clock_real()) + TT_CPU_SLICE_MS;
+    uint64_t end_ms =
+        tt_clock_ms(tt_clock_real()) + (tt_str_eq_c(call->ns, "slowest") ? 300 : TT_CPU_SLICE_MS);
     while (tt_clock_ms(tt_clock_real()) <= end_ms) {
         (void)sched_yield();
     }
@@ -602,6 +604,33 @@ static void slow_starts_of_one_namespace_let_others_overtake(void **state)
     tt_effects_set_term(f->effects, 1);
     WAIT_UNTIL(count(f->fake, &f->fake->started) == 3);
     assert_last_token(f->fake, "token-of-b");
+}
+
+static struct {
+    int (*read_index)(struct tt_cluster *cluster, struct tt_read_op *op); /* the original */
+    atomic_int count;
+} reads;
+
+static int count_read(struct tt_cluster *cluster, struct tt_read_op *op)
+{
+    reads.count++;
+    return reads.read_index(cluster, op);
+}
+
+static void start_that_has_waited_long_confirms_leadership_again(void **state)
+{
+    struct fixture *f = *state;
+    struct tt_cluster *cluster = tt_direct_cluster(f->direct);
+    reads.read_index = cluster->read_index;
+    cluster->read_index = count_read;
+    f->fake->base.start = slow_start;
+    f->fake->base.is_cpu_metered = true;
+    request_effect(f, "a", 1, "fake");
+    request_effect(f, "b", 1, "fake"); /* waits for a time slice, and then for d */
+    request_effect_in(f, "d", 1, "fake", "slowest");
+    tt_effects_set_term(f->effects, 1);
+    WAIT_UNTIL(count(f->fake, &f->fake->started) == 3);
+    assert_true(reads.count > 3);
 }
 
 static void namespace_at_its_limit_does_not_block_others(void **state)
@@ -749,6 +778,7 @@ int main(void)
         TEST(class_start_rate_is_limited),
         TEST(namespace_at_its_limit_does_not_block_others),
         TEST(slow_starts_of_one_namespace_let_others_overtake),
+        TEST(start_that_has_waited_long_confirms_leadership_again),
         TEST(large_request_delays_only_its_namespace),
         TEST(failed_result_write_is_retried_with_backoff),
         TEST(many_effects_each_run_once),
