@@ -7,7 +7,7 @@
  *   any state ── leadership lost, row changed ──┴──────────────▶ ENDED
  *
  * Only the leader whose term is in the row executes an intent, so a new leader first writes its own
- * term there. A linearizable read immediately before the call lets a paused or partitioned leader
+ * term there. A linearizable read shortly before the call lets a paused or partitioned leader
  * notice that it has lost leadership or the row. A call that was running when its leader died can
  * still run twice; is_repeated makes the next effector check the target first.
  *
@@ -370,10 +370,15 @@ static void confirm(struct run *run)
     read_index(run);
 }
 
+/* Continues a start that has waited for CPU time, with a new read index if its own has expired. */
 static void resume(struct tt_cpu_deferred *deferred)
 {
     struct run *run = TT_CONTAINER_OF(deferred, struct run, deferred);
-    (now_ms(run->effects) < run->deadline_ms ? try_start : read_index)(run);
+    if (now_ms(run->effects) < run->deadline_ms) {
+        try_start(run);
+    } else {
+        read_index(run);
+    }
 }
 
 static void claimed(struct tt_propose_op *op)
