@@ -29,7 +29,8 @@ struct bundles {
     size_t next; /* index of the next entry to replace */
 };
 
-/* Reports whether `pem` has too many blocks or bytes for libcurl to parse. */
+/* Reports whether `pem` has more than four blocks or 10 KiB. Parsing such a bundle for each
+ * connection would take too long. */
 bool bundle_is_long(struct tt_str pem);
 /* Returns a new reference to the cached bundle of `pem`, or NULL. */
 struct bundle *bundles_find(const struct bundles *cache, struct tt_str pem);

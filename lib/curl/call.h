@@ -80,6 +80,7 @@ struct tt_web_call {
  * needs call_load_bundle before the transfer. */
 int call_set_tls(struct tt_web_call *call, const struct tt_web_request *request,
                  struct tt_err *err) TT_MUST_USE;
+/* Parses call->ca_pem, or takes it from the cache, and makes the call trust its certificates. */
 int call_load_bundle(struct tt_web_call *call, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -19,7 +19,8 @@
  * Ownership: the request is copied, except for its body, which must stay valid until `done`. The
  * result and the call are valid until `done` returns.
  * Thread: the loop's.
- * Errors: if tt_web_start fails, nothing was sent and `done` is not called. */
+ * Errors: if tt_web_start fails, nothing was sent and `done` is not called. An invalid `ca_pem`
+ * fails either tt_web_start or, if it is long (bundles.h), the call, with TT_ETLS. */
 #ifndef LIB_CURL_CLIENT_H
 #define LIB_CURL_CLIENT_H
 
@@ -88,7 +89,9 @@ struct tt_web_limits {
     /* Total bytes reserved for the responses being read, divided among tenants (base/share.h). A
      * call whose maximum response size does not fit is paused until others finish. 0: unlimited. */
     size_t responses_size_max;
-    struct tt_cpu_queue *cpu; /* borrowed; charges and defers a tenant's `done`; may be NULL */
+    /* Borrowed. The client charges each `done` to request.tenant, and defers it if that tenant has
+     * used its share of the thread. NULL: `done` is neither charged nor deferred. */
+    struct tt_cpu_queue *cpu;
 };
 struct tt_web_client;
 struct tt_web_client *tt_web_client_new(struct tt_loop *loop, const struct tt_web_limits *limits);
