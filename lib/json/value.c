@@ -363,26 +363,40 @@ static int cmp_member(const void *a, const void *b)
     return tt_str_cmp(tt_json_mut_str_of(*x), tt_json_mut_str_of(*y));
 }
 
-static yyjson_mut_val **sorted_keys(yyjson_mut_val *obj, size_t count)
+static yyjson_mut_val **sorted_keys(yyjson_mut_obj_iter members, size_t count)
 {
     yyjson_mut_val **keys = tt_xcalloc(count, sizeof(yyjson_mut_val *));
-    size_t i, n;
-    yyjson_mut_val *key, *item;
-    yyjson_mut_obj_foreach(obj, i, n, key, item)
-    {
-        keys[i] = key;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = yyjson_mut_obj_iter_next(&members);
     }
     qsort(keys, count, sizeof(yyjson_mut_val *), cmp_member);
     return keys;
 }
 
-static bool large_objects_equal(yyjson_mut_val *a, yyjson_mut_val *b, size_t count)
+static bool sorted_members_equal(yyjson_mut_obj_iter a, yyjson_mut_obj_iter b)
 {
+    size_t count = a.max - a.idx;
     TT_AUTO_FREE yyjson_mut_val **x = sorted_keys(a, count);
     TT_AUTO_FREE yyjson_mut_val **y = sorted_keys(b, count);
     bool equal = true;
     for (size_t i = 0; equal && i < count; i++) {
         equal = cmp_member(&x[i], &y[i]) == 0 && tt_json_equal(x[i]->next, y[i]->next);
+    }
+    return equal;
+}
+
+/* Compares two objects of the same size as parsed_objects_equal does. */
+static bool large_objects_equal(yyjson_mut_val *a, yyjson_mut_val *b)
+{
+    yyjson_mut_obj_iter x = yyjson_mut_obj_iter_with(a), y = yyjson_mut_obj_iter_with(b);
+    bool equal = true;
+    while (equal && yyjson_mut_obj_iter_has_next(&x)) {
+        const yyjson_mut_obj_iter rest[] = {x, y};
+        yyjson_mut_val *keys[] = {yyjson_mut_obj_iter_next(&x), yyjson_mut_obj_iter_next(&y)};
+        if (cmp_member(&keys[0], &keys[1]) != 0) {
+            return sorted_members_equal(rest[0], rest[1]);
+        }
+        equal = tt_json_equal(keys[0]->next, keys[1]->next);
     }
     return equal;
 }
@@ -394,7 +408,7 @@ static bool objects_equal(yyjson_mut_val *a, yyjson_mut_val *b)
         return false;
     }
     if (count > NAIVE_MEMBERS_MAX) {
-        return large_objects_equal(a, b, count);
+        return large_objects_equal(a, b);
     }
     yyjson_mut_val *key, *item;
     yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(b);
