@@ -17,14 +17,12 @@ enum {
     RETAINED_MAX = 64,
     FEW_MEMBERS_MAX = 12, /* insertion sort limit; covers most objects */
     HASH_SIZE = 32,
-    COMPARISON_COST = 16, /* of one comparison, in bytes of the Stack cost limit */
 };
 #define HASH_NAME "sha256"
 
 struct merge {
     yyjson_mut_doc *doc; /* owns live */
     bool is_full;        /* the arena is full */
-    size_t cost;         /* see tt_applied_merge_metered */
 };
 
 static void merge_objects(struct merge *m, const struct tt_type *type, yyjson_mut_val *live,
@@ -311,11 +309,6 @@ static yyjson_mut_val *merge_lists(struct merge *m, const struct tt_field *field
     if (!merges) {
         return copy(m, next);
     }
-    size_t count =
-        yyjson_mut_arr_size(live) + yyjson_mut_arr_size(last) + yyjson_mut_arr_size(next);
-    for (size_t rest = count; rest > 0; rest /= 2) { /* each level of the sort and the searches */
-        m->cost += count * COMPARISON_COST;
-    }
     if (field->merge_key.len == 0) {
         return merge_set(m, field, live, last, next);
     }
@@ -410,24 +403,13 @@ static void merge_pod(struct merge *m, const struct tt_type *type, yyjson_mut_va
     }
 }
 
-bool tt_applied_merge_metered(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
-                              yyjson_mut_val *last, yyjson_mut_val *next, size_t *cost)
+int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
+                     yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err)
 {
     struct merge m = {.doc = doc};
     bool is_pod = type != NULL && tt_str_eq_c(type->name, "io.k8s.api.core.v1.Pod");
     (is_pod ? merge_pod : merge_objects)(&m, type, live, last, next);
-    if (cost != NULL) {
-        *cost += m.cost;
-    }
-    return !m.is_full;
-}
-
-int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
-                     yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err)
-{
-    return tt_applied_merge_metered(type, doc, live, last, next, NULL)
-               ? TT_OK
-               : TT_FAIL(err, TT_ETOOLARGE, "the object is too large to merge");
+    return m.is_full ? TT_FAIL(err, TT_ETOOLARGE, "the object is too large to merge") : TT_OK;
 }
 
 /* ---- the annotation ---- */

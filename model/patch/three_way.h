@@ -27,12 +27,6 @@
  * merged. */
 int tt_applied_merge(const struct tt_type *type, yyjson_mut_doc *doc, yyjson_mut_val *live,
                      yyjson_mut_val *last, yyjson_mut_val *next, struct tt_err *err) TT_MUST_USE;
-/* Merges as tt_applied_merge does, for a caller that reuses its arena for many merges. Adds the
- * time spent on lists, as a number of bytes, to *cost unless that is NULL. Returns false if the
- * arena is full. */
-TT_MUST_USE bool tt_applied_merge_metered(const struct tt_type *type, yyjson_mut_doc *doc,
-                                          yyjson_mut_val *live, yyjson_mut_val *last,
-                                          yyjson_mut_val *next, size_t *cost);
 /* Stores the JSON of `object` in its own last-applied-configuration annotation, excluding that
  * annotation. Above 256 KiB, stores only a hash of the JSON. Renamed fields keep their former names
  * in the annotation, so a rename does not change it, and get their current names in the object

@@ -18,7 +18,7 @@
 #define TT_UNKNOWN "\x01tutti:unknown\x01"
 
 /* Bounds one plan, one validation or one pass over a Stack: the bytes of parsed objects that
- * references read, plus the cost of expressions converted to bytes. */
+ * references read, plus the cost of expressions and comparisons converted to bytes. */
 enum { TT_STACK_READ_SIZE_MAX = 512 << 20 };
 
 struct tt_interpolate {

@@ -59,6 +59,7 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
                                    .text = source->text,
                                    .convert = source->convert,
                                    .may_read = source->may_read,
+                                   .cost_counter = source->cost_counter,
                                    .ctx = source->ctx,
                                    .mutate = source->mutate,
                                    .mutator = source->reviewer,

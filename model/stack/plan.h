@@ -86,6 +86,7 @@ struct tt_plan_source {
     tt_plan_authorize may_write;
     /* Rejects the change of a Stack's resource without reading its object. May be NULL. */
     tt_plan_authorize may_compare;
+    size_t *(*cost_counter)(void *ctx, const struct tt_object_ref *ref); /* see tt_stack_world */
 };
 /* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
  * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack

@@ -41,6 +41,7 @@ _Static_assert((int)ACTION_COUNT == GITOPS_ACTION_COUNT, "each action needs a co
 struct plan_namespace {
     bool has_tenants;
     size_t compared_size; /* of its stored objects */
+    size_t cost;          /* of their comparison; see TT_STACK_READ_SIZE_MAX */
 };
 struct planner {
     struct sync *sync;
@@ -110,6 +111,12 @@ static int may_compare(void *ctx, const struct tt_object_ref *ref, struct tt_err
     }
     ns->compared_size += item->value.bytes.len;
     return TT_OK;
+}
+
+static size_t *cost_counter(void *ctx, const struct tt_object_ref *ref)
+{
+    struct plan_namespace *ns = find_isolated(ctx, ref->ns);
+    return ns != NULL ? &ns->cost : NULL;
 }
 
 /* Reports whether the Stack with this spec isolates its namespaces (ADR 0560), as far as the spec
@@ -346,7 +353,8 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
                                           .may_read = may_read,
                                           .admit = admit,
                                           .ctx = planner,
-                                          .may_compare = may_compare};
+                                          .may_compare = may_compare,
+                                          .cost_counter = cost_counter};
     planner->is_isolating =
         is_isolating(rendering, yyjson_obj_get(yyjson_arr_get_first(source.objects), "spec"));
     if (r != TT_OK || tt_plan_create(&source, doc, &plan, &cause) != TT_OK) {

@@ -309,24 +309,6 @@ static void items_of_a_set_are_parsed_once(void **state)
     assert_in_range(steps_parsed_numbers() - before, 0, 10 * 400);
 }
 
-static void metered_merge_charges_for_all_three_lists(void **state)
-{
-    struct fixture *fixture = *state;
-    const struct tt_kind *kind =
-        tt_kinds_kind(fixture->kinds, TT_STR("apps/v1"), TT_STR("Deployment"));
-    for (int long_one = 0; long_one < 3; long_one++) {
-        yyjson_mut_val *in[3];
-        size_t cost = 0;
-        for (int i = 0; i < 3; i++) {
-            in[i] = yyjson_mut_doc_get_root(
-                read(fixture, with_ports(fixture, i == long_one ? 1024 : 1, "")));
-        }
-        assert_true(tt_applied_merge_metered(kind->type, tt_json_new(fixture->arena), in[0], in[1],
-                                             in[2], &cost));
-        assert_in_range(cost, 128 << 10, 256 << 10);
-    }
-}
-
 static void duplicates_match_in_order(void **state)
 {
 #define ENV(items) POD("{\"name\":\"a\",\"env\":[" items "]}")
@@ -360,7 +342,6 @@ int main(void)
         TEST(integer_keys_match_in_any_notation),
         TEST(costly_keys_are_parsed_once),
         TEST(items_of_a_set_are_parsed_once),
-        TEST(metered_merge_charges_for_all_three_lists),
         TEST(duplicates_match_in_order),
     };
 #undef TEST
