@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "api/auth/agent.h"
+#include "api/auth/recreation.h"
 #include "api/auth/scope.h"
 #include "api/auth/site.h"
 #include "model/object/strategy.h"
@@ -253,6 +254,15 @@ int tt_authorize(const struct tt_subject *subject, const struct tt_auth_request 
     struct tt_auth_grant grant = {0};
     if (!allowed(subject, request, basis, &grant)) {
         return forbid(subject, request, err);
+    }
+    /* A node without any other permission must still learn which servers are revoked. */
+    bool is_exempt = request->access == TT_ACCESS_PUBLIC || request->access == TT_ACCESS_REVOKED ||
+                     basis->version == NULL;
+    int r = is_exempt ? TT_OK
+                      : tt_check_node_owner(basis->version, subject->node, subject->owner,
+                                            subject->owner_revision, err);
+    if (r != TT_OK) {
+        return r;
     }
     if (ret_grant) {
         *ret_grant = grant;

@@ -14,3 +14,15 @@ bool tt_namespace_is_newer(const struct tt_version *version, struct tt_str ns, u
 {
     return tt_namespace_revision(version, ns) > revision;
 }
+
+int tt_check_node_owner(const struct tt_version *version, struct tt_str node, struct tt_str owner,
+                        uint64_t revision, struct tt_err *err)
+{
+    uint64_t created = revision > 0 ? tt_namespace_revision(version, owner) : 0;
+    return created == 0 || created >= revision
+               ? TT_OK
+               : TT_FAIL(err, TT_EFORBIDDEN,
+                         "the node %.*s belongs to a later namespace named %.*s than the restored "
+                         "one: recreate the namespace, and join the node again",
+                         TT_STR_ARG(node), TT_STR_ARG(owner));
+}

@@ -3,7 +3,7 @@
  *
  * Ownership: arguments are borrowed.
  * Thread: any.
- * Errors: none; an invalid name is that of no namespace. */
+ * Errors: documented per function; an invalid name is that of no namespace. */
 #ifndef API_AUTH_RECREATION_H
 #define API_AUTH_RECREATION_H
 
@@ -13,5 +13,9 @@
 uint64_t tt_namespace_revision(const struct tt_version *version, struct tt_str ns);
 /* Reports whether `version` has the Namespace `ns`, and it was created after `revision`. */
 bool tt_namespace_is_newer(const struct tt_version *version, struct tt_str ns, uint64_t revision);
+/* Returns TT_EFORBIDDEN if `node` belongs to a namespace `owner` that was created at `revision`,
+ * and a restore has brought back an earlier namespace of that name. */
+int tt_check_node_owner(const struct tt_version *version, struct tt_str node, struct tt_str owner,
+                        uint64_t revision, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -44,6 +44,8 @@ static bool set_node_owner(struct tt_arena *arena, const struct tt_peer_identity
     *extra = (struct tt_subject_extra){TT_STR(TT_SUBJECT_NODE_OWNER), value, 1};
     subject->extra = extra;
     subject->extra_count = 1;
+    subject->owner = *value;
+    subject->owner_revision = peer->owner_revision;
     subject->issued_revision = peer->issued_revision;
     return true;
 }

@@ -46,7 +46,9 @@ struct tt_subject {
     struct tt_str impersonator; /* actor of the real caller; "" without impersonation */
     struct tt_str scope;        /* restricts the permissions (scope.h); empty: no restriction */
     uint64_t expires_ms;        /* Unix time at which the credential expires */
-    uint64_t issued_revision;   /* of an agent's certificate that names an owner; otherwise 0 */
+    /* From an agent's certificate that names an owner (tt_peer_identity); otherwise empty. */
+    struct tt_str owner;
+    uint64_t owner_revision, issued_revision;
 };
 /* Builds the subject of a verified certificate, or the anonymous subject if `peer` is NULL or has
  * no role. Adds the group system:authenticated to all but the anonymous subject; only a user keeps

@@ -288,16 +288,26 @@ void tt_identity_issued_format(const char *store_id, uint64_t revision, uint64_t
     TT_ASSERT(size > 0 && size < TT_IDENTITY_ISSUED_SIZE); /* a store ID has 37 characters */
 }
 
-static int owner_of_cert(const X509_NAME *subject, struct tt_peer_identity *out, struct tt_err *err)
+/* Returns the first attribute of the type `nid`, or TT_STR_NONE. */
+static struct tt_str attribute_of(const X509_NAME *subject, int nid)
 {
-    int at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, -1);
+    int at = X509_NAME_get_index_by_NID(subject, nid, -1);
     if (at < 0) {
-        return TT_OK;
+        return TT_STR_NONE;
     }
     const ASN1_STRING *value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-    struct tt_str owner =
-        tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
-    if (!part_is_canonical(owner, sizeof out->owner)) {
+    return tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
+}
+
+static int owner_of_cert(const X509_NAME *subject, struct tt_peer_identity *out, struct tt_err *err)
+{
+    struct tt_str owner = attribute_of(subject, NID_organizationalUnitName);
+    struct tt_str revision = attribute_of(subject, NID_generationQualifier);
+    if (owner.ptr == NULL) {
+        return TT_OK;
+    }
+    if (!part_is_canonical(owner, sizeof out->owner) ||
+        (revision.ptr != NULL && !tt_str_to_u64(revision, &out->owner_revision))) {
         return TT_FAIL(err, TT_EUNAUTHORIZED, "the certificate names an invalid owner");
     }
     part_copy(owner, out->owner, sizeof out->owner);
@@ -307,14 +317,8 @@ static int owner_of_cert(const X509_NAME *subject, struct tt_peer_identity *out,
 static int issue_of_cert(X509 *cert, struct tt_peer_identity *out, struct tt_err *err)
 {
     const X509_NAME *subject = X509_get_subject_name(cert);
-    int at = X509_NAME_get_index_by_NID(subject, NID_dnQualifier, -1);
-    if (at >= 0) {
-        const ASN1_STRING *value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
-        struct tt_str text =
-            tt_str((const char *)ASN1_STRING_get0_data(value), (size_t)ASN1_STRING_length(value));
-        if (issued_parse(text, out)) {
-            return out->role == TT_IDENTITY_AGENT ? owner_of_cert(subject, out, err) : TT_OK;
-        }
+    if (issued_parse(attribute_of(subject, NID_dnQualifier), out)) {
+        return out->role == TT_IDENTITY_AGENT ? owner_of_cert(subject, out, err) : TT_OK;
     }
     struct tm tm = {0};
     if (ASN1_TIME_to_tm(X509_get0_notBefore(cert), &tm) != 1) {

@@ -13,7 +13,8 @@
  * <s> is the intended lifetime, present only if the CA's expiry shortened it.
  *
  * In an agent's certificate with such a dnQualifier, the organizational unit (OU) is the namespace
- * that owns the node (ADR 0504).
+ * that owns the node, and the generationQualifier is the store revision that created that namespace
+ * (ADR 0504).
  *
  * Ownership: plain struct, copied.
  * Thread: any, once filled.
@@ -49,6 +50,7 @@ struct tt_peer_identity {
     uint64_t intended_s;      /* intended lifetime if shortened, otherwise 0 */
     uint64_t issued_revision; /* store revision at issue; 0 if issued outside the cluster */
     char issued_store_id[TT_STORE_ID_SIZE]; /* store of issued_revision; "" if that is 0 */
+    uint64_t owner_revision; /* at which the namespace `owner` was created; 0 if unknown */
     /* Users only: the subject's organizations (O), as in Kubernetes; canonical characters and
      * ':'. */
     uint32_t group_count;

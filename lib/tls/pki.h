@@ -63,8 +63,9 @@ struct tt_pki_subject {
     /* The store's ID and revision at the time of issue (revocation.h). NULL and 0 if the CA key is
      * used outside the cluster. */
     const char *store_id;
-    uint64_t revision; /* 0: none */
-    const char *owner; /* the namespace that owns the node; NULL or "" = none; agents only */
+    uint64_t revision;       /* 0: none */
+    const char *owner;       /* the namespace that owns the node; NULL or "" = none; agents only */
+    uint64_t owner_revision; /* the store revision that created `owner`; 0: unknown */
 };
 /* Reports whether a certificate can hold the group: 1 to 63 characters of [A-Za-z0-9._:@+/-]. */
 bool tt_identity_is_group(struct tt_str group);

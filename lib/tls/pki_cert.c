@@ -337,6 +337,15 @@ static int add_issued(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pk
     return add_subject_part(cert, "dnQualifier", tt_str_c(issued), err);
 }
 
+static int add_owner(X509 *cert, const struct tt_pki_subject *subject, struct tt_err *err)
+{
+    TT_AUTO_FREE char *revision = tt_xasprintf("%llu", (unsigned long long)subject->owner_revision);
+    int r = add_subject_part(cert, "OU", tt_str_c(subject->owner), err);
+    return r == TT_OK && subject->owner_revision > 0
+               ? add_subject_part(cert, "generationQualifier", tt_str_c(revision), err)
+               : r;
+}
+
 /* Adds the names and extensions of a leaf certificate. */
 static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki_subject *subject,
                      uint64_t wall_ms, struct tt_err *err)
@@ -351,7 +360,7 @@ static int fill_leaf(const struct tt_pki_ca *ca, X509 *cert, const struct tt_pki
         r = add_groups(cert, subject->groups, err);
     }
     if (r == 0 && subject->owner != NULL && subject->owner[0] != '\0') {
-        r = add_subject_part(cert, "OU", tt_str_c(subject->owner), err);
+        r = add_owner(cert, subject, err);
     }
     if (r == 0) { /* X.520 allows 64 characters; only the SAN has the full name */
         r = add_subject_part(cert, "CN", tt_str_head(name, 64), err);

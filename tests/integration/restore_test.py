@@ -69,6 +69,41 @@ def is_paused(cluster):
         return "tutti_cluster_paused 1" in client.call("GET", "/metrics").text
 
 
+class Nodes:
+    """Joins nodes and acts as their agents."""
+
+    def __init__(self, test, cluster):
+        self.test, self.cluster = test, cluster
+
+    def post(self, user, path, body):
+        def attempt():
+            with self.cluster.client(user=user) as client:
+                response = client.call("POST", path, body)
+            return response if response.code < 500 else None
+
+        response = wait_for(f"POST {path}", attempt)
+        self.test.assertEqual(response.code, 201, response.text)
+        return response.json
+
+    def certify(self, name, user, path, **body):
+        """Replaces the node's key and certificate by a request that `user` makes."""
+        files = f"{self.cluster.pki}/{name}"
+        csr = openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                      "-nodes", "-subj", "/CN=x/OU=x", "-keyout", f"{files}.new")  # fmt: skip
+        issued = self.post(user, f"/tutti/v1/{path}", {"csr": csr, "name": name, **body})
+        os.replace(f"{files}.new", f"{files}.key")
+        with open(f"{files}.crt", "w", encoding="ascii") as handle:
+            handle.write(issued["certificate"])
+        self.cluster.contexts.pop(name, None)
+
+    def token(self, name, *options):
+        return self.cluster.ctl("pki", "token", "agent", "--name", name, *options).strip()
+
+    def register(self, name):
+        node = self.post(name, "/api/v1/nodes", {"metadata": {"name": name}})
+        return node["metadata"].get("labels", {}).get("tutti.dev/dedicated-namespace")
+
+
 class Restore(unittest.TestCase):
     def start_with_service(self):
         service = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Service)
@@ -354,34 +389,8 @@ class Restore(unittest.TestCase):
         cluster.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}}, codes=(201,))
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
 
-        def post(user, path, body):
-            def attempt():
-                with cluster.client(user=user) as client:
-                    response = client.call("POST", path, body)
-                return response if response.code < 500 else None
-
-            response = wait_for(f"POST {path}", attempt)
-            self.assertEqual(response.code, 201, response.text)
-            return response.json
-
-        def certify(name, user, path, **body):
-            """Replaces the node's key and certificate by a request that `user` makes."""
-            files = f"{cluster.pki}/{name}"
-            csr = openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                          "-nodes", "-subj", "/CN=x/OU=x", "-keyout", f"{files}.new")  # fmt: skip
-            issued = post(user, f"/tutti/v1/{path}", {"csr": csr, "name": name, **body})
-            os.replace(f"{files}.new", f"{files}.key")
-            with open(f"{files}.crt", "w", encoding="ascii") as handle:
-                handle.write(issued["certificate"])
-            cluster.contexts.pop(name, None)
-
-        def token(name, *options):
-            return cluster.ctl("pki", "token", "agent", "--name", name, *options).strip()
-
-        def register(name):
-            node = post(name, "/api/v1/nodes", {"metadata": {"name": name}})
-            return node["metadata"].get("labels", {}).get("tutti.dev/dedicated-namespace")
-
+        nodes = Nodes(self, cluster)
+        post, certify, token, register = nodes.post, nodes.certify, nodes.token, nodes.register
         certify("joined", "", "join", token=token("joined", "--owner", "shop"))
         certify("former", "", "join", token=token("former", "--owner", "reused"))
         certify("shared", "", "join", token=token("shared"))
@@ -401,6 +410,58 @@ class Restore(unittest.TestCase):
         certify("former", "former", "certificates/renew")
         cluster.call("DELETE", "/api/v1/nodes/former")
         self.assertEqual(register("former"), "namespace.deleted")
+
+    def test_nodes_of_a_later_tenant_are_denied_the_restored_namespace(self):
+        cluster = self.enterContext(Cluster(count=1))
+        nodes, shop = Nodes(self, cluster), "/api/v1/namespaces/shop"
+
+        def create_namespace():
+            nodes.post("admin", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+            nodes.post("admin", "/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings", {
+                "metadata": {"name": "tenant"}, "roleRef": {"kind": "ClusterRole", "name": "edit"},
+                "subjects": [{"kind": "User", "name": "ann"}]})  # fmt: skip
+
+        def delete_namespace():
+            cluster.call("DELETE", shop, codes=(200, 202))
+            wait_for("the deletion",
+                     lambda: cluster.call("GET", shop, codes=(200, 404)).get("code") == 404)
+
+        def join(name):
+            nodes.certify(name, "", "join", token=nodes.token(name, "--owner", "shop"))
+
+        def get(name, path):
+            with cluster.client(user=name) as client:
+                return client.call("GET", path)
+
+        create_namespace()
+        join("web")
+        nodes.register("web")
+        nodes.post("admin", f"{shop}/secrets", {"metadata": {"name": "key"}})
+        cluster.call("POST", f"{shop}/pods", {"metadata": {"name": "app"}, "spec": {
+            "nodeName": "web", "terminationGracePeriodSeconds": 0,
+            "containers": [{"name": "c", "image": "i", "envFrom": [{"secretRef": {"name": "key"}}]}],
+        }}, codes=(201,))  # fmt: skip
+        self.assertEqual(get("web", f"{shop}/secrets/key").code, 200)
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        delete_namespace()
+        create_namespace()
+        join("web")
+        join("new")
+        nodes.certify("new", "new", "certificates/renew")
+        restore(cluster)
+
+        self.assertIn("later namespace named shop", get("web", f"{shop}/secrets/key").text)
+        with self.assertRaisesRegex(AssertionError, "later namespace named shop"):
+            nodes.register("new")
+        with self.assertRaisesRegex(AssertionError, "later namespace named shop"):
+            nodes.certify("web", "web", "certificates/renew")
+        self.assertEqual(get("web", "/tutti/v1/certificates/revoked").code, 200)
+
+        cluster.ctl("cluster", "resume", "--yes")
+        delete_namespace()
+        create_namespace()
+        join("web")
+        self.assertEqual(nodes.register("web"), "shop")
 
     def test_new_permission_does_not_bypass_the_pause(self):
         """A request that is denied at first is authorized again on a newer version."""

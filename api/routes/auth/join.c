@@ -617,15 +617,18 @@ static void join_groups(const struct tt_peer_identity *peer, char out[GROUPS_SIZ
     }
 }
 
-/* Rejects the renewal for a node whose owner a restore has lost, if the namespace of that name is
- * newer than the certificate. The new certificate would make the node pass as that namespace's. */
+/* Rejects the renewal for a node whose owner a restore has lost, if another namespace has that
+ * name. The new certificate would make the node pass as that namespace's. */
 static int check_owner(struct api_request *rq, struct tt_version *version,
                        const struct tt_peer_identity *peer, struct tt_err *err)
 {
     const char *recorded = "";
-    if (peer->role != TT_IDENTITY_AGENT ||
-        !tt_namespace_is_newer(version, tt_str_c(peer->owner), peer->issued_revision)) {
+    if (peer->role != TT_IDENTITY_AGENT) {
         return TT_OK;
+    }
+    const struct tt_str owner = tt_str_c(peer->owner);
+    if (!tt_namespace_is_newer(version, owner, peer->issued_revision)) {
+        return tt_check_node_owner(version, tt_str_c(peer->name), owner, peer->owner_revision, err);
     }
     int r = api_name_owner(rq, version, peer->name, &recorded, err);
     return r != TT_OK || recorded[0] != '\0'
@@ -662,6 +665,7 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
         .hosts = peer->role == TT_IDENTITY_SERVER ? op->hosts : NULL,
         .groups = peer->role == TT_IDENTITY_USER ? groups : NULL,
         .owner = peer->role == TT_IDENTITY_AGENT ? peer->owner : NULL,
+        .owner_revision = peer->owner_revision,
         .validity_s = tt_pki_renewal_validity_s(peer),
     };
     struct tt_str certificate;
@@ -717,6 +721,7 @@ static int reissue_with(struct api_request *rq, struct tt_version *version, stru
     const struct tt_pki_subject subject = {.role = TT_IDENTITY_AGENT,
                                            .name = op->node.name,
                                            .owner = op->node.owner,
+                                           .owner_revision = op->node.owner_revision,
                                            .validity_s = tt_pki_renewal_validity_s(&op->node)};
     struct tt_str certificate;
     int r = api_reissue_check(rq, version, &op->node, err);

@@ -4,11 +4,14 @@
 
 #include <sys/stat.h>
 
+#include "api/auth/recreation.h"
 #include "api/routes/features.h"
 #include "api/serve/names.h"
 #include "api/serve/worker.h"
 #include "base/file.h"
+#include "base/intmath.h"
 #include "model/kinds/core/server_hosts.h"
+#include "model/kinds/core/system_namespace.h"
 
 struct signer {
     struct tt_pki_ca *ca; /* NULL without a CA key */
@@ -62,6 +65,10 @@ int api_sign(struct api_request *rq, struct tt_version *version, struct tt_str c
         own.hosts = hosts;
     } else if (own.role == TT_IDENTITY_AGENT && (own.owner == NULL || own.owner[0] == '\0')) {
         r = api_name_owner(rq, version, own.name, &own.owner, err);
+    }
+    if (r == TT_OK && own.owner != NULL && !tt_namespace_is_system(tt_str_c(own.owner))) {
+        own.owner_revision =
+            tt_u64_max(own.owner_revision, tt_namespace_revision(version, tt_str_c(own.owner)));
     }
     if (r == TT_OK) {
         r = tt_pki_csr_sign(api_signer(rq), csr, &own,
