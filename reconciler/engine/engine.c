@@ -88,8 +88,6 @@ struct waiting {
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
 
-static void dispatch(struct tt_engine *engine);
-
 /* Running. */
 
 static void run_free(struct run *run)
@@ -164,7 +162,9 @@ static void committed(struct tt_propose_op *op)
     engine_follow_commit(engine, run->lane, tt_str(run->key, run->key_size),
                          code == TT_OK ? op->revision_first : 0);
     run_free(run);
-    dispatch(engine);
+    /* Running passes here would delay the results of other namespaces' commits, which are in the
+     * same mailbox, by one time slice for each earlier result. */
+    tt_poke_fire(&engine->more);
 }
 
 /* Proposes the writes of the pass, or requeues the key if they are contested. Takes *pass_ref if it
@@ -246,7 +246,7 @@ static void on_webhooks_done(struct tt_async_review *review)
     } else {
         run_key(engine, waiting->lane, key, waiting);
     }
-    dispatch(engine);
+    tt_poke_fire(&engine->more); /* see committed */
 }
 
 /* Prepares *waiting, which holds the webhook responses for the key's passes. Leaves it NULL if the
