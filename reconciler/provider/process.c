@@ -3,16 +3,21 @@
  *   RUNNING ──the guard exits──▶ CLOSING ──all handles closed──▶ done
  *
  * When the guard exits, the whole process group has exited and its output is in the pipes, which
- * are drained immediately. Waiting for EOF instead would block on daemons that keep them open. */
+ * are drained immediately. Waiting for EOF instead would block on daemons that keep them open.
+ *
+ * The guard is started with posix_spawn. uv_spawn forks, which copies the server's page tables and
+ * stalls all of its threads for a time that grows with its memory. */
 #include "reconciler/provider/process.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -44,7 +49,8 @@ struct tt_process_call {
     struct tt_sm sm;                  /* enum state */
     struct tt_process_runner *runner; /* borrowed */
     char *dir;                        /* owned; the process's directory */
-    uv_process_t guard;               /* closed in CLOSING */
+    pid_t guard;                      /* valid in RUNNING */
+    uv_signal_t child_signal;         /* closed in CLOSING */
     uv_pipe_t pipes[PIPES];           /* closed in CLOSING */
     size_t handle_count;              /* open handles */
     uv_write_t write;
@@ -181,9 +187,7 @@ static void closed(uv_handle_t *handle)
 static void close_all(struct tt_process_call *call)
 {
     tt_sm_move(&call->sm, CLOSING);
-    if (uv_handle_get_type((uv_handle_t *)&call->guard) == UV_PROCESS) {
-        uv_close((uv_handle_t *)&call->guard, closed);
-    }
+    uv_close((uv_handle_t *)&call->child_signal, closed);
     for (size_t i = 0; i < PIPES; i++) {
         if (!uv_is_closing((uv_handle_t *)&call->pipes[i])) {
             uv_close((uv_handle_t *)&call->pipes[i], closed);
@@ -244,11 +248,13 @@ static void drain(struct tt_process_call *call, enum pipe_index which)
     }
 }
 
-static void guard_exited(uv_process_t *guard, int64_t status, int signal)
+static void on_child_signal(uv_signal_t *handle, int signal)
 {
-    struct tt_process_call *call = guard->data;
-    (void)status; /* the report has the details */
+    struct tt_process_call *call = handle->data;
     (void)signal;
+    if (waitpid(call->guard, NULL, WNOHANG) == 0) { /* the report has the exit status */
+        return;
+    }
     drain(call, PIPE_OUT);
     drain(call, PIPE_LOG);
     drain(call, PIPE_REPORT);
@@ -317,8 +323,8 @@ static size_t count_strings(const char *const *args)
     return count;
 }
 
-/* Copies the string pointers into a non-const array, as libuv requires. It does not modify the
- * strings. */
+/* Copies the string pointers into a non-const array, as posix_spawn requires. It does not modify
+ * the strings. */
 static void copy_strings(char **to, const char *const *args, size_t count)
 {
     if (count > 0) {
@@ -343,30 +349,47 @@ static int open_pipe(struct tt_process_call *call, enum pipe_index which, uv_fil
     return 0;
 }
 
+/* Starts the guard in a new session, with default signal handling. Returns a libuv error code. */
+static int spawn_with(struct tt_process_call *call, const uv_file fds[PIPES], char **args,
+                      char **env)
+{
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none, all;
+    (void)sigemptyset(&none); /* these cannot fail in glibc */
+    (void)sigfillset(&all);
+    (void)posix_spawnattr_init(&attributes);
+    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    (void)posix_spawnattr_setsigdefault(&attributes, &all);
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+                                                    POSIX_SPAWN_SETSID);
+    (void)posix_spawn_file_actions_init(&actions);
+    int code = posix_spawn_file_actions_addchdir_np(&actions, call->dir);
+    for (int i = 0; code == 0 && i < PIPES; i++) {
+        code = posix_spawn_file_actions_adddup2(&actions, fds[i], i);
+    }
+    if (code == 0) {
+        code = posix_spawn(&call->guard, "/proc/self/exe", &actions, &attributes, args, env);
+    }
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)posix_spawnattr_destroy(&attributes);
+    return uv_translate_sys_error(code);
+}
+
 static int spawn_guard(struct tt_process_call *call, char **args, char **env)
 {
-    uv_stdio_container_t stdio[PIPES];
+    uv_file fds[PIPES];
     size_t opened = 0;
-    int r = 0;
+    int r = uv_signal_start(&call->child_signal, on_child_signal, SIGCHLD);
     while (r == 0 && opened < PIPES) {
-        stdio[opened].flags = UV_INHERIT_FD;
-        r = open_pipe(call, (enum pipe_index)opened, &stdio[opened].data.fd);
+        r = open_pipe(call, (enum pipe_index)opened, &fds[opened]);
         opened += r == 0;
     }
-    const uv_process_options_t options = {.exit_cb = guard_exited,
-                                          .file = "/proc/self/exe",
-                                          .args = args,
-                                          .env = env,
-                                          .cwd = call->dir,
-                                          .flags = UV_PROCESS_DETACHED,
-                                          .stdio_count = PIPES,
-                                          .stdio = stdio};
     if (r == 0) {
-        call->handle_count++; /* must be closed even if spawning fails */
-        r = uv_spawn(tt_loop_uv(call->runner->loop), &call->guard, &options);
+        r = spawn_with(call, fds, args, env);
     }
     for (size_t i = 0; i < opened; i++) {
-        (void)close(stdio[i].data.fd); /* the guard has its own copies */
+        (void)close(fds[i]); /* the guard has its own copies */
     }
     return r;
 }
@@ -459,13 +482,15 @@ static struct tt_process_call *new_call(struct tt_process_runner *runner,
 static void open_handles(struct tt_process_call *call)
 {
     uv_loop_t *loop = tt_loop_uv(call->runner->loop);
-    call->guard.data = call;
+    int r = uv_signal_init(loop, &call->child_signal);
+    TT_ASSERT(r == 0); /* the loop already has its signal pipe */
+    call->child_signal.data = call;
     for (size_t i = 0; i < PIPES; i++) {
-        int r = uv_pipe_init(loop, &call->pipes[i], 0);
+        r = uv_pipe_init(loop, &call->pipes[i], 0);
         TT_ASSERT(r == 0); /* opens nothing yet */
         call->pipes[i].data = call;
     }
-    call->handle_count = PIPES;
+    call->handle_count = PIPES + 1;
 }
 
 int tt_process_start(struct tt_process_runner *runner, const struct tt_process_request *request,
@@ -509,6 +534,6 @@ void tt_process_cancel(struct tt_process_call *call)
 {
     if (tt_sm_state(&call->sm) == RUNNING) {
         call->is_cancelled = true;
-        (void)uv_process_kill(&call->guard, SIGTERM); /* fails only if it has already exited */
+        (void)kill(call->guard, SIGTERM); /* cannot fail until the guard has been reaped */
     }
 }

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -148,6 +149,20 @@ static void the_last_output_is_kept(void **state)
     assert_true(world->is_out_cut);
     assert_int_equal(strlen(world->out), OUTPUT_SIZE_MAX);
     assert_string_equal(world->out + OUTPUT_SIZE_MAX - 11, "200000\nend\n");
+}
+
+static unsigned fork_count;
+
+static void count_fork(void)
+{
+    fork_count++;
+}
+
+static void server_is_not_forked(void **state)
+{
+    assert_int_equal(pthread_atfork(count_fork, NULL, NULL), 0);
+    assert_int_equal(run(*state, "true", PLAIN), TT_OK);
+    assert_int_equal(fork_count, 0);
 }
 
 static void missing_executable_is_reported(void **state)
@@ -348,6 +363,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(exit_status_and_output_are_reported),
         cmocka_unit_test(process_gets_its_files_and_inherits_nothing),
         cmocka_unit_test(the_last_output_is_kept),
+        cmocka_unit_test(server_is_not_forked),
         cmocka_unit_test(missing_executable_is_reported),
         cmocka_unit_test(timeout_kills_the_process_and_its_children),
         cmocka_unit_test(daemons_are_killed_on_request),
