@@ -12,6 +12,8 @@
  * Every connection starts with a query. A tenant chooses the server and the records, and must not
  * be able to send arbitrary bytes to a service that is not a name server.
  *
+ * The start of a call and the handling of each response count toward the namespace's CPU share.
+ *
  * An error is reported once, when the socket is closed. Before the write is sent, nothing has
  * changed. Afterwards, the outcome is unknown without a response: TT_ETIMEOUT. */
 #include "base/sm.h"
@@ -44,6 +46,8 @@ struct work {
     struct dns_message request;     /* the pending message */
     uint8_t prefix[PREFIX_SIZE];    /* its length */
     struct tt_buf received;         /* the response, with its length prefix */
+    struct tt_cpu_queue *cpu;       /* borrowed */
+    struct tt_cpu_deferred reading; /* of the complete response */
     int code;                       /* outcome of the call */
     struct tt_buf result;           /* result of the call */
     struct tt_err err;              /* error of the call */
@@ -99,6 +103,7 @@ static void finish(struct work *work, int code)
                      ? TT_ETIMEOUT
                      : code;
     tt_sm_move(&work->sm, CLOSING);
+    tt_list_remove(&work->reading.link);
     if (work->dial != NULL) {
         tt_dial_cancel(work->dial);
     }
@@ -131,22 +136,31 @@ static void handle_response(struct work *work, const struct dns_response *respon
     }
 }
 
-static void read_response(struct work *work)
+/* Returns the response without its length prefix, or TT_STR_NONE while it is incomplete. */
+static struct tt_str response_of(const struct work *work)
 {
-    struct dns_response response;
     const uint8_t *bytes = (const uint8_t *)work->received.ptr;
     size_t size = work->received.len >= PREFIX_SIZE ? (size_t)bytes[0] << 8 | bytes[1] : SIZE_MAX;
-    if (size == SIZE_MAX || work->received.len < PREFIX_SIZE + size) {
-        return; /* incomplete */
-    }
-    struct tt_str message = tt_str(work->received.ptr + PREFIX_SIZE, size);
-    int r = dns_response(&work->request, message, work->call->arena, &response, &work->err);
+    return size == SIZE_MAX || work->received.len < PREFIX_SIZE + size
+               ? TT_STR_NONE
+               : tt_str(work->received.ptr + PREFIX_SIZE, size);
+}
+
+static void read_response(struct tt_cpu_deferred *reading)
+{
+    struct work *work = TT_CONTAINER_OF(reading, struct work, reading);
+    struct dns_response response;
+    TT_CRASH_SCOPE(work->call->crash_context);
+    const struct tt_cpu_step step = tt_cpu_share_begin(work->cpu->share, reading->account);
+    int r =
+        dns_response(&work->request, response_of(work), work->call->arena, &response, &work->err);
     tt_buf_reset(&work->received);
     if (r != TT_OK) {
         finish(work, r);
     } else {
         handle_response(work, &response);
     }
+    tt_cpu_share_end(work->cpu->share, step);
 }
 
 /* ---- the socket ---- */
@@ -166,9 +180,15 @@ static void received(uv_stream_t *stream, ssize_t size, const uv_buf_t *buf)
     (void)buf;
     if (size < 0) {
         finish(work, TT_FAIL_UV(&work->err, (int)size, "the name server closed the connection"));
-    } else if (size > 0 && tt_sm_state(&work->sm) == REQUESTING) {
-        work->received.len += (size_t)size;
-        read_response(work);
+        return;
+    }
+    work->received.len += (size_t)size;
+    if (tt_sm_state(&work->sm) != REQUESTING || response_of(work).ptr == NULL) {
+        return;
+    }
+    (void)uv_read_stop(stream); /* the server may close the connection while the response waits */
+    if (!tt_cpu_queue_defer(work->cpu, &work->reading)) {
+        read_response(&work->reading);
     }
 }
 
@@ -199,8 +219,11 @@ static void send_message(struct work *work, bool is_query)
                          uv_buf_init((char *)work->request.bytes, (unsigned)work->request.size)};
     work->write.data = work;
     r = uv_write(&work->write, (uv_stream_t *)&work->socket, parts, 2, sent);
+    if (r == 0) {
+        r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
+    }
     if (r < 0) {
-        finish(work, TT_FAIL_UV(&work->err, r, "send to the name server"));
+        finish(work, TT_FAIL_UV(&work->err, r, "communicate with the name server"));
     }
 }
 
@@ -212,11 +235,6 @@ static void dialled(void *ctx, int code, const struct tt_err *err)
     if (code != TT_OK) {
         finish(work,
                TT_FAIL(&work->err, code, "cannot reach the name server: %s", tt_err_cause(err)));
-        return;
-    }
-    int r = uv_read_start((uv_stream_t *)&work->socket, alloc_buffer, received);
-    if (r < 0) {
-        finish(work, TT_FAIL_UV(&work->err, r, "read from the name server"));
         return;
     }
     send_message(work, true);
@@ -285,6 +303,10 @@ static void start(struct tt_effector *self, struct tt_effect_call *call)
     struct work *work = TT_NEW(struct work);
     call->work = work;
     work->call = call;
+    work->cpu = self->cpu;
+    work->reading =
+        (struct tt_cpu_deferred){.account = tt_cpu_account(call->ns), .run = read_response};
+    tt_list_init(&work->reading.link);
     tt_err_init(&work->err);
     tt_buf_init(&work->received, DNS_MESSAGE_SIZE_MAX + PREFIX_SIZE + READ_SIZE);
     tt_buf_init(&work->result, TT_EFFECT_RESULT_SIZE_MAX);
@@ -335,6 +357,7 @@ struct tt_effector *tt_dns_effector_new(const char *class, const struct tt_domai
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
+                                      .is_cpu_metered = true,
                                       .start = start,
                                       .cancel = cancel,
                                       .free = free_effector};

@@ -240,6 +240,7 @@ struct tt_effector *tt_program_effector_new(const char *class, const struct tt_d
                                       .running_max = RUNNING_MAX,
                                       .namespace_max = SHARE_MAX,
                                       .starts_per_s = STARTS_PER_S,
+                                      .is_cpu_metered = true,
                                       .open = open_effector,
                                       .start = start,
                                       .cancel = cancel,
