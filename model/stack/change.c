@@ -613,6 +613,15 @@ static int compare_expired(const struct tt_stack_world *world, struct tt_stack_c
     return build_desired(world, change, err);
 }
 
+static struct tt_stack_world world_for_comparison(const struct tt_stack_world *world,
+                                                  const struct tt_object_ref *ref)
+{
+    struct tt_stack_world result = *world;
+    size_t *counter = world->cost_counter != NULL ? world->cost_counter(world->ctx, ref) : NULL;
+    result.read_size = counter != NULL ? counter : world->read_size;
+    return result;
+}
+
 static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
                        bool may_trim, struct tt_stack_change *change, struct tt_err *err)
 {
@@ -658,9 +667,7 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
         change->kind = TT_STACK_DELETING;
         return TT_OK;
     }
-    struct tt_stack_world comparing = *world;
-    size_t *own = world->cost_counter ? world->cost_counter(world->ctx, &resource->ref) : NULL;
-    comparing.read_size = own != NULL ? own : world->read_size;
+    const struct tt_stack_world comparing = world_for_comparison(world, &resource->ref);
     return compare(&comparing, change, may_trim, err);
 }
 

@@ -439,7 +439,8 @@ class Restore(unittest.TestCase):
         nodes.post("admin", f"{shop}/secrets", {"metadata": {"name": "key"}})
         cluster.call("POST", f"{shop}/pods", {"metadata": {"name": "app"}, "spec": {
             "nodeName": "web", "terminationGracePeriodSeconds": 0,
-            "containers": [{"name": "c", "image": "i", "envFrom": [{"secretRef": {"name": "key"}}]}],
+            "containers": [{"name": "c", "image": "i",
+                            "envFrom": [{"secretRef": {"name": "key"}}]}],
         }}, codes=(201,))  # fmt: skip
         self.assertEqual(get("web", f"{shop}/secrets/key").code, 200)
         cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
