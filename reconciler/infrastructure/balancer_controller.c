@@ -450,7 +450,7 @@ static int visit_member(struct balancer_pass *rec, struct server *server, struct
         rec->usage = balancer_usage_of(yyjson_obj_get(rec->observed, "servers"), rec->usage_ns);
     }
     server->is_excess = server->actual == NULL && tt_pass_has_tenants(rec->pass, rec->usage_ns) &&
-                        !balancer_reserve_target(&rec->usage, rec->view.root);
+                        !balancer_reserve_server(&rec->usage, rec->view.root, rec->observed);
     if (!rec->updates_backends) {
         return survey_server(rec, *server, err);
     }

@@ -70,12 +70,16 @@ bool balancer_has_room(struct balancer_usage usage, struct tt_str name)
     return tt_share_fits(usage.own + size, usage.total + size, SERVERS_SIZE_MAX);
 }
 
-bool balancer_reserve_target(struct balancer_usage *usage, yyjson_val *root)
+bool balancer_reserve_server(struct balancer_usage *usage, yyjson_val *root, yyjson_val *observed)
 {
     bool is_shared = yyjson_arr_size(tt_json_get(root, "spec.namespaces")) > 1 ||
                      balancer_lists(root, TT_STR("*"));
-    return !is_shared || tt_json_get(root, "spec.aws") == NULL ||
-           tt_share_fits(++usage->own_count, ++usage->total_count, AWS_TARGETS_MAX);
+    /* HAProxy has about two sockets per connection of `maxconn`, and none for the health checks of
+     * servers that are added at run time. A check that hangs keeps one. */
+    int64_t limit = tt_json_get(root, "spec.aws") != NULL ? AWS_TARGETS_MAX
+                                                          : tt_json_get_i64(observed, "maxconn", 0);
+    return !is_shared || limit <= 0 ||
+           tt_share_fits(++usage->own_count, ++usage->total_count, (uint64_t)limit);
 }
 
 static size_t command_size(struct tt_str backend, struct tt_str name)

@@ -104,15 +104,15 @@ static void write_server(struct tt_json_writer *w, const struct tt_str cells[COL
     tt_json_object_end(w);
 }
 
-/* Writes the process's start time from "show info". */
-static void write_start(struct tt_json_writer *w, struct tt_str info)
+/* Writes the number that follows `title` in the response to "show info", if there is one. */
+static void write_info(struct tt_json_writer *w, const char *name, struct tt_str info,
+                       struct tt_str title)
 {
-    const struct tt_str title = TT_STR("Start_time_sec: ");
     struct tt_str line;
-    uint64_t started = 0;
+    uint64_t number = 0;
     while (info.len > 0 && tt_str_cut(&info, '\n', &line)) {
-        if (tt_str_starts(line, title) && tt_str_to_u64(tt_str_skip(line, title.len), &started)) {
-            tt_json_u64(w, "started", started);
+        if (tt_str_starts(line, title) && tt_str_to_u64(tt_str_skip(line, title.len), &number)) {
+            tt_json_u64(w, name, number);
             return;
         }
     }
@@ -146,7 +146,8 @@ int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err
         write_server(&w, cells);
     }
     tt_json_array_end(&w);
-    write_start(&w, response);
+    write_info(&w, "started", response, TT_STR("Start_time_sec: "));
+    write_info(&w, "maxconn", response, TT_STR("Maxconn: "));
     tt_json_object_end(&w);
     return TT_OK;
 }

@@ -17,11 +17,12 @@ bool haproxy_write_query(struct tt_buf *buf, struct tt_str backend) TT_MUST_USE;
  *
  *   {"servers": [{"name": ..., "address": "10.0.0.1:80", "weight": 100, "state": ...,
  *                 "check": ..., "busy": true}],
- *    "started": 1798113943}
+ *    "started": 1798113943, "maxconn": 4000}
  *
  * state is Up, Down, Starting (checks have not succeeded yet) or Out (administratively disabled).
  * check is the reason for Down. busy means Out with open connections. started is the process's
  * start time, which reveals a restart that lost the servers; HAProxy before 2.6 may omit it.
+ * maxconn is the process's limit on client connections.
  * Traffic counters are omitted, so equal output means that nothing has changed. */
 int haproxy_read(struct tt_str response, struct tt_buf *json, struct tt_err *err) TT_MUST_USE;
 

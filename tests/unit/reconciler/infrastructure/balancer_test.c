@@ -583,17 +583,19 @@ static void update_that_is_reverted_in_flight_is_not_drift(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-/* Asserts the reason of a tenant's 38th backend in a target group that lists one entry. */
-static void assert_last_target(const char *listed, const char *reason)
+#define TARGET_GROUP                                                                               \
+    "\"aws\":{\"credentialsSecretRef\":{\"namespace\":\"a\",\"name\":\"s\"},\"region\":\"r\","     \
+    "\"targetGroupArn\":\"arn:aws:elasticloadbalancing:r:1:targetgroup/g/1\"}"
+#define HAPROXY "\"server\":\"10.0.0.9:9999\",\"backend\":\"web\""
+
+/* Asserts the reason of a tenant's 38th backend in a LoadBalancer that lists one entry. */
+static void assert_last_server(const char *listed, const char *spec, int maxconn,
+                               const char *reason)
 {
     struct world *world = world_new();
     TT_AUTO_BUF struct tt_buf result;
-    TT_AUTO_FREE char *json =
-        tt_xasprintf("{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"namespaces\":[\"%s\"],\"aws\":{"
-                     "\"credentialsSecretRef\":{\"namespace\":\"a\",\"name\":\"s\"},"
-                     "\"region\":\"r\",\"targetGroupArn\":\"arn:aws:elasticloadbalancing:r:1:"
-                     "targetgroup/g/1\"}}}",
-                     listed);
+    TT_AUTO_FREE char *json = tt_xasprintf(
+        "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"namespaces\":[\"%s\"],%s}}", listed, spec);
     world_add(world, tt_balancer_controller_new());
     world_create(
         world, "v1", "Namespace", "",
@@ -605,7 +607,7 @@ static void assert_last_target(const char *listed, const char *reason)
     for (int i = 0; i < 36; i++) {
         tt_buf_printf(&result, "%s{\"name\":\"a.%d\"}", i > 0 ? "," : "", i);
     }
-    tt_buf_c(&result, "]}");
+    tt_buf_printf(&result, "],\"maxconn\":%d}", maxconn);
     world_end_effect(world, balancer_ref(), "watch", 0, result.ptr);
     add_backends(world);
     world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
@@ -620,14 +622,23 @@ static void assert_last_target(const char *listed, const char *reason)
 static void tenant_gets_a_share_of_a_common_target_group(void **state)
 {
     (void)state;
-    assert_last_target("*", "Refused");
-    assert_last_target("a", "Joining");
+    assert_last_server("*", TARGET_GROUP, 0, "Refused");
+    assert_last_server("a", TARGET_GROUP, 0, "Joining");
+}
+
+static void tenant_gets_a_share_of_the_sockets_of_a_common_haproxy(void **state)
+{
+    (void)state;
+    assert_last_server("*", HAPROXY, 50, "Refused");
+    assert_last_server("*", HAPROXY, 52, "Joining");
+    assert_last_server("a", HAPROXY, 50, "Joining");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tenant_gets_a_share_of_a_common_target_group),
+        cmocka_unit_test(tenant_gets_a_share_of_the_sockets_of_a_common_haproxy),
         cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
         cmocka_unit_test(large_allowed_backends_are_updated_in_several_passes),

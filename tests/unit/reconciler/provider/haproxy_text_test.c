@@ -81,9 +81,11 @@ static void start_time_is_parsed(void **state)
     TT_AUTO_BUF struct tt_buf json;
     (void)state;
     assert_string_equal(
-        read_table(TITLES "\nName: HAProxy\nUptime_sec: 1\nStart_time_sec: 17\nTasks: 1\n\n", &json)
+        read_table(TITLES
+                   "\nName: HAProxy\nUptime_sec: 1\nStart_time_sec: 17\nMaxconn: 9\nTasks: 1\n\n",
+                   &json)
             .ptr,
-        "{\"servers\":[],\"started\":17}");
+        "{\"servers\":[],\"started\":17,\"maxconn\":9}");
 }
 
 static void unexpected_responses_are_rejected(void **state)
