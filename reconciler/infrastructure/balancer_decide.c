@@ -75,11 +75,12 @@ bool balancer_reserve_server(struct balancer_usage *usage, yyjson_val *root, yyj
     bool is_shared = yyjson_arr_size(tt_json_get(root, "spec.namespaces")) > 1 ||
                      balancer_lists(root, TT_STR("*"));
     /* HAProxy has about two sockets per connection of `maxconn`, and none for the health checks of
-     * servers that are added at run time. A check that hangs keeps one. */
-    int64_t limit = tt_json_get(root, "spec.aws") != NULL ? AWS_TARGETS_MAX
-                                                          : tt_json_get_i64(observed, "maxconn", 0);
-    return !is_shared || limit <= 0 ||
-           tt_share_fits(++usage->own_count, ++usage->total_count, (uint64_t)limit);
+     * servers that are added at run time. A check that hangs keeps one. Other LoadBalancers can use
+     * the same process, so the limit applies even to one that is not shared. */
+    int64_t limit = tt_json_get(root, "spec.aws") == NULL ? tt_json_get_i64(observed, "maxconn", 0)
+                    : is_shared                           ? AWS_TARGETS_MAX
+                                                          : 0;
+    return limit <= 0 || tt_share_fits(++usage->own_count, ++usage->total_count, (uint64_t)limit);
 }
 
 static size_t command_size(struct tt_str backend, struct tt_str name)

@@ -66,9 +66,8 @@ struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns);
 /* Reports whether a namespace's share of the observed servers, which must fit in one effect result,
  * has room for its server `name` ("NAMESPACE.NAME"). */
 bool balancer_has_room(struct balancer_usage usage, struct tt_str name);
-/* Counts a tenant's new server if namespaces share the LoadBalancer `root`. Returns false if the
- * tenant has used its share of an AWS target group's targets, or of the `observed` HAProxy's
- * sockets. */
+/* Counts a tenant's new server in the LoadBalancer `root`. Returns false if the tenant has used its
+ * share of the `observed` HAProxy's sockets, or of an AWS target group that namespaces share. */
 bool balancer_reserve_server(struct balancer_usage *usage, yyjson_val *root, yyjson_val *observed);
 /* Reports whether the write of `commands` to `backend` has room for a command for the server
  * `name`. To make room, removes commands of namespaces that use more of the write than that of

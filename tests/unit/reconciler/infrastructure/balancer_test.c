@@ -631,7 +631,7 @@ static void tenant_gets_a_share_of_the_sockets_of_a_common_haproxy(void **state)
     (void)state;
     assert_last_server("*", HAPROXY, 50, "Refused");
     assert_last_server("*", HAPROXY, 52, "Joining");
-    assert_last_server("a", HAPROXY, 50, "Joining");
+    assert_last_server("a", HAPROXY, 50, "Refused");
 }
 
 int main(void)
