@@ -75,15 +75,16 @@ struct run {
     struct contention_writes *writes; /* owned */
 };
 
-/* A key whose pass waits for webhooks. The key stays active. Its pass is then replayed with the
- * same random state, so it produces the same objects and finds their responses. */
+/* A key whose pass waits for webhooks. The key stays active, and then takes its turn in the queue
+ * again. Its pass is replayed with the same random state, so it produces the same objects and finds
+ * their responses. */
 struct waiting {
     struct tt_async_review review;      /* webhook requests and responses */
-    struct tt_list link;                /* in engine->waiting */
+    struct tt_list link;                /* in engine->waiting, or lane->answered */
     struct tt_engine *engine;           /* borrowed */
     struct lane *lane;                  /* borrowed */
-    struct tt_str key;                  /* borrowed from the lane's queue, where it is active */
-    struct tt_share *share;             /* its slot of lane->waitlist during a call */
+    struct tt_str key;                  /* borrowed from the lane's queue */
+    struct tt_share *share;             /* its slot of lane->waitlist until the next pass */
     uint64_t term;                      /* Raft term of its first pass */
     struct tt_pass_replay_state replay; /* shared by all its passes */
 };
@@ -217,9 +218,6 @@ static int submit(struct tt_engine *engine, struct lane *lane, struct tt_str key
 
 /* Waiting for webhooks. */
 
-static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
-                    struct waiting *waiting);
-
 static void waiting_free(struct waiting *waiting)
 {
     if (waiting != NULL) {
@@ -230,23 +228,44 @@ static void waiting_free(struct waiting *waiting)
     }
 }
 
+static void waiting_free_all(struct tt_list *list)
+{
+    while (!tt_list_empty(list)) {
+        waiting_free(TT_CONTAINER_OF(list->next, struct waiting, link));
+    }
+}
+
 static void on_webhooks_done(struct tt_async_review *review)
 {
     struct waiting *waiting = TT_CONTAINER_OF(review, struct waiting, review);
     struct tt_engine *engine = waiting->engine;
-    struct tt_str key = waiting->key;
-    bool is_cache_partial =
-        engine->is_listing && tt_controller_has_cache(waiting->lane->controller);
-    TT_ASSERT(waiting->lane->waiting_count > 0);
-    waiting->lane->waiting_count--;
-    tt_share_release(TT_TAKE(waiting->share));
-    if (engine->term != waiting->term || is_cache_partial || review->is_busy) {
-        finish(engine, waiting->lane, key, NULL, TT_EBUSY);
+    struct lane *lane = waiting->lane;
+    TT_ASSERT(lane->waiting_count > 0);
+    lane->waiting_count--;
+    if (engine->term != waiting->term || review->is_busy) {
+        finish(engine, lane, waiting->key, NULL, TT_EBUSY);
         waiting_free(waiting);
     } else {
-        run_key(engine, waiting->lane, key, waiting);
+        tt_list_remove(&waiting->link);
+        tt_list_push_back(&lane->answered, &waiting->link);
+        tt_key_queue_done(lane->queue, waiting->key, TT_KEY_RESUME, now_ms(engine));
     }
     tt_poke_fire(&engine->more); /* see committed */
+}
+
+/* Returns the webhook responses that the key has waited for, or NULL. */
+static struct waiting *take_answered(struct lane *lane, struct tt_str key)
+{
+    for (struct tt_list *at = lane->answered.next; at != &lane->answered; at = at->next) {
+        struct waiting *waiting = TT_CONTAINER_OF(at, struct waiting, link);
+        if (tt_str_eq(waiting->key, key)) {
+            tt_list_remove(at);
+            tt_list_push_back(&lane->engine->waiting, at);
+            tt_share_release(TT_TAKE(waiting->share));
+            return waiting;
+        }
+    }
+    return NULL;
 }
 
 /* Prepares *waiting, which holds the webhook responses for the key's passes. Leaves it NULL if the
@@ -310,6 +329,7 @@ static struct tt_pass *new_pass(struct tt_engine *engine, const struct lane *lan
     pass->controller = lane->controller->name;
     pass->key = key;
     pass->term = engine->term;
+    pass->cpu_ns = tt_clock_thread_ns;
     tt_downtime_update(&engine->downtime, engine->term, pass->now_ms);
     pass->active_since_ms = tt_u64_max(
         engine->downtime.end_ms, tt_quarantine_downtime_end(&lane->quarantined, key, pass->now_ms));
@@ -403,16 +423,6 @@ static void run_pass(struct tt_engine *engine, struct lane *lane, struct tt_str 
     waiting_free(waiting);
 }
 
-/* Calls run_pass and charges its CPU time to the key's account. */
-static void run_key(struct tt_engine *engine, struct lane *lane, struct tt_str key,
-                    struct waiting *waiting)
-{
-    uint64_t account = tt_controller_account(lane->controller, key);
-    struct tt_cpu_step pass = tt_cpu_share_begin(engine->cpu, account);
-    run_pass(engine, lane, key, waiting);
-    tt_cpu_share_end(engine->cpu, pass);
-}
-
 /* Reports whether the lane is below its limit of runs and its controller's cache is complete. */
 static bool can_run(const struct tt_engine *engine, const struct lane *lane)
 {
@@ -459,7 +469,10 @@ static bool step(struct tt_engine *engine, struct lane *lane, uint64_t now)
         !tt_key_queue_take(lane->queue, now, &key)) {
         return false;
     }
-    run_key(engine, lane, key, NULL);
+    struct tt_cpu_step pass =
+        tt_cpu_share_begin(engine->cpu, tt_controller_account(lane->controller, key));
+    run_pass(engine, lane, key, take_answered(lane, key));
+    tt_cpu_share_end(engine->cpu, pass);
     uint64_t end = now_ms(engine);
     lane->yield_until_ms =
         end > now + TIME_SLICE_MS ? end + tt_u64_min(end - now, YIELD_MS_MAX) : 0;
@@ -604,6 +617,7 @@ static void on_leadership(struct tt_msg *msg)
         tt_effects_set_term(engine->config.effects, engine->term);
     }
     for (size_t i = 0; i < engine->config.controller_count; i++) {
+        waiting_free_all(&engine->lanes[i].answered);
         tt_key_queue_clear(engine->lanes[i].queue);
         tt_waitlist_clear(engine->lanes[i].waitlist);
     }
@@ -720,6 +734,7 @@ int tt_engine_new(const struct tt_engine_config *config, struct tt_engine **ret_
         limits.ctx = &engine->lanes[i];
         engine->lanes[i].engine = engine;
         engine->lanes[i].controller = config->controllers[i];
+        tt_list_init(&engine->lanes[i].answered);
         engine->lanes[i].queue = tt_key_queue_new(&limits);
         engine->lanes[i].waitlist = tt_waitlist_new(WAITING_KEYS_MAX, config->queue_budget);
     }
@@ -764,11 +779,10 @@ void tt_engine_free(struct tt_engine *engine)
     }
     tt_loop_free(engine->loop);
     tt_recorder_free(engine->recorder);
-    while (!tt_list_empty(&engine->waiting)) {
-        waiting_free(TT_CONTAINER_OF(engine->waiting.next, struct waiting, link));
-    }
+    waiting_free_all(&engine->waiting);
     tt_webhooks_fini(&engine->webhooks);
     for (size_t i = 0; i < engine->config.controller_count; i++) {
+        waiting_free_all(&engine->lanes[i].answered);
         tt_key_queue_free(engine->lanes[i].queue);
         tt_waitlist_free(engine->lanes[i].waitlist);
         tt_quarantine_set_fini(&engine->lanes[i].quarantined);

@@ -23,6 +23,7 @@ struct lane {
     bool publishes;                       /* a pass has appended events */
     size_t waiting_count;                 /* active keys that wait for webhooks */
     struct tt_waitlist *waitlist;         /* owned; limits those keys */
+    struct tt_list answered;              /* owned list of struct waiting, whose keys are ready */
     struct tt_quarantine_set quarantined; /* as of the last listing */
     _Atomic uint64_t error_count;         /* any thread may read it, like `duration` */
     struct tt_histogram duration;

@@ -490,6 +490,11 @@ void tt_key_queue_done(struct tt_key_queue *queue, struct tt_str key, enum tt_ke
     } else if (outcome == TT_KEY_DEFERRED) {
         uint64_t due_ms = now_ms + queue->limits.backoff_ms_max;
         delay(queue, entry, entry->again ? tt_u64_min(entry->again_ms, due_ms) : due_ms);
+    } else if (outcome == TT_KEY_RESUME) {
+        entry->due_ms = now_ms;
+        make_ready(queue, entry);
+        tt_list_remove(&entry->in_flow);
+        tt_list_push_back(entry->flow->ready.next, &entry->in_flow); /* before the first one */
     } else if (entry->again) {
         delay(queue, entry, entry->again_ms);
     } else {

@@ -29,6 +29,7 @@ enum tt_key_outcome {
     TT_KEY_DONE,     /* resets the failure count */
     TT_KEY_RETRY,    /* failed: retry with backoff */
     TT_KEY_DEFERRED, /* waits for an add, at most backoff_ms_max; keeps the failure count */
+    TT_KEY_RESUME,   /* ready before its namespace's other keys; keeps the failure count */
 };
 
 struct tt_key_queue *tt_key_queue_new(const struct tt_key_queue_limits *limits);

@@ -77,6 +77,7 @@ struct tt_pass {
     const struct tt_deputy *deputy;     /* borrowed (deputy.h); NULL: acts for no user */
     uint64_t now_ms;                    /* wall clock at the start of the pass */
     uint64_t monotonic_ms;              /* monotonic clock at the start, for durations */
+    uint64_t (*cpu_ns)(void);           /* returns the thread's CPU time; NULL in unit tests */
     uint64_t wall_ms;                   /* like now_ms, but current even in a replayed pass */
     uint64_t active_since_ms;           /* wall time at which the last downtime ended; 0: none */
     struct tt_rng rng;                  /* for names */
@@ -86,8 +87,7 @@ struct tt_pass {
     bool is_pending;            /* webhooks must be called first; discard the writes */
     uint64_t requeue_after_ms;  /* 0: reconcile again only after a change */
     struct tt_pass_write writes[TT_PASS_WRITES_MAX]; /* in commit order; each key at most once */
-    size_t write_count;
-    size_t write_size;                                                  /* approximate bytes */
+    size_t write_count, write_size;                  /* the size is approximate */
     struct tt_compare relied[TT_TXN_COMPARES_MAX - TT_PASS_WRITES_MAX]; /* rows only read */
     size_t relied_count;
     /* Writes added by admission; in the arena. */

@@ -84,6 +84,24 @@ static void a_deferred_key_waits_for_an_add_and_keeps_its_failures(void **state)
     assert_int_equal(tt_key_queue_next_due_ms(queue, 111), 111 + 2 * limits.backoff_ms_min);
 }
 
+static void a_resumed_key_is_first_in_its_namespace_and_waits_for_the_others(void **state)
+{
+    struct tt_key_queue *queue = *state;
+    static const char *const order[] = {"b/1", "a/1", "a/2"};
+    struct tt_str key;
+    assert_true(tt_key_queue_add(queue, TT_STR("a/1"), 1));
+    assert_true(tt_key_queue_add(queue, TT_STR("a/2"), 1));
+    assert_true(tt_key_queue_add(queue, TT_STR("b/1"), 1));
+    assert_true(tt_key_queue_take(queue, 1, &key));
+    tt_key_queue_done(queue, key, TT_KEY_RESUME, 1);
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(tt_key_queue_take(queue, 1, &key));
+        assert_true(tt_str_eq_c(key, order[i]));
+        tt_key_queue_done(queue, key, TT_KEY_DONE, 1);
+    }
+    assert_false(tt_key_queue_take(queue, 1, &key));
+}
+
 static void failures_back_off_and_an_add_does_not_shorten_it(void **state)
 {
     struct tt_key_queue *queue = *state;
@@ -365,6 +383,8 @@ static void a_share_of_the_smallest_objects_fits_in_three_queues(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            a_resumed_key_is_first_in_its_namespace_and_waits_for_the_others, setup, teardown),
         cmocka_unit_test_setup_teardown(store_share_limits_the_keys_of_a_namespace, setup_budget,
                                         teardown_budget),
         cmocka_unit_test_setup_teardown(a_namespace_has_one_budget_for_all_queues, setup_budget,
