@@ -433,7 +433,9 @@ static void write_escaped(struct tt_buf *buf, char c)
     } else if (c == '\r') {
         tt_buf_c(buf, "\\r");
     } else {
-        tt_buf_printf(buf, "\\u%04x", (unsigned)c);
+        char text[] = "\\u00XX"; /* printf is too slow for strings that consist of these */
+        (void)tt_hex_encode(&c, 1, text + 4); /* fixed size */
+        tt_buf_str(buf, tt_str(text, sizeof text - 1));
     }
 }
 

@@ -167,6 +167,11 @@ static bool mark(const struct tt_stack_world *world, const struct tt_stack_resou
             tt_json_put_str(doc, annotations, TT_STR(TT_STACK_ROLLBACK), TT_STR("true")));
 }
 
+static bool is_unknown(yyjson_mut_val *val)
+{
+    return tt_str_starts(tt_json_mut_str_of(val), TT_STR(TT_UNKNOWN));
+}
+
 /* Gives the ignored fields and a replica count that an autoscaler owns their stored values.
  * In a rollback, also retains the existing claims of a StatefulSet. */
 static int keep_stored_fields(const struct tt_stack_world *world, struct tt_stack_change *change,
@@ -455,7 +460,6 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     struct tt_object *desired = &change->desired;
     yyjson_mut_val *last = NULL;
     if (world->replaces) {
-        tt_work_add_comparison(world->read_size, desired->root, NULL, manifest);
         desired->root = tt_json_copy_values(desired->doc, manifest);
         yyjson_mut_doc_set_root(desired->doc, desired->root);
         return desired->root != NULL ? TT_OK : TT_TOO_LARGE(err, "the stack");
@@ -468,7 +472,6 @@ static int merge(const struct tt_stack_world *world, struct tt_stack_change *cha
     if (last != NULL && !tt_object_normalize(kind, change->old.doc, last)) {
         return TT_TOO_LARGE(err, "the stack");
     }
-    tt_work_add_comparison(world->read_size, desired->root, last, manifest);
     return tt_applied_merge(kind->has_strategic ? kind->type : NULL, desired->doc, desired->root,
                             removes ? last : NULL, manifest, err);
 }
@@ -482,26 +485,6 @@ static int compare_merged(const struct tt_stack_world *world, struct tt_stack_ch
     return r == TT_OK ? normalise(world, change, manifest, err) : r;
 }
 
-static bool is_unchanged(const struct tt_stack_change *change)
-{
-    return change->is_drift && change->unknown_count == 0 &&
-           tt_json_within(change->desired.root, change->stored);
-}
-
-/* Rejects the change and returns true if the cost limit is exceeded. That is not an error of the
- * whole pass, because any writer of an object can make it large. */
-static bool reject_if_depleted(const struct tt_stack_world *world, struct tt_stack_change *change)
-{
-    struct tt_err cause;
-    tt_err_init(&cause);
-    if (tt_work_charge(world->read_size, 0, &cause) == TT_OK) {
-        return false;
-    }
-    change->kind = TT_STACK_REJECTED;
-    change->why = copy_message(world, tt_str_c(tt_err_cause(&cause)));
-    return true;
-}
-
 /* Merges change->desired into the stored object and leaves the result in change->desired. */
 static int compare(const struct tt_stack_world *world, struct tt_stack_change *change,
                    bool may_trim, struct tt_err *err)
@@ -513,12 +496,14 @@ static int compare(const struct tt_stack_world *world, struct tt_stack_change *c
         r = tt_edit_trim(&desired, change->stored, &change->old, &change->kept, err);
     }
     change->is_trimmed = change->old.root != NULL;
-    if (r != TT_OK || (!change->is_trimmed && is_unchanged(change)) ||
-        reject_if_depleted(world, change)) {
-        return r;
+    if (r == TT_OK && !change->is_trimmed) {
+        if (change->is_drift && change->unknown_count == 0 &&
+            tt_json_within(desired.root, change->stored)) {
+            return TT_OK;
+        }
+        r = tt_object_parsed(kind, world->arena, change->stored, 0, &change->old, err);
     }
-    if (!change->is_trimmed &&
-        (r = tt_object_parsed(kind, world->arena, change->stored, 0, &change->old, err)) != TT_OK) {
+    if (r != TT_OK) {
         return r;
     }
     tt_object_prune(&change->old); /* on both sides, so that pruning alone causes no update */
@@ -613,15 +598,6 @@ static int compare_expired(const struct tt_stack_world *world, struct tt_stack_c
     return build_desired(world, change, err);
 }
 
-static struct tt_stack_world world_for_comparison(const struct tt_stack_world *world,
-                                                  const struct tt_object_ref *ref)
-{
-    struct tt_stack_world result = *world;
-    size_t *counter = world->cost_counter != NULL ? world->cost_counter(world->ctx, ref) : NULL;
-    result.read_size = counter != NULL ? counter : world->read_size;
-    return result;
-}
-
 static int find_change(const struct tt_stack_world *world, const struct tt_stack_resource *resource,
                        bool may_trim, struct tt_stack_change *change, struct tt_err *err)
 {
@@ -643,13 +619,9 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
     if (r != TT_OK) {
         return TT_FAIL(err, r, "%s", tt_err_cause(&cause));
     }
-    if (change->item == NULL && change->stored != NULL) {
-        return compare_expired(world, change, err);
-    }
     if (change->item == NULL) {
-        change->kind = TT_STACK_CREATE;
-        tt_work_add_comparison(world->read_size, NULL, NULL, change->desired.root);
-        return TT_OK;
+        change->kind = change->stored != NULL ? TT_STACK_UNCHANGED : TT_STACK_CREATE;
+        return change->stored != NULL ? compare_expired(world, change, err) : TT_OK;
     }
     const struct tt_object_ref self = {TT_STR(TT_STACK_GROUP), TT_STR(TT_STACK_PLURAL),
                                        world->stack.ns, world->stack.name};
@@ -667,8 +639,7 @@ static int find_change(const struct tt_stack_world *world, const struct tt_stack
         change->kind = TT_STACK_DELETING;
         return TT_OK;
     }
-    const struct tt_stack_world comparing = world_for_comparison(world, &resource->ref);
-    return compare(&comparing, change, may_trim, err);
+    return compare(world, change, may_trim, err);
 }
 
 int tt_stack_change_find(const struct tt_stack_world *world,
@@ -687,6 +658,16 @@ int tt_stack_change_find_trimmed(const struct tt_stack_world *world,
 
 /* ---- unknown values ---- */
 
+/* Reports whether the field contains an unknown value or is inside one. */
+static bool depends_on_unknown(yyjson_mut_val *val, struct tt_str field)
+{
+    struct tt_str member;
+    while (!is_unknown(val) && tt_path_next(&field, &member)) {
+        val = tt_json_member(val, member);
+    }
+    return tt_unknown_within(val);
+}
+
 /* Appends the changed immutable fields to `text`; with `only_unknown`, only those that depend on
  * unknown values. */
 static void list_immutable(const struct tt_object *object, const struct tt_object *old,
@@ -697,7 +678,7 @@ static void list_immutable(const struct tt_object *object, const struct tt_objec
     tt_object_check_immutable(object, old, &causes);
     for (size_t i = 0; i < causes.count; i++) {
         struct tt_str field = causes.items[i].field;
-        if (!only_unknown || tt_unknown_affects(object->root, field)) {
+        if (!only_unknown || depends_on_unknown(object->root, field)) {
             tt_buf_printf(text, "%s%.*s", text->len > 0 ? ", " : "", TT_STR_ARG(field));
         }
     }

@@ -47,9 +47,9 @@ struct tt_stack_change {
     struct tt_object desired;   /* CREATE, REPLACE: as specified; UPDATE: merged */
 };
 struct tt_stack_world {
-    size_t *read_size;             /* borrowed; see TT_STACK_READ_SIZE_MAX; NULL: not limited */
-    struct tt_version *version;    /* borrowed */
-    struct tt_arena *arena;        /* borrowed */
+    size_t *read_size;          /* borrowed; bytes that references have read; NULL: not limited */
+    struct tt_version *version; /* borrowed */
+    struct tt_arena *arena;     /* borrowed */
     struct tt_arena *stored_arena; /* optional longer-lived arena for `stored` */
     const struct tt_graph *graph;  /* borrowed */
     struct tt_stack_id stack;      /* borrowed; empty name: objects outside any Stack */
@@ -72,9 +72,6 @@ struct tt_stack_world {
     /* For plans: checks that the user may read the object or learn that it does not exist. NULL
      * allows everything. */
     int (*may_read)(void *ctx, const struct tt_object_ref *ref, struct tt_err *err);
-    /* For plans: returns the counter that replaces `read_size` for the comparison with this stored
-     * object, or NULL. May be NULL. */
-    size_t *(*cost_counter)(void *ctx, const struct tt_object_ref *ref);
     void *ctx;
     /* Applies the MutatingAdmissionPolicies as tt_mutating_predict does. NULL: there are none. */
     bool (*mutate)(const struct tt_stack_world *world, struct tt_object *object,

@@ -58,10 +58,6 @@ size_t tt_value_mut_size(yyjson_mut_val *val);
 /* Adds `size` to the cost counter *work, and returns TT_EINVALID if the total then exceeds
  * TT_STACK_READ_SIZE_MAX. A size of 0 only checks the limit. Returns TT_OK if `work` is NULL. */
 int tt_work_charge(size_t *work, size_t size, struct tt_err *err) TT_MUST_USE;
-/* Adds to *work the cost of merging, validating and comparing the stored, the last applied and the
- * desired version of an object. Any argument may be NULL. The caller checks the limit. */
-void tt_work_add_comparison(size_t *work, yyjson_mut_val *stored, yyjson_mut_val *applied,
-                            yyjson_mut_val *desired);
 
 /* The cost in bytes of one evaluation step, and of parsing one byte of an expression. */
 enum { TT_EXPRESSION_STEP_SIZE = 32 };

@@ -18,8 +18,11 @@
 #define TT_UNKNOWN "\x01tutti:unknown\x01"
 
 /* Bounds one plan, one validation or one pass over a Stack: the bytes of parsed objects that
- * references read, plus the cost of expressions and comparisons converted to bytes. */
+ * references read, plus the cost of expressions converted to bytes. */
 enum { TT_STACK_READ_SIZE_MAX = 512 << 20 };
+/* Bounds the CPU time that one plan or one pass spends on its objects. Their size does not predict
+ * the time to merge, validate and compare them (ADR 0915). */
+#define TT_STACK_CPU_NS_MAX UINT64_C(4000000000)
 
 struct tt_interpolate {
     const struct tt_graph *graph; /* borrowed */

@@ -10,8 +10,10 @@
 #include "base/elide.h"
 #include "model/object/ready.h"
 #include "model/stack/dependency_cache.h"
+#include "model/stack/evaluate.h"
 #include "model/stack/ignore.h"
 #include "model/stack/plan_output.h"
+#include "model/stack/policy/drift.h"
 #include "model/stack/policy/plan_policy.h"
 #include "model/stack/provider/plan.h"
 #include "model/stack/settled.h"
@@ -34,6 +36,7 @@ struct planner {
     size_t read_size;                      /* as in struct tt_stack_world */
     size_t compared_size;                  /* bytes of the stored objects compared so far */
     size_t pruned_size;                    /* bytes of the stored objects to delete so far */
+    uint64_t cpu_ns, measured_ns; /* the CPU time charged so far; the thread's time by then */
     bool is_torn_down; /* the current resource or a dependency is deleted to be replaced */
     bool is_input;     /* planning input objects, not stored Stacks */
 };
@@ -59,7 +62,6 @@ static struct tt_stack_world world_of(struct planner *planner, const struct tt_g
                                    .text = source->text,
                                    .convert = source->convert,
                                    .may_read = source->may_read,
-                                   .cost_counter = source->cost_counter,
                                    .ctx = source->ctx,
                                    .mutate = source->mutate,
                                    .mutator = source->reviewer,
@@ -88,6 +90,20 @@ static bool reject_denied(struct planner *planner, tt_plan_authorize authorize,
     *ret_change = (struct tt_stack_change){.resource = resource};
     reject(planner, ret_change, &cause);
     return true;
+}
+
+/* Charges the CPU time since the last call to `counter`, or to the plan if that is NULL. */
+static int charge_cpu(struct planner *planner, uint64_t *counter, struct tt_err *err)
+{
+    uint64_t now_ns = planner->source->cpu_ns != NULL ? planner->source->cpu_ns() : 0;
+    *(counter != NULL ? counter : &planner->cpu_ns) += now_ns - planner->measured_ns;
+    planner->measured_ns = now_ns;
+    return planner->cpu_ns <= TT_STACK_CPU_NS_MAX
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE,
+                         "the plan takes more than %d s of CPU time: plan fewer or smaller objects "
+                         "at once",
+                         (int)(TT_STACK_CPU_NS_MAX / 1000000000));
 }
 
 /* Counts the stored object of a change. Returns TT_ETOOLARGE once the plan has compared too much,
@@ -342,34 +358,6 @@ static int report_unreadable(struct planner *planner, struct tt_stack_world *wor
     return r == TT_OK ? tt_plan_output_add_change(&planner->output, world, change, err) : r;
 }
 
-/* Drops a change that is drift that the Stack does not repair, because applying would not make it.
- * A plan of the stored Stack still reports such drift. */
-static int skip_unrepaired_drift(const struct planner *planner, const struct tt_stack_world *world,
-                                 yyjson_val *stack, struct tt_stack_change *change,
-                                 struct tt_err *err)
-{
-    if (!(planner->is_input || planner->source->omits_kept_drift) ||
-        !tt_stack_change_writes(change)) {
-        return TT_OK;
-    }
-    struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
-    if (!tt_str_eq_c(policy, "Report") && !tt_str_eq_c(policy, "Ignore")) {
-        return TT_OK;
-    }
-    bool was_ready = tt_json_get_i64(stack, "status.lastReadyGeneration", 0) ==
-                     tt_json_get_i64(stack, "metadata.generation", -1);
-    int r = change->kind == TT_STACK_CREATE
-                ? tt_stack_change_check_deleted(world, was_ready, change, err)
-                : TT_OK;
-    if (change->is_drift) {
-        *change = (struct tt_stack_change){.resource = change->resource,
-                                           .kind = TT_STACK_UNCHANGED,
-                                           .item = change->item,
-                                           .stored = change->stored};
-    }
-    return r;
-}
-
 /* Reports whether the resource is a Stack to descend into: not rejected, and not deleted externally
  * without repair. */
 static bool is_stack_to_plan(const struct tt_stack_change *change)
@@ -426,7 +414,9 @@ static int find_change(struct planner *planner, const struct tt_stack_world *wor
     if (r != TT_OK || (r = count_compared(planner, ret_change, err)) != TT_OK) {
         return r;
     }
-    r = skip_unrepaired_drift(planner, world, stack->root, ret_change, err);
+    /* A plan of the stored Stack still reports such drift. */
+    bool drops_drift = planner->is_input || planner->source->omits_kept_drift;
+    r = drops_drift ? tt_drift_drop_unrepaired(world, stack->root, ret_change, err) : TT_OK;
     r = r == TT_OK ? tt_stack_change_preview(world, ret_change, err) : r;
     warn_if_missed(planner, world, ret_change);
     return r == TT_OK ? check_new(planner, ret_change, err) : r;
@@ -512,6 +502,10 @@ static int plan_resources(struct planner *planner, struct tt_stack_world *world,
             planner->is_torn_down |= is_torn_down[resource->needs[n]];
         }
         r = plan_resource(planner, world, stack, resource, err);
+        const struct tt_plan_source *source = planner->source;
+        uint64_t *counter =
+            source->cpu_counter != NULL ? source->cpu_counter(source->ctx, &resource->ref) : NULL;
+        r = r == TT_OK ? charge_cpu(planner, counter, err) : r;
         is_any |= is_torn_down[graph->order[i]] = planner->is_torn_down;
         clear_scratch(planner);
     }
@@ -764,6 +758,7 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
                                          .doc = doc,
                                          .changes = yyjson_mut_arr(doc),
                                          .scratch = scratch},
+                              .measured_ns = source->cpu_ns != NULL ? source->cpu_ns() : 0,
                               .keep = keep,
                               .scratch = scratch,
                               .planned_state = {.arena = keep}};
@@ -779,6 +774,7 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
     yyjson_arr_foreach(source->stacks, i, n, object)
     {
         struct tt_str name = tt_json_str_of(object);
+        r = r == TT_OK ? charge_cpu(&planner, NULL, err) : r;
         r = r == TT_OK ? plan_stored(&planner, name.len > 0 ? name : TT_STR("-"), err) : r;
         r = r == TT_OK ? tt_plan_policies_report(&planner.output, object, err) : r;
     }
@@ -789,6 +785,7 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
     {
         struct tt_stack_resource resource;
         planner.output.object = i;
+        r = r == TT_OK ? charge_cpu(&planner, NULL, err) : r;
         r = r == TT_OK ? read_object(&planner, object, i, &resource, err) : r;
         r = r == TT_OK ? plan_object(&planner, &resource, err) : r;
         clear_scratch(&planner);
@@ -796,5 +793,6 @@ int tt_plan_create(const struct tt_plan_source *source, yyjson_mut_doc *doc,
         clear_scratch(&planner);
     }
     tt_planned_state_fini(&planner.planned_state);
+    r = r == TT_OK && source->must_be_complete ? tt_work_charge(&planner.read_size, 0, err) : r;
     return r == TT_OK ? tt_plan_output_finish(&planner.output, ret_plan, err) : r;
 }

@@ -86,7 +86,12 @@ struct tt_plan_source {
     tt_plan_authorize may_write;
     /* Rejects the change of a Stack's resource without reading its object. May be NULL. */
     tt_plan_authorize may_compare;
-    size_t *(*cost_counter)(void *ctx, const struct tt_object_ref *ref); /* see tt_stack_world */
+    /* Returns the thread's CPU time. NULL: TT_STACK_CPU_NS_MAX does not apply. */
+    uint64_t (*cpu_ns)(void);
+    /* Returns a counter that is charged for the CPU time of a Stack's resource instead of the plan,
+     * or NULL. The caller limits it through `may_compare`. May be NULL. */
+    uint64_t *(*cpu_counter)(void *ctx, const struct tt_object_ref *ref);
+    bool must_be_complete; /* exceeding the cost limit fails the plan, not only further changes */
 };
 /* Computes the plan for the stored Stacks source->stacks and then for source->objects, and stores
  * it in *ret_plan, in `doc`. Writes nothing to the store. Returns TT_ENOTFOUND if a named Stack

@@ -1,7 +1,6 @@
 /* Finds what a reference denotes, and decides where its value may be used. */
 #include "model/stack/evaluate.h"
 
-#include "base/intmath.h"
 #include "model/object/strategy.h"
 #include "model/patch/three_way.h"
 #include "model/stack/expand.h"
@@ -263,46 +262,14 @@ size_t tt_value_mut_size(yyjson_mut_val *val)
     return size + (yyjson_mut_is_str(val) || yyjson_mut_is_raw(val) ? yyjson_mut_get_len(val) : 0);
 }
 
-/* Returns the cost of `val`. Large objects and long lists of objects are sorted several times. */
-static size_t comparison_cost(yyjson_mut_val *val)
-{
-    enum { STEP_COST = 64, UNSORTED_COUNT_MAX = 32 };
-    yyjson_mut_val *key, *item;
-    size_t i, n, cost = val != NULL ? STEP_COST : 0;
-    size_t count = yyjson_mut_is_obj(yyjson_mut_arr_get_first(val)) ? yyjson_mut_arr_size(val)
-                                                                    : yyjson_mut_obj_size(val);
-    for (size_t rest = count > UNSORTED_COUNT_MAX ? count : 0; rest > 0; rest /= 2) {
-        cost += count * STEP_COST;
-    }
-    yyjson_mut_obj_foreach(val, i, n, key, item)
-    {
-        cost += STEP_COST + comparison_cost(item);
-    }
-    yyjson_mut_arr_foreach(val, i, n, item)
-    {
-        cost += comparison_cost(item);
-    }
-    return cost;
-}
-
-void tt_work_add_comparison(size_t *work, yyjson_mut_val *stored, yyjson_mut_val *applied,
-                            yyjson_mut_val *desired)
-{
-    /* The versions are usually alike, and the largest one determines the time. */
-    if (work != NULL) {
-        *work += tt_u64_max(comparison_cost(stored),
-                            tt_u64_max(comparison_cost(applied), comparison_cost(desired)));
-    }
-}
-
 int tt_work_charge(size_t *work, size_t size, struct tt_err *err)
 {
     return work == NULL || (*work += size) <= TT_STACK_READ_SIZE_MAX
                ? TT_OK
-               : TT_FAIL(err, TT_EINVALID,
-                         "the stack exceeds the total cost limit, because its references, loops, "
-                         "expressions and comparisons process more than %d MiB: use fewer or "
-                         "smaller objects and references, compute shared values once in "
-                         "spec.locals, or split the stack",
-                         TT_STACK_READ_SIZE_MAX >> 20);
+               : TT_FAIL(
+                     err, TT_EINVALID,
+                     "the stack exceeds the total cost limit, because its references, loops and "
+                     "expressions process more than %d MiB: use fewer references to large objects, "
+                     "compute shared values once in spec.locals, or split the stack",
+                     TT_STACK_READ_SIZE_MAX >> 20);
 }

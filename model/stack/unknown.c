@@ -25,15 +25,6 @@ bool tt_unknown_within(yyjson_mut_val *val)
     return is_found;
 }
 
-bool tt_unknown_affects(yyjson_mut_val *val, struct tt_str field)
-{
-    struct tt_str member;
-    while (!is_unknown(val) && tt_path_next(&field, &member)) {
-        val = tt_json_member(val, member);
-    }
-    return tt_unknown_within(val);
-}
-
 void tt_unknown_remove(yyjson_mut_val *val)
 {
     yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(val);

@@ -10,9 +10,6 @@
 
 /* Reports whether `val`, which may be NULL, is or contains an unknown value. */
 bool tt_unknown_within(yyjson_mut_val *val);
-/* Reports whether the field of `val` at the path `field` contains an unknown value or is inside
- * one. */
-bool tt_unknown_affects(yyjson_mut_val *val, struct tt_str field);
 /* Removes the unknown members and items from `val`, at any depth. */
 void tt_unknown_remove(yyjson_mut_val *val);
 /* Copies `val` into `doc`, replacing each unknown value with the value at the same key or index of

@@ -41,7 +41,7 @@ _Static_assert((int)ACTION_COUNT == GITOPS_ACTION_COUNT, "each action needs a co
 struct plan_namespace {
     bool has_tenants;
     size_t compared_size; /* of its stored objects */
-    size_t cost;          /* of their comparison; see TT_STACK_READ_SIZE_MAX */
+    uint64_t cpu_ns;      /* spent on planning them */
 };
 struct planner {
     struct sync *sync;
@@ -106,17 +106,21 @@ static int may_compare(void *ctx, const struct tt_object_ref *ref, struct tt_err
     if (item == NULL) {
         return TT_OK;
     }
-    if (ns->compared_size + item->value.bytes.len > COMPARED_SIZE_MAX) {
+    if (ns->compared_size + item->value.bytes.len > COMPARED_SIZE_MAX ||
+        ns->cpu_ns > TT_STACK_CPU_NS_MAX) {
         return TT_FAIL(err, TT_ETOOLARGE, UNCOMPARED);
     }
     ns->compared_size += item->value.bytes.len;
     return TT_OK;
 }
 
-static size_t *cost_counter(void *ctx, const struct tt_object_ref *ref)
+/* Charges an isolated namespace for the objects that exist in it, which its tenants can enlarge. */
+static uint64_t *cpu_counter(void *ctx, const struct tt_object_ref *ref)
 {
-    struct plan_namespace *ns = find_isolated(ctx, ref->ns);
-    return ns != NULL ? &ns->cost : NULL;
+    struct planner *planner = ctx;
+    const struct tt_stack_world world = {.version = planner->sync->pass->version};
+    struct plan_namespace *ns = find_isolated(planner, ref->ns);
+    return ns != NULL && tt_world_item(&world, ref) != NULL ? &ns->cpu_ns : NULL;
 }
 
 /* Reports whether the Stack with this spec isolates its namespaces (ADR 0560), as far as the spec
@@ -348,13 +352,14 @@ static bool plan_part(struct planner *planner, size_t part, struct tt_buf *why)
                                           .replaces = true,
                                           .omits_foreign_stacks = true,
                                           .now_ms = pass->now_ms,
+                                          .cpu_ns = pass->cpu_ns,
                                           .text = text_of,
                                           .convert = convert,
                                           .may_read = may_read,
                                           .admit = admit,
                                           .ctx = planner,
                                           .may_compare = may_compare,
-                                          .cost_counter = cost_counter};
+                                          .cpu_counter = cpu_counter};
     planner->is_isolating =
         is_isolating(rendering, yyjson_obj_get(yyjson_arr_get_first(source.objects), "spec"));
     if (r != TT_OK || tt_plan_create(&source, doc, &plan, &cause) != TT_OK) {

@@ -308,15 +308,8 @@ class GitOpsTest(Base):
         self.wait_configs({"a": "2"})
         for i in range(70):  # more than a plan may compare
             self.cluster.call("PATCH", f"{maps}/t{i}", {"data": {"x": "x" * 990_000}}, MERGE)
-        self.push({"a.json": config("a", "3"), "z.json": config("z")}, "Failed")
-        self.wait_configs({"a": "3", "z": "1"})
-        keys = {"x": None} | {f"{i:x}": "" for i in range(90_000)}
-        for i in sorted(range(70), key=str)[:8]:  # more than the total cost limit
-            self.cluster.call("PATCH", f"{maps}/t{i}", {"data": keys}, MERGE)
-        files = {f"t{i}.json": config(f"t{i}", "2", metadata={"namespace": f"{home}-a"})
-                 for i in range(70)}  # fmt: skip
-        self.push({**files, "z.json": config("z", "2")}, "Failed")  # z is planned last
-        self.wait_configs({"a": "3", "z": "2"})
+        self.push({"a.json": config("a", "3")}, "Failed")
+        self.wait_configs({"a": "3"})
         self.cluster.call("DELETE", f"/api/v1/namespaces/{home}-a")
 
     def test_a_namespace_manifest_is_a_precondition(self):

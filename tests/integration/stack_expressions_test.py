@@ -341,39 +341,6 @@ subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
         self.assertEqual(vault["metadata"]["labels"], {"source": source["metadata"]["uid"]})
         self.assertIn("the rollback kept data", self.status()["resources"][1]["message"])
 
-    def test_large_objects_count_toward_the_cost_limit(self):
-        def plan(**resource):
-            """Returns the reasons in the plan of a Stack that has one resource with a loop."""
-            stack = {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack",
-                     "metadata": {"name": "net"},
-                     "spec": {"resources": [{"name": "a", "adopt": True, **resource}]}}  # fmt: skip
-            changes = call("/tutti/v1/plan", {"namespace": self.ns, "objects": [stack]})["changes"]
-            return [change.get("why", "") for change in changes[1:]]
-
-        def call(path, body):
-            with self.cluster.client() as client:
-                response = client.call("POST", path, body)
-            self.assertIn(response.code, (200, 201), response.text[:300])
-            return response.json
-
-        def check(count, **resource):
-            reasons = plan(forEach=[f"k{i}" for i in range(count)], **resource)
-            self.assertNotIn("total cost limit", reasons[0])
-            self.assertIn("total cost limit", reasons[-1])
-
-        for kind, count, fields in [
-            ("ServiceAccount", 10, {"secrets": [{"name": f"{i:x}"} for i in range(55_000)]}),
-            ("ConfigMap", 6, {"data": {f"{i:x}": "" for i in range(90_000)}}),
-        ]:
-            with self.subTest(kind):
-                head = {"apiVersion": "v1", "kind": kind}
-                for i in range(count):
-                    call(f"/api/v1/namespaces/{self.ns}/{kind.lower()}s",
-                         {**head, **fields, "metadata": {"name": f"a-k{i}"}})  # fmt: skip
-                check(count, object=head)
-        with self.subTest("new objects"):
-            check(6, name="copy", object={**head, "data": "${configmap/a-k0:data}"})
-
     def test_stacks_of_one_plan_share_a_cost_limit(self):
         def stack(name, **spec):
             return {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": name},

@@ -133,6 +133,7 @@ static int compute_plan(struct read_set *reads, const struct api_write *op, stru
     /* Of two duplicate fields, the write uses the last and the plan would use the first. */
     int r = tt_json_read_strict(scratch, tt_buf_view(text), &objects, err);
     const struct tt_plan_source source = {.version = reads->version,
+                                          .cpu_ns = tt_clock_thread_ns,
                                           .kinds = rq->kinds,
                                           .ns = rq->path.ns,
                                           .objects = r ? NULL : yyjson_doc_get_root(objects),

@@ -160,3 +160,25 @@ bool tt_drift_keep_count(struct tt_stack_change *change)
            tt_json_set(desired->doc, desired->root, path,
                        yyjson_val_mut_copy(desired->doc, tt_json_get(change->stored, path)));
 }
+
+int tt_drift_drop_unrepaired(const struct tt_stack_world *world, yyjson_val *stack,
+                             struct tt_stack_change *change, struct tt_err *err)
+{
+    struct tt_str policy = tt_json_get_str(stack, "spec.driftPolicy");
+    if (!tt_stack_change_writes(change) ||
+        (!tt_str_eq_c(policy, "Report") && !tt_str_eq_c(policy, "Ignore"))) {
+        return TT_OK;
+    }
+    bool was_ready = tt_json_get_i64(stack, "status.lastReadyGeneration", 0) ==
+                     tt_json_get_i64(stack, "metadata.generation", -1);
+    int r = change->kind == TT_STACK_CREATE
+                ? tt_stack_change_check_deleted(world, was_ready, change, err)
+                : TT_OK;
+    if (change->is_drift) {
+        *change = (struct tt_stack_change){.resource = change->resource,
+                                           .kind = TT_STACK_UNCHANGED,
+                                           .item = change->item,
+                                           .stored = change->stored};
+    }
+    return r;
+}

@@ -37,5 +37,8 @@ void tt_drift_refine(struct tt_stack_change *change, const struct tt_object *adm
 const char *tt_drift_destructive_scale(const struct tt_stack_change *change);
 /* Keeps the stored value of that count in change->desired. Returns false if the arena is full. */
 bool tt_drift_keep_count(struct tt_stack_change *change) TT_MUST_USE;
+/* Drops a change that is drift that `stack` does not repair, because applying would not make it. */
+int tt_drift_drop_unrepaired(const struct tt_stack_world *world, yyjson_val *stack,
+                             struct tt_stack_change *change, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -51,7 +51,7 @@ struct stack_state {
     bool is_repairing;       /* repaired but not ready again yet */
     bool has_repair_slot;    /* drifted, and its repair was attempted */
     bool is_submitted;       /* its write was submitted to admission */
-    bool is_deferred;        /* its write or deletion waits for admission in a later pass */
+    bool is_deferred;        /* it, or its admission, waits for a later pass */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
     bool is_interrupted;     /* not ready because of downtime, which causes no rollback */
@@ -119,6 +119,8 @@ struct stack_pass {
 };
 
 extern const char *const stack_step_names[]; /* indexed by enum stack_step */
+/* Returns the CPU time of the pass's thread, or 0 if the pass does not measure it. */
+uint64_t stack_cpu_ns(const struct stack_pass *stack);
 /* Reports whether the resource is READY or DRIFTED. */
 bool stack_is_settled(const struct stack_state *state);
 /* Formats a message in pass->arena, and shortens it to TT_MESSAGE_SIZE, or to an eighth of

@@ -6,6 +6,9 @@
  * Drift is repaired last, and only a limited number of resources at a time, so that a widespread
  * external change does not cause an equally widespread repair.
  *
+ * The resources of one namespace get a limited CPU time in each pass. The further ones wait instead
+ * of failing, because that time depends on the machine (ADR 0915).
+ *
  * Failure: an error becomes the resource's state, and the other resources continue. */
 #include "model/object/repair.h"
 #include "reconciler/infrastructure/stack/stack_approval.h"
@@ -14,6 +17,15 @@
 #include "reconciler/infrastructure/stack/stack_memory.h"
 #include "reconciler/infrastructure/stack/stack_replace.h"
 #include "reconciler/infrastructure/stack/stack_up.h"
+
+#define OMITTED                                                                                    \
+    "for a later pass: the stack's other objects take too long to process; if this "               \
+    "persists, use smaller objects or split the stack"
+
+uint64_t stack_cpu_ns(const struct stack_pass *stack)
+{
+    return stack->pass->cpu_ns != NULL ? stack->pass->cpu_ns() : 0;
+}
 
 bool stack_is_settled(const struct stack_state *state)
 {
@@ -68,11 +80,12 @@ static int run_resource(struct stack_pass *stack, void *ctx, struct tt_err *err)
     return r;
 }
 
-/* Resets the state of a resource whose attempt was rolled back. */
-static void mark_failed(struct stack_pass *stack, uint32_t at, struct tt_str message)
+/* Resets the state of a resource whose attempt was rolled back or omitted. */
+static void reset_state(struct stack_pass *stack, uint32_t at, enum stack_step step,
+                        struct tt_str message)
 {
     struct stack_state *state = &stack->states[at];
-    state->step = STACK_FAILED;
+    state->step = step;
     state->message = message;
     state->waits_for = TT_STR("");
     state->is_stale = true;
@@ -89,10 +102,19 @@ static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err
 {
     const struct tt_stack_resource *resource = &stack->graph.resources[at];
     size_t write_count = stack->pass->write_count;
-    struct tt_str failure;
-    int r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &failure, err);
-    if (failure.len > 0) {
-        mark_failed(stack, at, failure);
+    struct stack_namespace *ns = stack_namespace_of(
+        stack, stack_is_foreign(stack, &resource->ref) ? resource->ref.ns : stack->id.ns);
+    struct tt_str message = TT_STR(OMITTED);
+    bool is_omitted = ns->cpu_ns >= TT_STACK_CPU_NS_MAX;
+    int r = TT_OK;
+    if (!is_omitted) {
+        uint64_t began_ns = stack_cpu_ns(stack);
+        r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &message, err);
+        ns->cpu_ns += stack_cpu_ns(stack) - began_ns;
+    }
+    if (message.len > 0) {
+        reset_state(stack, at, is_omitted ? STACK_WAITING : STACK_FAILED, message);
+        stack->states[at].is_deferred |= is_omitted;
         r = stack_sync_row(stack, resource, err);
         tt_arena_reset(stack->world.arena);
     }

@@ -14,6 +14,7 @@
 /* The state of one namespace in a pass. */
 struct stack_namespace {
     size_t read_size;  /* as in struct tt_stack_world */
+    uint64_t cpu_ns;   /* spent on its resources */
     bool is_repairing; /* one of its resources has a repair slot */
     bool is_searched;  /* has_tenants is known */
     bool has_tenants;  /* its resources are isolated */

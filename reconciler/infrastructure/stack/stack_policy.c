@@ -197,6 +197,9 @@ static int compute_plan(struct gate *gate, struct tt_err *err)
         .omits_foreign_stacks = true,
         .prices = tt_price_cache_get(&prices, stack->pass->version),
         .now_ms = stack->pass->now_ms,
+        .cpu_ns = stack->pass->cpu_ns,
+        .must_be_complete =
+            true, /* passes would apply the changes that the policies have not seen */
         .text = text_of,
         .convert = convert,
         .may_read = may_read,

@@ -46,6 +46,7 @@ struct planning {
     yyjson_mut_doc *doc;             /* holds the decisions */
     struct stack_plan *plan;         /* the result */
     size_t *unowned_size;            /* borrowed; bytes that nested Stacks list but do not own */
+    uint64_t cpu_end_ns; /* the value of stack_cpu_ns beyond which resources stay pending */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
@@ -504,6 +505,9 @@ static int plan_resource(struct planning *planning, const struct tt_stack_resour
     for (uint32_t n = 0; n < resource->need_count; n++) {
         merge(impact, &planning->impacts[resource->needs[n]]);
     }
+    if (stack_cpu_ns(planning->stack) > planning->cpu_end_ns) {
+        impact->outlook = OUTLOOK_PENDING;
+    }
     if (impact->outlook == OUTLOOK_PENDING ||
         (is_stack && (planning->stack->replacements->defers_deletions ||
                       planning->depth == STACK_NESTING_MAX))) {
@@ -562,6 +566,7 @@ static int plan_all(struct stack_pass *stack, struct tt_err *err)
     bool is_written = false;
     planning.world.read_size = &read_size;
     planning.unowned_size = &unowned_size;
+    planning.cpu_end_ns = stack_cpu_ns(stack) + TT_STACK_CPU_NS_MAX;
     int r = deletions != NULL ? plan_resources(&planning, err) : TT_TOO_LARGE(err, "the stack");
     if (r != TT_OK || stack->replacements->is_planning) {
         return r;

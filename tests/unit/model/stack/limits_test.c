@@ -5,6 +5,7 @@
 #include "model/stack/diff.h"
 #include "model/stack/evaluate.h"
 #include "model/stack/expired.h"
+#include "model/stack/plan.h"
 #include "tests/support/store_fixture.h"
 
 #include <cmocka.h>
@@ -257,6 +258,106 @@ static void added_item_with_a_repeated_key_is_a_difference(void **state)
     assert_int_equal(count_differences(*state, before, NULL), 1);
 }
 
+/* ---- plans ---- */
+
+static uint64_t fake_cpu_ns;
+
+/* Makes each object of a plan take one second. */
+static uint64_t tick(void)
+{
+    return fake_cpu_ns += 1000000000;
+}
+
+static uint64_t *tenant_counter(void *ctx, const struct tt_object_ref *ref)
+{
+    return tt_str_eq_c(ref->ns, "tenant") ? ctx : NULL;
+}
+
+/* Plans the objects in the fixture's text. */
+static int plan(struct fixture *fixture, struct tt_plan_source source, struct tt_err *err)
+{
+    TT_AUTO(tt_version) version = tt_store_version(fixture->store.store);
+    yyjson_mut_val *result = NULL;
+    source.version = version;
+    source.kinds = fixture->kinds;
+    source.ns = TT_STR("default");
+    source.objects = take_parsed(fixture);
+    tt_err_init(err);
+    return tt_plan_create(&source, tt_json_new(fixture->arena), &result, err);
+}
+
+/* Writes a list with a Stack that has `count` ConfigMaps in `ns`, with the value `value`. */
+static void write_stack(struct fixture *fixture, unsigned count, const char *ns, const char *value)
+{
+    tt_buf_printf(
+        &fixture->text,
+        "[{\"apiVersion\":\"" TT_STACK_VERSION
+        "\",\"kind\":\"Stack\",\"metadata\":{\"name\":\"s\"},"
+        "\"spec\":{\"resources\":[{\"name\":\"a\",\"forEach\":\"${range(%u).map(i, string(i))}\","
+        "\"object\":{" CONFIG_MAP
+        ",\"metadata\":{\"namespace\":\"%s\"},\"data\":{\"a\":\"%s\"}}}]}}]",
+        count, ns, value);
+}
+
+static void plan_of_a_stack_stops_at_its_cpu_limit(void **state)
+{
+    uint64_t tenant_ns = 0;
+    const struct tt_plan_source source = {
+        .cpu_ns = tick, .cpu_counter = tenant_counter, .ctx = &tenant_ns};
+    struct tt_err err;
+    write_stack(*state, 3, "default", "");
+    assert_int_equal(plan(*state, source, &err), TT_OK);
+
+    write_stack(*state, 100, "default", "");
+    fake_cpu_ns = 0;
+    assert_int_equal(plan(*state, source, &err), TT_ETOOLARGE);
+    assert_non_null(strstr(tt_err_cause(&err), "4 s of CPU time"));
+    assert_in_range(fake_cpu_ns, TT_STACK_CPU_NS_MAX, 2 * TT_STACK_CPU_NS_MAX);
+
+    write_stack(*state, 100, "tenant", "");
+    assert_int_equal(plan(*state, source, &err), TT_OK);
+    assert_int_equal(tenant_ns, UINT64_C(100000000000));
+}
+
+static void plan_of_plain_objects_stops_at_its_cpu_limit(void **state)
+{
+    struct fixture *fixture = *state;
+    struct tt_err err;
+    for (int i = 0; i < 10; i++) {
+        tt_buf_printf(&fixture->text, "%c{" CONFIG_MAP ",\"metadata\":{\"name\":\"a%d\"}}",
+                      i == 0 ? '[' : ',', i);
+    }
+    tt_buf_c(&fixture->text, "]");
+    assert_int_equal(plan(fixture, (struct tt_plan_source){.cpu_ns = tick}, &err), TT_ETOOLARGE);
+}
+
+static bool text_of(void *ctx, const struct tt_item *item, struct tt_arena *arena,
+                    struct tt_str *ret_text)
+{
+    (void)ctx, (void)arena;
+    *ret_text = item->value.bytes;
+    return true;
+}
+
+static void complete_plan_fails_at_the_cost_limit(void **state)
+{
+    struct fixture *fixture = *state;
+    struct tt_err err;
+    const char *json =
+        tt_arena_printf(fixture->arena, "{\"data\":{\"a\":\"b\",\"large\":\"%01000000d\"}}", 0);
+    const struct tt_txn_op op = {.kind = TT_OP_PUT,
+                                 .key = TT_STR("o/core/configmaps/default/large"),
+                                 .value = {.codec = TT_CODEC_JSON, .bytes = tt_str_c(json)}};
+    (void)store_fixture_op(&fixture->store, &op);
+    for (int must_be_complete = 0; must_be_complete <= 1; must_be_complete++) {
+        const struct tt_plan_source source = {.text = text_of,
+                                              .must_be_complete = must_be_complete};
+        write_stack(fixture, 600, "default", "${configmap/large:data.a}");
+        assert_int_equal(plan(fixture, source, &err), must_be_complete ? TT_EINVALID : TT_OK);
+    }
+    assert_non_null(strstr(tt_err_cause(&err), "total cost limit"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +372,10 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(added_item_with_a_repeated_key_is_a_difference, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(plan_of_a_stack_stops_at_its_cpu_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(plan_of_plain_objects_stops_at_its_cpu_limit, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(complete_plan_fails_at_the_cost_limit, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -236,6 +236,39 @@ static void cached_rejections_do_not_starve_later_resources(void **state)
     assert_true(exists(world, map_ref("z")));
 }
 
+static uint64_t fake_cpu_ns;
+
+/* Makes each resource of a pass take one second. */
+static uint64_t tick(void)
+{
+    return fake_cpu_ns += 1000000000;
+}
+
+static void run_slow_pass(struct world *world)
+{
+    struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+    pass->cpu_ns = tick;
+    assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), TT_OK);
+    world_commit(world, pass);
+}
+
+static void resources_beyond_the_cpu_limit_of_their_namespace_wait_for_a_later_pass(void **state)
+{
+    static const struct objects maps = {"", "configmaps", "'apiVersion':'v1','kind':'ConfigMap'",
+                                        12, 0};
+    struct world *world = *state;
+    create(world, &(struct objects){.manifest = ""}, MAP("a"), false);
+    set_spec(world, stack_with(&maps, maps.count, MAP("a") "," MAP("z"), ""));
+    run_slow_pass(world);
+    assert_true(exists(world, map_ref("z")));
+    assert_int_equal(count_resources(world, "Waiting", "for a later pass"), 2 * (6 - 4));
+    for (int i = 0; count_resources(world, "Ready", "") < maps.count + 2; i++) {
+        assert_true(i < PASSES_MAX);
+        assert_int_equal(count_resources(world, "Failed", ""), 0);
+        run_slow_pass(world);
+    }
+}
+
 static void many_rejected_objects_fail_alone(void **state)
 {
     check_rejected_updates(
@@ -522,6 +555,7 @@ int main(void)
                                         teardown),
         TEST(rejected_large_objects_fail_alone_and_are_checked_again_in_turns),
         TEST(cached_rejections_do_not_starve_later_resources),
+        TEST(resources_beyond_the_cpu_limit_of_their_namespace_wait_for_a_later_pass),
         TEST(many_rejected_objects_fail_alone),
         TEST(denied_deletions_of_large_objects_do_not_block_others),
         TEST(denied_replacements_of_large_objects_are_reviewed_in_each_round),
