@@ -51,7 +51,7 @@ struct stack_state {
     bool is_repairing;       /* repaired but not ready again yet */
     bool has_repair_slot;    /* drifted, and its repair was attempted */
     bool is_submitted;       /* its write was submitted to admission */
-    bool is_deferred;        /* it, or its admission, waits for a later pass */
+    bool is_deferred;        /* its write or deletion waits for admission in a later pass */
     bool is_rejected;        /* FAILED by admission or a quota; may be transient */
     bool has_failed_output;  /* FAILED because it is a Stack with an output that fails */
     bool is_interrupted;     /* not ready because of downtime, which causes no rollback */
@@ -77,23 +77,24 @@ struct stack_pass {
     struct stack_deleter *deleter; /* borrowed; stack_authorize.h; may be NULL */
     struct stack_state *states;    /* by resource index, then those being deleted */
     size_t state_count;
-    int64_t generation;      /* of the Stack */
-    int64_t last_ready;      /* last fully ready generation; 0: none */
-    struct tt_str failure;   /* why this generation was rolled back, or "" */
-    bool is_rollback;        /* this Stack or a parent Stack is rolling back */
-    struct tt_str obstacle;  /* why the rollback itself has failed, or "" */
-    yyjson_val *revision;    /* the StackRevision that a rollback restores, or NULL */
-    const char *plan_reason; /* why a PlanPolicy stops the Stack, or NULL */
-    bool is_paused;          /* its identity lacks a permission */
-    bool is_replacing;       /* idle during deletions across nested Stacks */
-    bool has_queried_nested; /* waits for a provider's plan in a nested Stack */
-    bool has_moved;          /* a resource changed objects: prune the old one next pass */
-    bool keeps_arguments;    /* a rollback has left a Terraform resource with its failed spec */
-    bool awaits_parent;      /* deletions wait for a parent Stack */
-    bool is_acceptable;      /* all resources are settled, except isolated ones */
-    bool has_omitted_write;  /* an object waits for its turn (stack_isolation.h) */
-    size_t ready_count;      /* READY resources */
-    size_t settled_count;    /* READY or DRIFTED resources */
+    int64_t generation;        /* of the Stack */
+    int64_t last_ready;        /* last fully ready generation; 0: none */
+    struct tt_str failure;     /* why this generation was rolled back, or "" */
+    bool is_rollback;          /* this Stack or a parent Stack is rolling back */
+    struct tt_str obstacle;    /* why the rollback itself has failed, or "" */
+    yyjson_val *revision;      /* the StackRevision that a rollback restores, or NULL */
+    const char *plan_reason;   /* why a PlanPolicy stops the Stack, or NULL */
+    bool is_paused;            /* its identity lacks a permission */
+    bool is_replacing;         /* idle during deletions across nested Stacks */
+    bool has_queried_nested;   /* waits for a provider's plan in a nested Stack */
+    bool has_moved;            /* a resource changed objects: prune the old one next pass */
+    bool keeps_arguments;      /* a rollback has left a Terraform resource with its failed spec */
+    bool awaits_parent;        /* deletions wait for a parent Stack */
+    bool is_acceptable;        /* all resources are settled, except isolated ones */
+    bool has_omitted_write;    /* an object waits for its turn (stack_isolation.h) */
+    bool has_omitted_resource; /* one was not examined, for lack of CPU time */
+    size_t ready_count;        /* READY resources */
+    size_t settled_count;      /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */
     struct stack_replacements *replacements;
     struct stack_source *source; /* stack_approval.c; NULL: not read yet */

@@ -18,10 +18,6 @@
 #include "reconciler/infrastructure/stack/stack_replace.h"
 #include "reconciler/infrastructure/stack/stack_up.h"
 
-#define OMITTED                                                                                    \
-    "for a later pass: the stack's other objects take too long to process; if this "               \
-    "persists, use smaller objects or split the stack"
-
 uint64_t stack_cpu_ns(const struct stack_pass *stack)
 {
     return stack->pass->cpu_ns != NULL ? stack->pass->cpu_ns() : 0;
@@ -80,9 +76,9 @@ static int run_resource(struct stack_pass *stack, void *ctx, struct tt_err *err)
     return r;
 }
 
-/* Resets the state of a resource whose attempt was rolled back or omitted. */
-static void reset_state(struct stack_pass *stack, uint32_t at, enum stack_step step,
-                        struct tt_str message)
+/* Resets the state of a resource whose attempt was rolled back or omitted, and updates its row. */
+static int reset_state(struct stack_pass *stack, uint32_t at, enum stack_step step,
+                       struct tt_str message, struct tt_err *err)
 {
     struct stack_state *state = &stack->states[at];
     state->step = step;
@@ -95,6 +91,16 @@ static void reset_state(struct stack_pass *stack, uint32_t at, enum stack_step s
     if (stack->is_cached != NULL) {
         stack->is_cached[at] = false;
     }
+    int r = stack_sync_row(stack, &stack->graph.resources[at], err);
+    tt_arena_reset(stack->world.arena);
+    return r;
+}
+
+/* Returns the namespace in which the resource's repair and CPU time count. */
+static struct stack_namespace *namespace_of(const struct stack_pass *stack,
+                                            const struct stack_state *state)
+{
+    return stack_namespace_of(stack, state->ref.ns.len > 0 ? state->ref.ns : stack->id.ns);
 }
 
 /* Applies the resource with the index `at`, which fails if it exceeds its memory. */
@@ -102,26 +108,27 @@ static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err
 {
     const struct tt_stack_resource *resource = &stack->graph.resources[at];
     size_t write_count = stack->pass->write_count;
-    struct stack_namespace *ns = stack_namespace_of(
-        stack, stack_is_foreign(stack, &resource->ref) ? resource->ref.ns : stack->id.ns);
-    struct tt_str message = TT_STR(OMITTED);
-    bool is_omitted = ns->cpu_ns >= TT_STACK_CPU_NS_MAX;
-    int r = TT_OK;
-    if (!is_omitted) {
-        uint64_t began_ns = stack_cpu_ns(stack);
-        r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &message, err);
-        ns->cpu_ns += stack_cpu_ns(stack) - began_ns;
-    }
-    if (message.len > 0) {
-        reset_state(stack, at, is_omitted ? STACK_WAITING : STACK_FAILED, message);
-        stack->states[at].is_deferred |= is_omitted;
-        r = stack_sync_row(stack, resource, err);
-        tt_arena_reset(stack->world.arena);
+    uint64_t began_ns = stack_cpu_ns(stack);
+    struct tt_str failure;
+    int r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &failure, err);
+    namespace_of(stack, &stack->states[at])->cpu_ns += stack_cpu_ns(stack) - began_ns;
+    if (failure.len > 0) {
+        r = reset_state(stack, at, STACK_FAILED, failure, err);
     }
     stack_cache_state(stack, at,
                       r == TT_OK && stack->pass->write_count == write_count &&
                           is_cacheable(stack, resource));
     return r;
+}
+
+static int omit_resource(struct stack_pass *stack, uint32_t at, struct tt_err *err)
+{
+    stack->has_omitted_resource = true;
+    stack_cache_state(stack, at, false);
+    return reset_state(stack, at, STACK_WAITING,
+                       TT_STR("for a later pass: the stack's other objects take too long to "
+                              "process; if this persists, use smaller objects or split the stack"),
+                       err);
 }
 
 /* Applies the resource at `position` in dependency order, unless its cached state is valid. */
@@ -143,20 +150,15 @@ static int apply_resource(struct stack_pass *stack, uint32_t position, struct tt
         }
         return TT_OK;
     }
-    return attempt_resource(stack, at, err);
+    return namespace_of(stack, state)->cpu_ns < TT_STACK_CPU_NS_MAX
+               ? attempt_resource(stack, at, err)
+               : omit_resource(stack, at, err);
 }
 
 static bool is_busy(const struct stack_state *state)
 {
     return state->step == STACK_CREATING || state->step == STACK_UPDATING ||
            state->step == STACK_REPLACING || state->step == STACK_PROGRESSING;
-}
-
-/* Returns the namespace in which the resource's repair counts. */
-static struct stack_namespace *repairs_of(const struct stack_pass *stack,
-                                          const struct stack_state *state)
-{
-    return stack_namespace_of(stack, state->ref.ns.len > 0 ? state->ref.ns : stack->id.ns);
 }
 
 /* Counts the resources that were repaired earlier and are not ready again yet. */
@@ -169,15 +171,22 @@ static int64_t count_repairing(struct stack_pass *stack)
             is_busy(state) &&
             yyjson_is_true(yyjson_obj_get(stack_last_status(stack, state->name), "repairing"));
         if (state->is_repairing) {
-            repairs_of(stack, state)->is_repairing = true;
+            namespace_of(stack, state)->is_repairing = true;
             count++;
         }
     }
     return count;
 }
 
-/* Repairs drifted resources, up to spec.driftLimit at a time. Each namespace can always have one
- * repair, because the objects of another may never become ready. */
+/* Reports whether another repair may start in the namespace. Each can always have one, because the
+ * objects of another may never become ready, and finding the drift may take all of its CPU time. */
+static bool has_repair_slot(const struct stack_namespace *ns, bool is_at_limit)
+{
+    return !(is_at_limit && ns->is_repairing) &&
+           !(ns->cpu_ns >= TT_STACK_CPU_NS_MAX && ns->has_tried_repair);
+}
+
+/* Repairs drifted resources, up to spec.driftLimit at a time. */
 static int repair_drift(struct stack_pass *stack, struct tt_err *err)
 {
     int64_t limit = tt_view_i64(&stack->view, "spec.driftLimit", TT_DRIFT_LIMIT);
@@ -188,7 +197,8 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
         const struct tt_stack_resource *resource = &stack->graph.resources[at];
         struct stack_state *state = &stack->states[at];
         bool is_due = state->is_drifted && !state->has_repair_slot; /* cached with its result */
-        if (is_due && busy >= limit && repairs_of(stack, state)->is_repairing) {
+        struct stack_namespace *ns = namespace_of(stack, state);
+        if (is_due && !has_repair_slot(ns, busy >= limit)) {
             r = stack_sync_row(stack, resource, err); /* its row already names its object */
             tt_arena_reset(stack->world.arena);
             continue;
@@ -199,7 +209,8 @@ static int repair_drift(struct stack_pass *stack, struct tt_err *err)
             state->has_repair_slot = true;
             r = attempt_resource(stack, at, err);
             state->is_repairing = is_busy(state);
-            repairs_of(stack, state)->is_repairing |= state->is_repairing;
+            ns->is_repairing |= state->is_repairing;
+            ns->has_tried_repair = true;
             busy += state->is_repairing;
         } else if (state->is_submitted && state->has_repair_slot) {
             tt_round_skip(&stack->writes);
@@ -225,7 +236,7 @@ int stack_apply(struct stack_pass *stack, struct tt_err *err)
     if (r == TT_OK) {
         r = repair_drift(stack, err);
     }
-    if (r == TT_OK) {
+    if (r == TT_OK && !stack->has_omitted_resource) { /* it may use one */
         r = stack_prune_approvals(stack, err);
     }
     if (r == TT_OK) {

@@ -13,12 +13,13 @@
 
 /* The state of one namespace in a pass. */
 struct stack_namespace {
-    size_t read_size;  /* as in struct tt_stack_world */
-    uint64_t cpu_ns;   /* spent on its resources */
-    bool is_repairing; /* one of its resources has a repair slot */
-    bool is_searched;  /* has_tenants is known */
-    bool has_tenants;  /* its resources are isolated */
-    bool is_pending;   /* one of its resources is not settled, which delays its pruning */
+    size_t read_size;      /* as in struct tt_stack_world */
+    uint64_t cpu_ns;       /* spent on its resources */
+    bool is_repairing;     /* one of its resources has a repair slot */
+    bool has_tried_repair; /* in this pass */
+    bool is_searched;      /* has_tenants is known */
+    bool has_tenants;      /* its resources are isolated */
+    bool is_pending;       /* one of its resources is not settled, which delays its pruning */
 };
 /* Returns the state of the namespace `ns`, which is "" for cluster-scoped objects. */
 struct stack_namespace *stack_namespace_of(const struct stack_pass *stack, struct tt_str ns);

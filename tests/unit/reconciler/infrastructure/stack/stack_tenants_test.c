@@ -269,6 +269,27 @@ static void resources_beyond_the_cpu_limit_of_their_namespace_wait_for_a_later_p
     }
 }
 
+static void drift_is_repaired_even_if_finding_it_takes_all_cpu_time(void **state)
+{
+    static const struct objects maps = {"", "configmaps", "'apiVersion':'v1','kind':'ConfigMap'", 8,
+                                        0};
+    struct world *world = *state;
+    char name[16];
+    create(world, &(struct objects){.manifest = ""}, MAP("a"), false);
+    set_spec(world, stack_with(&maps, maps.count, MAP("a"), ""));
+    world_settle(world);
+    for (int i = 0; i < maps.count; i += 2) {
+        world_delete(world, ref_of(&maps, i, name));
+    }
+    run_slow_pass(world);
+    assert_true(exists(world, ref_of(&maps, 0, name)));
+    assert_false(exists(world, ref_of(&maps, 2, name)));
+    for (int i = 0; !exists(world, ref_of(&maps, maps.count - 2, name)); i++) {
+        assert_true(i < PASSES_MAX);
+        run_slow_pass(world);
+    }
+}
+
 static void many_rejected_objects_fail_alone(void **state)
 {
     check_rejected_updates(
@@ -556,6 +577,7 @@ int main(void)
         TEST(rejected_large_objects_fail_alone_and_are_checked_again_in_turns),
         TEST(cached_rejections_do_not_starve_later_resources),
         TEST(resources_beyond_the_cpu_limit_of_their_namespace_wait_for_a_later_pass),
+        TEST(drift_is_repaired_even_if_finding_it_takes_all_cpu_time),
         TEST(many_rejected_objects_fail_alone),
         TEST(denied_deletions_of_large_objects_do_not_block_others),
         TEST(denied_replacements_of_large_objects_are_reviewed_in_each_round),
