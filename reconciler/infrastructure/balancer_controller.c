@@ -28,6 +28,7 @@
 #include "reconciler/infrastructure/balancer_address.h"
 #include "reconciler/infrastructure/balancer_decide.h"
 #include "reconciler/infrastructure/balancer_request.h"
+#include "reconciler/infrastructure/balancer_siblings.h"
 #include "reconciler/infrastructure/infrastructure.h"
 
 enum {
@@ -68,6 +69,7 @@ struct balancer_pass {
     struct tt_map *by_name;   /* owned by a scan; the observed servers */
     struct tt_str usage_ns;   /* the namespace of `usage`; borrowed from the version */
     struct balancer_usage usage;
+    struct balancer_siblings siblings;
 };
 /* One LoadBalancerBackend. */
 struct server {
@@ -101,22 +103,6 @@ static bool defer_update(struct balancer_pass *rec, const struct server *server)
         rec->turn = tt_rng_below(&rec->pass->rng, ++rec->stale_count) == 0 ? ns : rec->turn;
     }
     return !rec->updates_backends;
-}
-
-/* Returns the observed servers by name. The caller frees the map. */
-static struct tt_map *index_servers(const struct balancer_pass *rec)
-{
-    yyjson_val *servers = yyjson_obj_get(rec->observed, "servers"), *item;
-    struct tt_map *by_name = tt_map_new(yyjson_arr_size(servers) + 1, NULL);
-    size_t i, count;
-    yyjson_arr_foreach(servers, i, count, item)
-    {
-        struct tt_str name = tt_json_get_str(item, "name");
-        if (name.len > 0 && tt_map_get(by_name, name) == NULL) {
-            TT_IGNORE(tt_map_set(by_name, name, item, NULL)); /* all fit */
-        }
-    }
-    return by_name;
 }
 
 /* Returns the wall time at which draining ends, or 0 if there is no deadline. */
@@ -448,6 +434,7 @@ static int visit_member(struct balancer_pass *rec, struct server *server, struct
     if (!tt_str_eq(server->view->ref.ns, rec->usage_ns)) { /* the scan is sorted by namespace */
         rec->usage_ns = server->view->ref.ns;
         rec->usage = balancer_usage_of(yyjson_obj_get(rec->observed, "servers"), rec->usage_ns);
+        balancer_add_siblings(&rec->siblings, rec->usage_ns, &rec->usage);
     }
     server->is_excess = server->actual == NULL && tt_pass_has_tenants(rec->pass, rec->usage_ns) &&
                         !balancer_reserve_server(&rec->usage, rec->view.root, rec->observed);
@@ -559,7 +546,7 @@ static int visit_servers(struct balancer_pass *rec, struct tt_str ns, struct tt_
     TT_AUTO(tt_arena) scratch = tt_arena_new(SCRATCH_CHUNK, TT_PASS_ARENA_MAX);
     rec->scratch = scratch;
     rec->usage_ns = TT_STR("");
-    rec->by_name = index_servers(rec);
+    rec->by_name = balancer_index_servers(yyjson_obj_get(rec->observed, "servers"));
     int r = pair != NULL ? search_backends(rec, ns, search, err)
                          : TT_TOO_LARGE(err, "the load balancer status");
     tt_map_free(TT_TAKE(rec->by_name));
@@ -771,9 +758,16 @@ static int reconcile_balancer(struct tt_controller *self, struct tt_pass *pass,
         r = tt_effect_get(pass, &rec.view, WRITE, &rec.write, err);
     }
     if (r == TT_OK) {
+        r = balancer_count_siblings(pass, &rec.view, &rec.siblings, err);
+    }
+    if (r == TT_OK) {
         r = sync_balancer(&rec, err);
     }
-    return r == TT_OK ? update_backends(&rec, err) : r;
+    if (r == TT_OK) {
+        r = update_backends(&rec, err);
+    }
+    tt_map_free(rec.siblings.by_ns);
+    return r;
 }
 
 static const struct tt_controller declaration = {

@@ -49,6 +49,19 @@ enum balancer_action balancer_decide(const struct balancer_state *state)
     return state->is_disabled ? BALANCER_ENABLE : BALANCER_NOTHING;
 }
 
+struct tt_map *balancer_index_servers(yyjson_val *servers)
+{
+    struct tt_map *by_name = tt_map_new(yyjson_arr_size(servers) + 1, NULL);
+    yyjson_arr_iter all = yyjson_arr_iter_with(servers);
+    for (yyjson_val *one; (one = yyjson_arr_iter_next(&all)) != NULL;) {
+        struct tt_str name = tt_json_get_str(one, "name");
+        if (name.len > 0 && tt_map_get(by_name, name) == NULL) {
+            TT_IGNORE(tt_map_set(by_name, name, one, NULL)); /* all fit */
+        }
+    }
+    return by_name;
+}
+
 struct balancer_usage balancer_usage_of(yyjson_val *servers, struct tt_str ns)
 {
     struct balancer_usage usage = {0};

@@ -7,6 +7,7 @@
 #ifndef RECONCILER_INFRASTRUCTURE_BALANCER_DECIDE_H
 #define RECONCILER_INFRASTRUCTURE_BALANCER_DECIDE_H
 
+#include "base/map.h"
 #include "reconciler/engine/condition.h"
 #include "reconciler/engine/drift.h"
 #include "reconciler/engine/effects/effect.h"
@@ -53,6 +54,8 @@ yyjson_val *balancer_observed(const struct tt_effect_row *watch);
 /* Returns the namespaces that the LoadBalancer `root` lists or that have one of the observed
  * `servers`, sorted and possibly repeated. The caller frees the array; its strings are borrowed. */
 struct tt_str *balancer_namespaces(yyjson_val *root, yyjson_val *servers, size_t *ret_count);
+/* Returns the observed `servers` by name. The caller frees the map; its values are borrowed. */
+struct tt_map *balancer_index_servers(yyjson_val *servers);
 
 /* The bytes that servers take in an effect result. */
 struct balancer_usage {

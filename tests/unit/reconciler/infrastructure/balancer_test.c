@@ -494,7 +494,10 @@ static void unlisted_namespace_is_scanned_only_until_its_servers_are_removed(voi
     assert_false(is_attached(world, "a"));
     TT_AUTO(tt_pass) pass = world_pass_for(world, 0, TT_STR("lb"));
     assert_int_equal(tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL), 0);
-    assert_int_equal(pass->scanned_size, 0);
+    const struct tt_object_ref ref = balancer_ref();
+    struct tt_view balancer;
+    assert_int_equal(tt_pass_get(pass, &ref, &balancer, NULL), 0);
+    assert_int_equal(pass->scanned_size, balancer.item->value.bytes.len); /* and no backend */
     world_free(world);
 }
 
@@ -588,27 +591,41 @@ static void update_that_is_reverted_in_flight_is_not_drift(void **state)
     "\"targetGroupArn\":\"arn:aws:elasticloadbalancing:r:1:targetgroup/g/1\"}"
 #define HAPROXY "\"server\":\"10.0.0.9:9999\",\"backend\":\"web\""
 
-/* Asserts the reason of a tenant's 38th backend in a LoadBalancer that lists one entry. */
-static void assert_last_server(const char *listed, const char *spec, int maxconn,
-                               const char *reason)
+/* A LoadBalancer that lists one entry and observes `count` servers of the namespace `ns`. */
+struct observed_balancer {
+    const char *name, *listed, *spec, *ns;
+    int count, maxconn;
+};
+static void add_observed_balancer(struct world *world, struct observed_balancer lb)
 {
-    struct world *world = world_new();
     TT_AUTO_BUF struct tt_buf result;
-    TT_AUTO_FREE char *json = tt_xasprintf(
-        "{\"metadata\":{\"name\":\"lb\"},\"spec\":{\"namespaces\":[\"%s\"],%s}}", listed, spec);
-    world_add(world, tt_balancer_controller_new());
-    world_create(
-        world, "v1", "Namespace", "",
-        "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    TT_AUTO_FREE char *json =
+        tt_xasprintf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"namespaces\":[\"%s\"],%s}}",
+                     lb.name, lb.listed, lb.spec);
     world_create(world, INFRA "/v1", "LoadBalancer", "", json);
     world_settle(world);
     tt_buf_init(&result, TT_EFFECT_RESULT_SIZE_MAX);
     tt_buf_c(&result, "{\"servers\":[");
-    for (int i = 0; i < 36; i++) {
-        tt_buf_printf(&result, "%s{\"name\":\"a.%d\"}", i > 0 ? "," : "", i);
+    for (int i = 0; i < lb.count; i++) {
+        tt_buf_printf(&result, "%s{\"name\":\"%s.%d\"}", i > 0 ? "," : "", lb.ns, i);
     }
-    tt_buf_printf(&result, "],\"maxconn\":%d}", maxconn);
-    world_end_effect(world, balancer_ref(), "watch", 0, result.ptr);
+    tt_buf_printf(&result, "],\"maxconn\":%d}", lb.maxconn);
+    world_end_effect(world, world_ref(INFRA, "loadbalancers", "", lb.name), "watch", 0, result.ptr);
+}
+
+static struct world *tenant_world(void)
+{
+    struct world *world = world_new();
+    world_add(world, tt_balancer_controller_new());
+    world_create(
+        world, "v1", "Namespace", "",
+        "{\"metadata\":{\"name\":\"a\",\"annotations\":{\"tutti.dev/tenants\":\"true\"}}}");
+    return world;
+}
+
+/* Adds two backends of the tenant to "lb", asserts the second one's reason, and frees the world. */
+static void assert_second_backend(struct world *world, const char *reason)
+{
     add_backends(world);
     world_create(world, INFRA "/v1", "LoadBalancerBackend", "a",
                  "{\"metadata\":{\"name\":\"y\"},\"spec\":{\"loadBalancer\":\"lb\","
@@ -617,6 +634,24 @@ static void assert_last_server(const char *listed, const char *spec, int maxconn
     assert_true(has_reason(world, "a", "x", "Joining"));
     assert_true(has_reason(world, "a", "y", reason));
     world_free(world);
+}
+
+/* Asserts the reason of a tenant's 38th backend in a LoadBalancer that lists one entry. */
+static void assert_last_server(const char *listed, const char *spec, int maxconn,
+                               const char *reason)
+{
+    struct world *world = tenant_world();
+    add_observed_balancer(world, (struct observed_balancer){"lb", listed, spec, "a", 36, maxconn});
+    assert_second_backend(world, reason);
+}
+
+/* Asserts the reason of a tenant's second backend if another LoadBalancer has `count` servers. */
+static void assert_beside(const char *spec, const char *ns, int count, const char *reason)
+{
+    struct world *world = tenant_world();
+    add_observed_balancer(world, (struct observed_balancer){"other", ns, spec, ns, count, 50});
+    add_observed_balancer(world, (struct observed_balancer){"lb", "*", HAPROXY, "a", 0, 50});
+    assert_second_backend(world, reason);
 }
 
 static void tenant_gets_a_share_of_a_common_target_group(void **state)
@@ -634,11 +669,22 @@ static void tenant_gets_a_share_of_the_sockets_of_a_common_haproxy(void **state)
     assert_last_server("a", HAPROXY, 50, "Refused");
 }
 
+static void share_of_sockets_covers_all_balancers_of_a_haproxy(void **state)
+{
+    const char *same = "\"server\":\"10.0.0.9:9999\",\"backend\":\"api\"";
+    (void)state;
+    assert_beside(same, "a", 36, "Refused");
+    assert_beside(same, "b", 36, "Joining");
+    assert_beside(same, "b", 48, "Refused");
+    assert_beside("\"server\":\"10.0.0.8:9999\",\"backend\":\"web\"", "a", 36, "Joining");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tenant_gets_a_share_of_a_common_target_group),
         cmocka_unit_test(tenant_gets_a_share_of_the_sockets_of_a_common_haproxy),
+        cmocka_unit_test(share_of_sockets_covers_all_balancers_of_a_haproxy),
         cmocka_unit_test(effects_that_ended_in_the_future_delay_nothing),
         cmocka_unit_test(large_rejected_backends_do_not_block_the_others),
         cmocka_unit_test(large_allowed_backends_are_updated_in_several_passes),
