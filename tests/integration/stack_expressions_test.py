@@ -341,6 +341,24 @@ subjects: [{{kind: ServiceAccount, name: robot, namespace: {self.ns}}}]
         self.assertEqual(vault["metadata"]["labels"], {"source": source["metadata"]["uid"]})
         self.assertIn("the rollback kept data", self.status()["resources"][1]["message"])
 
+    def test_plan_fails_at_its_cpu_limit(self):
+        """Plans updates that would take over 30 times the limit, so machine speed is irrelevant."""
+        head = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "large"}}
+        update = {**head, "data": {"x": "y"}}
+        with self.cluster.client() as client:
+
+            def plan(count):
+                body = {"namespace": self.ns, "objects": [update] * count}
+                return client.call("POST", "/tutti/v1/plan", body)
+
+            created = client.call("POST", f"/api/v1/namespaces/{self.ns}/configmaps",
+                                  {**head, "data": {f"{i:x}": "" for i in range(90_000)}})
+            self.assertEqual(created.code, 201)
+            self.assertEqual(plan(1).code, 200)
+            response = plan(1000)
+        self.assertEqual(response.code, 413, response.text[:300])
+        self.assertIn("of CPU time", response.text)
+
     def test_stacks_of_one_plan_share_a_cost_limit(self):
         def stack(name, **spec):
             return {"apiVersion": "infra.tutti.dev/v1", "kind": "Stack", "metadata": {"name": name},
