@@ -246,7 +246,7 @@ int tt_convert_stored(struct tt_admission *admission, const struct tt_kind *kind
     }
     struct tt_object object;
     int r = tt_object_stored(source, admission->arena, *text, 0, &object, err);
-    if (r == TT_OK) {
+    if (r == TT_OK && !tt_object_defaults_overflow(&object)) {
         r = tt_object_default(&object, err);
     }
     if (r == TT_OK) {
@@ -269,7 +269,9 @@ int tt_convert_unchanged(struct tt_admission *admission, struct tt_object *objec
     }
     int r = tt_convert_stored(admission, storage, TT_CONVERT_CACHED, &stored, err);
     r = r ? r : tt_object_stored(storage, object->arena, stored, 0, &other, err);
-    r = r ? r : tt_object_default(&other, err);
+    if (r == TT_OK && !tt_object_defaults_overflow(&other)) {
+        r = tt_object_default(&other, err);
+    }
     if (r != TT_OK) {
         return r;
     }

@@ -7,7 +7,8 @@
 
 struct fill {
     struct rule_default rule;
-    bool normalizes; /* the root is of a Kubernetes type */
+    bool normalizes;  /* the root is of a Kubernetes type */
+    bool only_checks; /* changes nothing, and fails at the first field that lacks its default */
 };
 
 static bool fill_value(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val);
@@ -75,17 +76,18 @@ static bool is_unset(const struct tt_field *field, yyjson_mut_val *val)
 }
 
 /* Applies the type's own field defaults and defaulting functions. */
-static bool fill_fields(struct rule_default *ctx, const struct tt_type *type, yyjson_mut_val *val)
+static bool fill_fields(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val)
 {
+    struct rule_default *ctx = &fill->rule;
     for (uint32_t i = 0; i < type->field_count; i++) {
         const struct tt_field *field = &type->fields[i];
         if (field->default_value != NULL && is_unset(field, tt_json_member(val, field->name)) &&
-            !tt_json_put(ctx->doc, val, field->name,
-                         default_copy(ctx->doc, field->default_value))) {
+            (fill->only_checks || !tt_json_put(ctx->doc, val, field->name,
+                                               default_copy(ctx->doc, field->default_value)))) {
             return false;
         }
     }
-    for (uint32_t i = 0; i < type->rule_count; i++) {
+    for (uint32_t i = 0; !fill->only_checks && i < type->rule_count; i++) {
         if (type->rules[i]->fill != NULL && !type->rules[i]->fill(ctx, val)) {
             return false;
         }
@@ -99,7 +101,7 @@ static bool fill_object(struct fill *fill, const struct tt_type *type, yyjson_mu
     if (fill->normalizes) {
         remove_empty(type, val);
     }
-    if (type->has_defaults && !fill_fields(ctx, type, val)) {
+    if (type->has_defaults && !fill_fields(fill, type, val)) {
         return false;
     }
     size_t i, n;
@@ -161,4 +163,10 @@ bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson
     struct fill fill = {.rule = {.doc = doc, .root = root, .is_status = is_status},
                         .normalizes = kinds_has_normal_form(type)};
     return fill_value(&fill, type, root);
+}
+
+bool kinds_lacks_defaults(const struct tt_type *type, yyjson_mut_val *root)
+{
+    struct fill fill = {.rule = {.root = root}, .only_checks = true};
+    return !fill_value(&fill, type, root);
 }

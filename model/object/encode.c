@@ -10,6 +10,8 @@
 #include "model/object/secret.h"
 #include "model/object/storable.h"
 
+enum { DEFAULTING_CHUNK = 16 << 10, DEFAULTING_SIZE_MAX = 64 << 20 };
+
 static void write_key(struct tt_buf *buf, yyjson_mut_val *key)
 {
     tt_json_mut_write(buf, key);
@@ -175,11 +177,59 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
     tt_buf_str(buf, tt_str_skip(stored, splice));
 }
 
-/* Converts stored JSON to a storage alias or another version. With needs_defaults, also applies
- * defaults that were added to the CRD since the write. Returns "" and leaves *splice unchanged if
- * the arena is full. */
+/* Applies the defaults to a stored custom resource and writes it to `text`, which it initializes.
+ * Returns false if the result exceeds the limits for clients. Defaults in the items of a long list
+ * can exhaust an arena, so `object` must have one of its own. */
+static bool write_defaulted(struct tt_object *object, struct tt_buf *text, uint32_t *ret_splice)
+{
+    tt_buf_init(text, TT_OBJECT_SIZE_MAX);
+    object->versions = NULL; /* not sent to clients */
+    return kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
+           encode_as_is(object, TT_OBJECT_SIZE_MAX, text, ret_splice, NULL) == TT_OK &&
+           (text->len / 2 < TT_OBJECT_VALUES_MAX ||
+            tt_json_find_count(tt_buf_view(text)) <= TT_OBJECT_VALUES_MAX);
+}
+
+bool tt_object_defaults_overflow(const struct tt_object *stored)
+{
+    if (stored->kind->schema == NULL || !kinds_lacks_defaults(stored->kind->type, stored->root)) {
+        return false;
+    }
+    TT_AUTO(tt_arena) arena = tt_arena_new(DEFAULTING_CHUNK, DEFAULTING_SIZE_MAX);
+    TT_AUTO_BUF struct tt_buf text = {0};
+    struct tt_object copy = {.kind = stored->kind, .arena = arena, .doc = tt_json_new(arena)};
+    uint32_t splice;
+    copy.root = copy.doc != NULL ? tt_json_copy(copy.doc, stored->root) : NULL;
+    return copy.root == NULL || !write_defaulted(&copy, &text, &splice);
+}
+
+/* Copies `text`, whose splice is new_splice, to the arena. Returns "" and leaves *splice unchanged
+ * if the arena is full. */
+static struct tt_str keep_text(struct tt_arena *arena, const struct tt_buf *text,
+                               uint32_t new_splice, uint32_t *splice)
+{
+    char *copy = tt_arena_strndup(arena, text->ptr, text->len);
+    *splice = copy != NULL ? new_splice : *splice;
+    return tt_str(copy, copy != NULL ? text->len : 0);
+}
+
+/* Returns stored JSON with the defaults that were added to the CRD since the write, or "" if they
+ * do not fit. */
+static struct tt_str default_stored(const struct tt_kind *kind, struct tt_arena *arena,
+                                    struct tt_str stored, uint32_t *splice)
+{
+    TT_AUTO(tt_arena) own = tt_arena_new(DEFAULTING_CHUNK, DEFAULTING_SIZE_MAX);
+    TT_AUTO_BUF struct tt_buf text = {0};
+    struct tt_object object;
+    uint32_t new_splice;
+    bool ok = tt_object_stored(kind, own, stored, 0, &object, NULL) == TT_OK &&
+              write_defaulted(&object, &text, &new_splice);
+    return ok ? keep_text(arena, &text, new_splice, splice) : TT_STR("");
+}
+
+/* Converts stored JSON to a storage alias or another version. Returns "" if the arena is full. */
 static struct tt_str convert_stored(const struct tt_kind *kind, struct tt_arena *arena,
-                                    struct tt_str stored, bool needs_defaults, uint32_t *splice)
+                                    struct tt_str stored, uint32_t *splice)
 {
     TT_AUTO_BUF struct tt_buf text;
     struct tt_object object;
@@ -188,17 +238,14 @@ static struct tt_str convert_stored(const struct tt_kind *kind, struct tt_arena 
      * its objects can be converted. */
     size_t size_max = kind->alias != NULL ? (size_t)TT_JSON_SIZE_MAX : (size_t)TT_OBJECT_GROWN_MAX;
     tt_buf_init(&text, size_max);
-    if (tt_object_stored(kind, arena, stored, 0, &object, NULL) != TT_OK ||
-        (needs_defaults && !kinds_fill_defaults(object.doc, kind->type, object.root, false))) {
+    if (tt_object_stored(kind, arena, stored, 0, &object, NULL) != TT_OK) {
         return TT_STR("");
     }
     object.versions = NULL; /* not sent to clients */
     if (encode_as_is(&object, size_max, &text, &new_splice, NULL) != TT_OK) {
         return TT_STR("");
     }
-    char *copy = tt_arena_strndup(arena, text.ptr, text.len);
-    *splice = copy != NULL ? new_splice : *splice;
-    return tt_str(copy, copy != NULL ? text.len : 0);
+    return keep_text(arena, &text, new_splice, splice);
 }
 
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
@@ -208,7 +255,7 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
     bool needs_defaults = revision < kind->defined_at && kind->type->has_defaults;
     /* Never for a storage alias. */
     struct tt_str defaulted =
-        needs_defaults ? convert_stored(kind, arena, stored, true, splice) : TT_STR("");
+        needs_defaults ? default_stored(kind, arena, stored, splice) : TT_STR("");
     if (defaulted.len > 0) { /* otherwise serve it without the new defaults */
         return defaulted;
     }
@@ -216,7 +263,7 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
         return TT_STR("");
     }
     if (kind->alias != NULL || (kind->schema != NULL && tt_versions_present(stored))) {
-        return convert_stored(kind, arena, stored, false, splice);
+        return convert_stored(kind, arena, stored, splice);
     }
     stored = tt_renames_serve(arena, stored);
     if (stored.len == 0 || head.len == 0 || tt_str_starts(stored, head)) {

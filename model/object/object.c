@@ -472,6 +472,18 @@ static bool normalize_stored(const struct tt_object *old, bool is_status)
            kinds_fill_defaults(old->doc, old->kind->type, old->root, is_status);
 }
 
+/* Applies the defaults to an update and its stored object. If those of a CRD do not fit, an update
+ * of the metadata omits them, so that it can still remove a finalizer. */
+static bool default_update(struct tt_object *object, const struct tt_object *old)
+{
+    bool overflows = tt_object_defaults_overflow(old);
+    if (overflows && !spec_changed(object->root, old->root)) {
+        return true;
+    }
+    return kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
+           (overflows || normalize_stored(old, false));
+}
+
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
 {
     tt_renames_convert_as(object->kind, object->root); /* a controller's edit is not decoded */
@@ -486,8 +498,7 @@ static int update_main(struct tt_object *object, const struct tt_object *old, st
     }
     const struct tt_strategy *strategy = tt_kind_strategy(object->kind);
     ok = ok && (strategy->default_update == NULL || strategy->default_update(object, old));
-    if (!ok || !kinds_fill_defaults(object->doc, object->kind->type, object->root, false) ||
-        !normalize_stored(old, false)) {
+    if (!ok || !default_update(object, old)) {
         return no_memory(err);
     }
     if (object->kind->has_generation && is_next_generation(object, old)) {
@@ -599,11 +610,12 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
                              TT_STR(TT_HELD_SIZES_ANNOTATION)); /* may be absent */
     }
     /* The CRD may have gained defaults that its whole-object validation rules rely on. */
-    bool keeps_spec = object->kind->schema == NULL;
+    bool overflows = tt_object_defaults_overflow(old);
+    bool keeps_spec = object->kind->schema == NULL || overflows;
     if (!kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec)) {
         return no_memory(err);
     }
-    return normalize_stored(old, true) ? TT_OK : no_memory(err);
+    return overflows || normalize_stored(old, true) ? TT_OK : no_memory(err);
 }
 
 int tt_object_without_spec(const struct tt_object *stored, uint64_t revision,

@@ -292,6 +292,38 @@ class Upgrade(unittest.TestCase):
         wait_for("the removal", lambda: len(self.call("GET", self.crd)["spec"]["versions"]) == 1)
         self.assertEqual(self.hosts(), ["x"])
 
+    def test_new_defaults_that_do_not_fit(self):
+        def define(*defaults):
+            fields = {name: {**STRING, "default": "value"} for name in defaults}
+            keys = {"type": "array", "items": {"type": "object", "properties": fields}}
+            schema = version("v1", keys=keys, status={"type": "object", "properties": {"s": STRING}})
+            self.define({**schema, "subresources": {"status": {}}}, has_webhook=False)
+
+        def first_key(name):
+            return self.call("GET", self.url("v1", name))["keys"][0]
+
+        define()
+        counts = {"small": 1, "large": 30_000, "huge": 199_000}  # the last exhausts a request
+        for name, count in counts.items():
+            metadata = {"name": name, "finalizers": ["a.example/a", "a.example/b"]}
+            self.call("POST", self.url("v1"), {"metadata": metadata, "keys": [{}] * count}, 201)
+        define("a", "b", "c")
+        for form in "Table", "PartialObjectMetadataList":
+            accept = {"Accept": f"application/json;as={form};g=meta.k8s.io;v=v1"}
+            response = self.client.call("GET", f"/apis/{self.group}/v1/doors", None, accept)
+            self.assertEqual(response.code, 200, response.text[:500])
+        for name in counts:
+            url = self.url("v1", name)
+            self.call("PATCH", url + "/status", {"status": {"s": "x"}})
+            self.call("PATCH", url, {"metadata": {"finalizers": ["a.example/a"]}})
+            self.assertEqual(len(first_key(name)), 3 if name == "small" else 0)
+        self.call("PATCH", self.url("v1", "large"), {"hostPort": "x"}, 413)
+        self.call("PATCH", self.url("v1", "large"), {"keys": [{}]})
+        self.assertEqual(len(first_key("large")), 3)
+        self.call("DELETE", self.url("v1", "huge"))
+        self.call("PATCH", self.url("v1", "huge"), {"metadata": {"finalizers": None}})
+        self.call("GET", self.url("v1", "huge"), code=404)
+
     def test_values_that_go_cannot_decode(self):
         quantities = 2**40, "100Ei", "1E", "1.5e+30", "-.5e-09"
         times = "2026-02-30T00:00:00Z", "2026-01-01T00:00:00+99:00", "2026-01-01T24:00:00Z"
