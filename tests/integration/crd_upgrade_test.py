@@ -296,7 +296,8 @@ class Upgrade(unittest.TestCase):
         def define(*defaults):
             fields = {name: {**STRING, "default": "value"} for name in defaults}
             keys = {"type": "array", "items": {"type": "object", "properties": fields}}
-            schema = version("v1", keys=keys, status={"type": "object", "properties": {"s": STRING}})
+            status = {"type": "object", "properties": {"s": STRING}}
+            schema = version("v1", keys=keys, status=status)
             self.define({**schema, "subresources": {"status": {}}}, has_webhook=False)
 
         def first_key(name):

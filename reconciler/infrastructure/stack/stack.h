@@ -93,6 +93,8 @@ struct stack_pass {
     bool is_acceptable;        /* all resources are settled, except isolated ones */
     bool has_omitted_write;    /* an object waits for its turn (stack_isolation.h) */
     bool has_omitted_resource; /* one was not examined, for lack of CPU time */
+    bool has_omitted_repair;   /* the repair request lists such a resource */
+    bool has_advanced;         /* a resource was added to is_cached, so later passes get further */
     size_t ready_count;        /* READY resources */
     size_t settled_count;      /* READY or DRIFTED resources */
     /* Replacements of managed resources (stack_replace.h); may be NULL. */

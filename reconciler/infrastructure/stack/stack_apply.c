@@ -10,11 +10,11 @@
  * of failing, because that time depends on the machine (ADR 0915).
  *
  * Failure: an error becomes the resource's state, and the other resources continue. */
-#include "model/object/repair.h"
 #include "reconciler/infrastructure/stack/stack_approval.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
+#include "reconciler/infrastructure/stack/stack_repair.h"
 #include "reconciler/infrastructure/stack/stack_replace.h"
 #include "reconciler/infrastructure/stack/stack_up.h"
 
@@ -44,11 +44,15 @@ static struct tt_str find_blocker(const struct stack_pass *stack,
     return indirect;
 }
 
-/* Reports whether the resource is cached as ready and neither it nor a dependency has changed. */
+/* Reports whether the resource is cached as ready and neither it nor a dependency has changed.
+ * Ignored drift counts as ready, so a requested repair must search for it. */
 static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_resource *resource)
 {
     return stack->is_cached != NULL && stack->is_cached[resource - stack->graph.resources] &&
-           stack_has_stored_needs(stack, resource);
+           stack_has_stored_needs(stack, resource) &&
+           !(stack_repair_lists(stack, resource->name) &&
+             tt_drift_policy_from(tt_view_str(&stack->view, "spec.driftPolicy")) ==
+                 TT_DRIFT_IGNORE);
 }
 
 /* Reports whether the resource's state may be cached although it is not ready. Applying a resource
@@ -59,7 +63,7 @@ static bool is_cacheable(const struct stack_pass *stack, const struct tt_stack_r
                           (stack->replacements->is_planning || tt_kind_is_managed(resource->kind) ||
                            tt_kind_is_stack(resource->kind));
     return !is_replaceable && !resource->has_external_refs &&
-           stack_has_stored_needs(stack, resource) && !tt_repair_is_requested(stack->view.root);
+           stack_has_stored_needs(stack, resource) && !stack_repair_lists(stack, resource->name);
 }
 
 /* Applies the resource with the index *ctx. */
@@ -91,7 +95,9 @@ static int reset_state(struct stack_pass *stack, uint32_t at, enum stack_step st
     if (stack->is_cached != NULL) {
         stack->is_cached[at] = false;
     }
-    int r = stack_sync_row(stack, &stack->graph.resources[at], err);
+    const struct tt_stack_resource *resource = &stack->graph.resources[at];
+    int r = stack_row_awaits_outer(stack, resource, state) ? TT_OK
+                                                           : stack_sync_row(stack, resource, err);
     tt_arena_reset(stack->world.arena);
     return r;
 }
@@ -109,12 +115,14 @@ static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err
     const struct tt_stack_resource *resource = &stack->graph.resources[at];
     size_t write_count = stack->pass->write_count;
     uint64_t began_ns = stack_cpu_ns(stack);
+    bool was_cached = stack->is_cached == NULL || stack->is_cached[at];
     struct tt_str failure;
     int r = stack_attempt_object(stack, &resource->ref, run_resource, &at, &failure, err);
     namespace_of(stack, &stack->states[at])->cpu_ns += stack_cpu_ns(stack) - began_ns;
     if (failure.len > 0) {
         r = reset_state(stack, at, STACK_FAILED, failure, err);
     }
+    stack->has_advanced |= !was_cached && stack->is_cached[at];
     stack_cache_state(stack, at,
                       r == TT_OK && stack->pass->write_count == write_count &&
                           is_cacheable(stack, resource));
@@ -124,6 +132,7 @@ static int attempt_resource(struct stack_pass *stack, uint32_t at, struct tt_err
 static int omit_resource(struct stack_pass *stack, uint32_t at, struct tt_err *err)
 {
     stack->has_omitted_resource = true;
+    stack->has_omitted_repair |= stack_repair_lists(stack, stack->states[at].name);
     stack_cache_state(stack, at, false);
     return reset_state(stack, at, STACK_WAITING,
                        TT_STR("for a later pass: the stack's other objects take too long to "
@@ -139,7 +148,7 @@ static int apply_resource(struct stack_pass *stack, uint32_t position, struct tt
     struct stack_state *state = &stack->states[at];
     state->blocker = find_blocker(stack, resource);
     stack_inherit_teardown(stack, resource);
-    if (is_unchanged(stack, resource) && !tt_repair_is_requested(stack->view.root)) {
+    if (is_unchanged(stack, resource)) {
         state->step = STACK_READY;
         state->message = TT_STR("");
         return TT_OK;

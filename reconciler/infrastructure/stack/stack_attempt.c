@@ -44,8 +44,8 @@ int stack_attempt_now(struct stack_pass *stack, stack_attempt_fn *run, void *ctx
     if (r == TT_ETOOLARGE) {
         *stack->has_failed_read = had_failed_read;
         stack->has_read_root = false; /* the result may be that of a failed read */
-        *ret_failure = TT_STR("the objects that it uses exceed the memory or size limit: reduce "
-                              "their size or number");
+        *ret_failure = TT_STR("the objects that it uses exceed the memory or size limit, or take "
+                              "too long to process: reduce their size or number");
         return TT_OK;
     }
     if (r != TT_OK && err != NULL) {
@@ -89,6 +89,13 @@ int stack_attempt_object(struct stack_pass *stack, const struct tt_object_ref *r
     tt_pass_roll_back(stack->pass, &before);
     *ret_failure = stack_keep_message(stack, tt_str_c(tt_err_cause(&cause)));
     return ret_failure->len > 0 ? TT_OK : TT_TOO_LARGE(err, "the stack");
+}
+
+int stack_check_time(const struct stack_pass *stack, uint64_t end_ns, struct tt_err *err)
+{
+    return stack_cpu_ns(stack) <= end_ns
+               ? TT_OK
+               : TT_FAIL(err, TT_ETOOLARGE, "the attempt has used its CPU time");
 }
 
 struct tt_str stack_keep_message(struct stack_pass *stack, struct tt_str message)

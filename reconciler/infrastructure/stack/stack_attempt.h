@@ -25,6 +25,9 @@ int stack_attempt(struct stack_pass *stack, stack_attempt_fn *run, void *ctx,
 int stack_attempt_object(struct stack_pass *stack, const struct tt_object_ref *ref,
                          stack_attempt_fn *run, void *ctx, struct tt_str *ret_failure,
                          struct tt_err *err) TT_MUST_USE;
+/* Returns TT_ETOOLARGE, which fails the current attempt, if stack_cpu_ns is beyond end_ns. */
+int stack_check_time(const struct stack_pass *stack, uint64_t end_ns,
+                     struct tt_err *err) TT_MUST_USE;
 /* Returns a NUL-terminated copy of `message` that lasts for the pass. Shortens it if the pass has
  * kept many long messages. */
 struct tt_str stack_keep_message(struct stack_pass *stack, struct tt_str message);

@@ -317,8 +317,7 @@ static int reconcile_as_deputy(struct stack_pass *stack, struct tt_err *err)
     stack_deleter_fini(&deleter);
     tt_map_free(deputy.grant_work);
     pass->deputy = NULL;
-    if (r == TT_OK && !stack->is_replacing && !stack->has_omitted_resource &&
-        tt_repair_request(stack->view.root).len > 0) {
+    if (r == TT_OK && !stack->is_replacing && tt_repair_request(stack->view.root).len > 0) {
         r = stack_finish_repair(stack, err);
     }
     tt_map_free(TT_TAKE(stack->repairs));

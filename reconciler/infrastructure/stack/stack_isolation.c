@@ -24,6 +24,15 @@ enum {
     PENDING_PASSES_MAX = 8,
 };
 
+bool stack_has_namespace(const struct stack_pass *stack, struct tt_str ns, struct tt_err *err)
+{
+    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), ns};
+    const struct tt_item *item = NULL;
+    yyjson_val *root = NULL;
+    return ns.len == 0 || (tt_world_get(&stack->world, &ref, &item, &root, err) == TT_OK &&
+                           item != NULL && tt_json_get(root, "metadata.deletionTimestamp") == NULL);
+}
+
 bool stack_is_foreign(const struct stack_pass *stack, const struct tt_object_ref *ref)
 {
     return ref->ns.len > 0 && !tt_str_eq(ref->ns, stack->id.ns);

@@ -2,15 +2,16 @@
  * dependencies. Generations track the spec and the kinds; other changes are read from the store's
  * history since the last pass. Resources with external references are never cached.
  *
- * Failure: if the history is compacted, or takes longer to read than a full check, all resources
- * are checked. */
+ * Failure: if the history is compacted or too long, the revision of each object and row is read
+ * instead. Other writers thus cannot discard the cache, on which a Stack that needs several passes
+ * depends (ADR 0915). */
 #include "reconciler/infrastructure/stack/stack_memory.h"
 
 #include "base/map.h"
 #include "base/share.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 
-enum { CHANGES_PER_RESOURCE = 16 }; /* reading this many costs as much as one check */
+enum { CHANGES_PER_RESOURCE = 16 }; /* beyond this, the history is not read */
 enum { LARGE_OBJECT_SIZE = 16 << 10, RECHECKED_SIZE_MAX = 4 << 20 /* in one pass */ };
 
 /* The state of a resource that is not ready. */
@@ -113,7 +114,7 @@ static bool find_touched(const struct stack_pass *stack, uint64_t since, bool *t
     TT_AUTO_BUF struct tt_buf rows;
     tt_buf_init(&rows, TT_OBJECT_KEY_SIZE_MAX);
     tt_inventory_prefix(&stack->id, &rows);
-    if (since > now || now - since > (uint64_t)CHANGES_PER_RESOURCE * stack->graph.resource_count ||
+    if (now - since > (uint64_t)CHANGES_PER_RESOURCE * stack->graph.resource_count ||
         tt_history_seek(version, since, &cursor, NULL) != TT_OK) {
         return false;
     }
@@ -127,17 +128,39 @@ static bool find_touched(const struct stack_pass *stack, uint64_t since, bool *t
     return true;
 }
 
+static bool is_touched_item(const struct tt_item *item, uint64_t since)
+{
+    return item == NULL || item->mod_revision > since; /* it may have been deleted */
+}
+
+/* Marks the resources whose object or row is missing or was written after `since`. */
+static void look_up_touched(const struct stack_pass *stack, uint64_t since, bool *touched)
+{
+    TT_AUTO_BUF struct tt_buf row;
+    tt_buf_init(&row, TT_OBJECT_KEY_SIZE_MAX);
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        const struct tt_stack_resource *resource = &stack->graph.resources[i];
+        tt_buf_reset(&row);
+        tt_inventory_prefix(&stack->id, &row);
+        tt_buf_str(&row, resource->name);
+        touched[i] =
+            !tt_buf_ok(&row) ||
+            is_touched_item(tt_version_get(stack->pass->version, tt_buf_view(&row)), since) ||
+            is_touched_item(tt_world_item(&stack->world, &resource->ref), since);
+    }
+}
+
 /* Invalidates the changed resources and their dependents. Returns false if the whole cache is
  * invalid. */
 static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
 {
     bool *touched = tt_arena_alloc(stack->pass->arena, cache->count + 1);
-    if (touched == NULL) {
+    if (touched == NULL || cache->revision > tt_version_revision(stack->pass->version)) {
         return false;
     }
     memset(touched, 0, cache->count + 1);
     if (!find_touched(stack, cache->revision, touched)) {
-        return false;
+        look_up_touched(stack, cache->revision, touched);
     }
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct tt_stack_resource *resource = &stack->graph.resources[i];

@@ -6,7 +6,7 @@
  * example on a quota, so the passes take turns to check these resources.
  *
  * The cache holds observations, never decisions. It may be lost at any time (leader change,
- * restart, compaction); all resources are then checked again.
+ * restart); all resources are then checked again.
  *
  * Ownership: the controller owns its caches.
  * Thread: the reconciling thread.

@@ -8,6 +8,7 @@
 #include "lib/json/build.h"
 #include "reconciler/infrastructure/stack/stack_import.h"
 #include "reconciler/infrastructure/stack/stack_nested.h"
+#include "reconciler/infrastructure/stack/stack_replace.h"
 
 #include <stdlib.h>
 
@@ -250,6 +251,74 @@ int stack_hold_nested(struct stack_pass *stack, const struct stack_plan *plan, y
                 doc, "{held: %, rootSpec: %, decisions: %}", TT_IN(yyjson_mut_true(doc)),
                 TT_IN(stack_spec_id(stack)), TT_IN(nested->decisions));
             r = stack_hold(stack, &nested->id, row, ret_written, err);
+        }
+    }
+    return r;
+}
+
+static void involve_needs(const struct tt_graph *graph, struct stack_replacement *items)
+{
+    for (uint32_t i = graph->resource_count; i-- > 0;) {
+        uint32_t at = graph->order[i];
+        const struct tt_stack_resource *resource = &graph->resources[at];
+        items[at].is_involved |=
+            tt_kind_is_managed(resource->kind) || tt_kind_is_stack(resource->kind);
+        for (uint32_t n = 0; n < resource->need_count; n++) {
+            items[resource->needs[n]].is_involved |= items[at].is_involved;
+        }
+    }
+}
+
+void stack_find_involved(struct stack_pass *stack)
+{
+    const struct tt_graph *graph = &stack->graph;
+    struct stack_replacement *items = stack->replacements->items;
+    involve_needs(graph, items);
+    for (uint32_t i = 0; i < graph->resource_count; i++) {
+        uint32_t at = graph->order[i];
+        const struct tt_stack_resource *resource = &graph->resources[at];
+        for (uint32_t n = 0; n < resource->need_count; n++) {
+            items[at].is_involved |= items[resource->needs[n]].is_involved;
+        }
+    }
+    involve_needs(graph, items);
+}
+
+int stack_find_dependents(struct stack_pass *stack, struct tt_err *err)
+{
+    struct stack_replacement *items = stack->replacements->items;
+    const struct tt_listed listed = {.graph = &stack->graph};
+    struct tt_inventory removed = {0};
+    bool is_any = false;
+    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
+        is_any |= items[i].is_due;
+        if (items[i].is_due && stack->is_cached != NULL) {
+            stack->is_cached[i] = false;
+        }
+    }
+    int r = is_any ? tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id,
+                                           &listed, &removed, err)
+                   : TT_OK;
+    for (size_t i = 0; r == TT_OK && i < removed.count; i++) {
+        bool is_managed = tt_str_eq_c(removed.items[i].ref.group, TT_MANAGED_GROUP) ||
+                          stack_is_stack(&removed.items[i].ref);
+        yyjson_val *name;
+        size_t j, n;
+        yyjson_arr_foreach(is_managed ? removed.items[i].needs : NULL, j, n, name)
+        {
+            const struct tt_stack_resource *need =
+                tt_graph_find(&stack->graph, tt_json_str_of(name));
+            if (need != NULL) {
+                items[need - stack->graph.resources].has_dependents = true;
+            }
+        }
+    }
+    for (uint32_t i = stack->graph.resource_count; is_any && i-- > 0;) {
+        uint32_t at = stack->graph.order[i];
+        const struct tt_stack_resource *resource = &stack->graph.resources[at];
+        for (uint32_t n = 0; n < resource->need_count; n++) {
+            items[resource->needs[n]].has_dependents |=
+                items[at].is_due || items[at].has_dependents;
         }
     }
     return r;

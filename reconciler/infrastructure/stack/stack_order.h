@@ -36,5 +36,11 @@ int stack_order_deletions(struct stack_pass *stack, struct stack_plan *plan, yyj
  * *ret_written if a row has changed. Returns TT_EBUSY if the pass is full. */
 int stack_hold_nested(struct stack_pass *stack, const struct stack_plan *plan, yyjson_mut_doc *doc,
                       bool *ret_written, struct tt_err *err) TT_MUST_USE;
+/* Sets is_involved in stack->replacements for the managed resources and nested Stacks, for their
+ * dependencies, and for the dependents of all those with their dependencies. */
+void stack_find_involved(struct stack_pass *stack);
+/* Sets has_dependents in stack->replacements for the resources on which a managed resource depends
+ * that is removed or due for deletion. */
+int stack_find_dependents(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -42,6 +42,12 @@ void stack_read_repair(struct stack_pass *stack)
     }
 }
 
+bool stack_repair_lists(const struct stack_pass *stack, struct tt_str name)
+{
+    return stack->repairs != NULL &&
+           (covers_all(stack) || tt_map_get(stack->repairs, name) != NULL);
+}
+
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change)
 {
     if (stack->repairs == NULL) {
@@ -66,7 +72,7 @@ int stack_finish_repair(struct stack_pass *stack, struct tt_err *err)
             return TT_OK;
         }
     }
-    if (stack->pass->write_count > 0) {
+    if (stack->pass->write_count > 0 || (stack->has_omitted_repair && stack->has_advanced)) {
         stack->pass->requeue_after_ms = STACK_POLL_MS;
         return TT_OK;
     }
@@ -78,6 +84,13 @@ int stack_finish_repair(struct stack_pass *stack, struct tt_err *err)
         tt_pass_event(stack->pass, &stack->view, TT_EVENT_WARNING, "InvalidRepairRequest",
                       "removed the malformed annotation " TT_REPAIR_ANNOTATION
                       ": run \"tuttictl drift --repair\" to request a repair");
+    }
+    if (stack->has_omitted_repair) {
+        tt_pass_event(
+            stack->pass, &stack->view, TT_EVENT_WARNING, "RepairIncomplete",
+            "removed the repair request before all of its resources were checked, because "
+            "the stack's objects take too long to process: request the repair of fewer "
+            "resources, or split the stack");
     }
     (void)tt_json_remove(tt_json_mut_get(object.root, "metadata.annotations"),
                          TT_STR(TT_REPAIR_ANNOTATION));

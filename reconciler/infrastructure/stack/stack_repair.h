@@ -10,10 +10,13 @@
 
 /* Sets stack->repairs and stack->reviewed_at if the Stack has a valid request. */
 void stack_read_repair(struct stack_pass *stack);
+/* Reports whether the Stack has a request that may cover a repair of the resource `name`. */
+bool stack_repair_lists(const struct stack_pass *stack, struct tt_str name);
 /* Reports whether the Stack has a request that covers the repair `change`. */
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change);
 /* Removes the request once no resource waits for a repair, with a warning Event if it is malformed.
- * The removal needs a pass that writes nothing else. */
+ * The removal needs a pass that writes nothing else. An omitted resource delays it only while the
+ * passes advance, because a lasting request would also repair drift that nobody has reviewed. */
 int stack_finish_repair(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 
 #endif

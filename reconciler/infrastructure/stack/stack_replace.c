@@ -46,7 +46,8 @@ struct planning {
     yyjson_mut_doc *doc;             /* holds the decisions */
     struct stack_plan *plan;         /* the result */
     size_t *unowned_size;            /* borrowed; bytes that nested Stacks list but do not own */
-    uint64_t cpu_end_ns; /* the value of stack_cpu_ns beyond which resources stay pending */
+    uint64_t cpu_end_ns;             /* the value of stack_cpu_ns at which the planning fails */
+    bool is_late;                    /* caches the function is_late, once that is true */
 };
 
 static void *alloc_zeroed(struct tt_arena *arena, size_t size)
@@ -497,6 +498,14 @@ static int plan_object(struct planning *planning, const struct tt_stack_resource
                : TT_OK;
 }
 
+/* Reports whether the planning has used half of its CPU time. */
+static bool is_late(struct planning *planning)
+{
+    uint64_t half_ns = planning->cpu_end_ns - TT_STACK_CPU_NS_MAX / 2;
+    planning->is_late = planning->is_late || stack_cpu_ns(planning->stack) > half_ns;
+    return planning->is_late;
+}
+
 static int plan_resource(struct planning *planning, const struct tt_stack_resource *resource,
                          struct impact *impact, struct tt_err *err)
 {
@@ -505,8 +514,9 @@ static int plan_resource(struct planning *planning, const struct tt_stack_resour
     for (uint32_t n = 0; n < resource->need_count; n++) {
         merge(impact, &planning->impacts[resource->needs[n]]);
     }
-    if (stack_cpu_ns(planning->stack) > planning->cpu_end_ns) {
-        impact->outlook = OUTLOOK_PENDING;
+    /* Such a resource affects only the order of deletions, so it leaves time for the others. */
+    if (planning->depth == 0 && !item_of(planning, resource)->is_involved && is_late(planning)) {
+        return TT_OK;
     }
     if (impact->outlook == OUTLOOK_PENDING ||
         (is_stack && (planning->stack->replacements->defers_deletions ||
@@ -519,7 +529,8 @@ static int plan_resource(struct planning *planning, const struct tt_stack_resour
                    "objects that they do not own; remove those resources or split the stack");
         return TT_OK;
     }
-    return plan_object(planning, resource, impact, err);
+    int r = stack_check_time(planning->stack, planning->cpu_end_ns, err);
+    return r ? r : plan_object(planning, resource, impact, err);
 }
 
 static int plan_resources(struct planning *planning, struct tt_err *err)
@@ -564,6 +575,7 @@ static int plan_all(struct stack_pass *stack, struct tt_err *err)
     struct planning planning = {
         .stack = stack, .world = stack->world, .items = stack->replacements->items, .doc = doc};
     bool is_written = false;
+    stack_find_involved(stack);
     planning.world.read_size = &read_size;
     planning.unowned_size = &unowned_size;
     planning.cpu_end_ns = stack_cpu_ns(stack) + TT_STACK_CPU_NS_MAX;
@@ -597,8 +609,8 @@ static int run_plan(struct stack_pass *stack, void *ctx, struct tt_err *err)
     return r;
 }
 
-/* Calls plan_all. A plan that exceeds its memory remains incomplete, which blocks only managed
- * resources and nested Stacks. */
+/* Calls plan_all. A plan that exceeds its memory or time remains incomplete, which blocks only
+ * managed resources and nested Stacks. */
 static int attempt_plan(struct stack_pass *stack, struct tt_err *err)
 {
     struct stack_replacements *all = stack->replacements;
@@ -611,47 +623,6 @@ static int attempt_plan(struct stack_pass *stack, struct tt_err *err)
 }
 
 /* ---- recorded decisions ---- */
-
-/* Marks the resources on which a managed resource depends that is removed or due for deletion. */
-static int find_dependents(struct stack_pass *stack, struct tt_err *err)
-{
-    struct stack_replacement *items = stack->replacements->items;
-    const struct tt_listed listed = {.graph = &stack->graph};
-    struct tt_inventory removed = {0};
-    bool is_any = false;
-    for (uint32_t i = 0; i < stack->graph.resource_count; i++) {
-        is_any |= items[i].is_due;
-        if (items[i].is_due && stack->is_cached != NULL) {
-            stack->is_cached[i] = false;
-        }
-    }
-    int r = is_any ? tt_inventory_unlisted(stack->pass->version, stack->pass->arena, &stack->id,
-                                           &listed, &removed, err)
-                   : TT_OK;
-    for (size_t i = 0; r == TT_OK && i < removed.count; i++) {
-        bool is_managed = tt_str_eq_c(removed.items[i].ref.group, TT_MANAGED_GROUP) ||
-                          stack_is_stack(&removed.items[i].ref);
-        yyjson_val *name;
-        size_t j, n;
-        yyjson_arr_foreach(is_managed ? removed.items[i].needs : NULL, j, n, name)
-        {
-            const struct tt_stack_resource *need =
-                tt_graph_find(&stack->graph, tt_json_str_of(name));
-            if (need != NULL) {
-                items[need - stack->graph.resources].has_dependents = true;
-            }
-        }
-    }
-    for (uint32_t i = stack->graph.resource_count; is_any && i-- > 0;) {
-        uint32_t at = stack->graph.order[i];
-        const struct tt_stack_resource *resource = &stack->graph.resources[at];
-        for (uint32_t n = 0; n < resource->need_count; n++) {
-            items[resource->needs[n]].has_dependents |=
-                items[at].is_due || items[at].has_dependents;
-        }
-    }
-    return r;
-}
 
 /* Reports whether an object waits for a replacement that has not been decided. */
 static bool has_undecided(const struct stack_pass *stack)
@@ -701,7 +672,7 @@ int stack_plan_replacements(struct stack_pass *stack, struct tt_err *err)
     if (!is_current || has_undecided(stack)) {
         r = attempt_plan(stack, err);
     }
-    return r == TT_OK ? find_dependents(stack, err) : r;
+    return r == TT_OK ? stack_find_dependents(stack, err) : r;
 }
 
 void stack_inherit_teardown(const struct stack_pass *stack,

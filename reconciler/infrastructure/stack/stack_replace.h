@@ -18,6 +18,7 @@ struct stack_replacement {
     bool is_due;           /* that object still exists and is still the resource's */
     bool has_dependents;   /* a resource that must be deleted before it still exists */
     bool is_torn_down;     /* it or a dependency is being deleted to be replaced */
+    bool is_involved;      /* the plans of managed resources can affect it or depend on it */
     struct tt_str problem; /* why the replacements cannot start, or "" */
 };
 struct stack_replacements {

@@ -13,6 +13,7 @@
 #include "reconciler/engine/attempt/attempt.h"
 #include "reconciler/engine/contention.h"
 #include "reconciler/infrastructure/stack/stack_approval.h"
+#include "reconciler/infrastructure/stack/stack_attempt.h"
 #include "reconciler/infrastructure/stack/stack_digest.h"
 #include "reconciler/infrastructure/stack/stack_isolation.h"
 #include "reconciler/infrastructure/stack/stack_memory.h"
@@ -294,17 +295,6 @@ int stack_sync_row(struct stack_pass *stack, const struct tt_stack_resource *res
 
 /* ---- changes ---- */
 
-/* Reports whether the namespace exists and is not being deleted. Only the Stack's own is guaranteed
- * to. */
-static bool has_namespace(const struct stack_pass *stack, struct tt_str ns, struct tt_err *err)
-{
-    const struct tt_object_ref ref = {TT_STR(""), TT_STR("namespaces"), TT_STR(""), ns};
-    const struct tt_item *item = NULL;
-    yyjson_val *root = NULL;
-    return ns.len == 0 || (tt_world_get(&stack->world, &ref, &item, &root, err) == TT_OK &&
-                           item != NULL && tt_json_get(root, "metadata.deletionTimestamp") == NULL);
-}
-
 /* Marks a newly written object as complete, unless it has a controller. */
 static int mark_written(struct stack_pass *stack, const struct tt_stack_resource *resource,
                         struct stack_state *state, struct tt_err *err)
@@ -435,11 +425,13 @@ static int replace(struct stack_pass *stack, const struct tt_stack_change *chang
 /* ---- successors ---- */
 
 /* Finds a former object of the resource that can be reused, as when a change is reverted before it
- * becomes ready. Leaves *ret_name unchanged if there is none. */
+ * becomes ready. Leaves *ret_name unchanged if there is none. Fails if the search takes too long,
+ * because a former object that it has missed would be pruned with its data. */
 static int find_reusable(struct stack_pass *stack, const struct tt_stack_resource *resource,
                          struct tt_str *ret_name, struct tt_err *err)
 {
     struct tt_inventory inventory;
+    uint64_t end_ns = stack_cpu_ns(stack) + TT_STACK_CPU_NS_MAX / 2;
     int r = tt_inventory_formers(stack->pass->version, stack->pass->arena, &stack->id,
                                  resource->name, &inventory, err);
     for (size_t i = 0; r == TT_OK && i < inventory.count; i++) {
@@ -450,7 +442,8 @@ static int find_reusable(struct stack_pass *stack, const struct tt_stack_resourc
             continue;
         }
         former.ref = entry->ref;
-        r = tt_stack_change_find(&stack->world, &former, &change, err);
+        r = stack_check_time(stack, end_ns, err);
+        r = r ? r : tt_stack_change_find(&stack->world, &former, &change, err);
         if (r == TT_OK && stack_may_reuse(stack, resource, &change)) {
             *ret_name = entry->ref.name;
         }
@@ -603,7 +596,7 @@ static int act(struct stack_pass *stack, struct tt_stack_change *change, struct 
         return replace(stack, change, state, err);
     }
     struct tt_str ns = change->resource->ref.ns;
-    if (change->kind == TT_STACK_CREATE && !has_namespace(stack, ns, err)) {
+    if (change->kind == TT_STACK_CREATE && !stack_has_namespace(stack, ns, err)) {
         set_step(state, STACK_WAITING,
                  stack_printf(stack, "for the namespace %.*s", TT_STR_ARG(ns)));
         return TT_OK;

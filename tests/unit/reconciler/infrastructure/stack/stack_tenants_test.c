@@ -1,6 +1,7 @@
 /* Tests that tenants who enlarge a Stack's objects in their namespaces affect only those resources.
  * The JSON in this file uses single quotes. */
 #include "api/admission/review.h"
+#include "model/object/repair.h"
 #include "model/patch/three_way.h"
 #include "tests/unit/reconciler/capacity.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
@@ -288,6 +289,163 @@ static void drift_is_repaired_even_if_finding_it_takes_all_cpu_time(void **state
         assert_true(i < PASSES_MAX);
         run_slow_pass(world);
     }
+}
+
+static const struct objects many_maps = {"", "configmaps", "'apiVersion':'v1','kind':'ConfigMap'",
+                                         12, 0};
+
+static void run_slow_passes_until_ready(struct world *world, int unrelated_writes)
+{
+    int i = 0;
+    do {
+        assert_true(i < PASSES_MAX);
+        for (int n = 0; n < unrelated_writes; n++) {
+            TT_AUTO_FREE char *map = JSON("{'metadata':{'name':'other-%d-%d'}}", i, n);
+            world_create(world, "v1", "ConfigMap", "default", map);
+        }
+        run_slow_pass(world);
+        i++;
+    } while (not_ready_reason(world)[0] != '\0');
+}
+
+static void unrelated_writes_do_not_restart_a_stack_that_needs_several_passes(void **state)
+{
+    struct world *world = *state;
+    char name[16];
+    create(world, &(struct objects){.manifest = ""}, MAP("a"), false);
+    set_spec(world, stack_with(&many_maps, many_maps.count, MAP("a"), ""));
+    run_slow_passes_until_ready(world, 250);
+    world_delete(world, ref_of(&many_maps, 0, name)); /* the cache must not hide this */
+    for (int n = 0; n < 250; n++) {
+        TT_AUTO_FREE char *map = JSON("{'metadata':{'name':'later-%d'}}", n);
+        world_create(world, "v1", "ConfigMap", "default", map);
+    }
+    run_slow_pass(world);
+    assert_true(exists(world, ref_of(&many_maps, 0, name)));
+}
+
+static void unrelated_resources_leave_time_for_the_planning_of_replacements(void **state)
+{
+    struct world *world = *state;
+    create(world, &(struct objects){.manifest = ""}, REPLACEABLE, false);
+    world_settle(world);
+    set_spec(world, stack_with(&many_maps, many_maps.count, REPLACEABLE, ""));
+    for (int i = 0; count_resources(world, "Ready", "") < many_maps.count + 1; i++) {
+        struct tt_pass *pass = world_pass_for(world, 0, TT_STR("default/shop"));
+        assert_true(i < PASSES_MAX);
+        pass->cpu_ns = tick;
+        int r = tt_controller_reconcile(world->controllers[0], pass, pass->key, NULL);
+        assert_true(r == TT_OK || r == TT_EBUSY);
+        world_commit(world, pass);
+    }
+}
+
+static void request_first_repair(struct tt_object *stack)
+{
+    struct tt_str request = TT_STR("{\"revision\":1,\"resources\":{\"r0\":\"create\"}}");
+    assert_int_equal(tt_object_annotate(stack, TT_STR(TT_REPAIR_ANNOTATION), request, NULL), TT_OK);
+}
+
+static void request_all_repairs(struct tt_object *stack)
+{
+    assert_int_equal(tt_object_annotate(stack, TT_STR(TT_REPAIR_ANNOTATION), TT_STR("true"), NULL),
+                     TT_OK);
+}
+
+static bool has_repair_request(struct world *world)
+{
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_object_ref ref = stack_ref();
+    struct tt_view view;
+    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
+    return tt_repair_is_requested(view.root);
+}
+
+static void ignore_drift(struct tt_object *stack)
+{
+    assert_true(tt_json_set_str(stack->doc, stack->root, "spec.driftPolicy", TT_STR("Ignore")));
+}
+
+/* Deletes r0 from a Stack that ignores drift, and runs slow passes until `request` has ended. */
+static void check_repair(struct world *world, void (*request)(struct tt_object *stack))
+{
+    char name[16];
+    create(world, &(struct objects){.manifest = ""}, MAP("a"), false);
+    set_spec(world, stack_with(&many_maps, many_maps.count, MAP("a"), ""));
+    world_edit(world, stack_ref(), ignore_drift);
+    world_settle(world);
+    world_delete(world, ref_of(&many_maps, 0, name));
+    world_edit(world, stack_ref(), request);
+    for (int i = 0; has_repair_request(world); i++) {
+        assert_true(i < PASSES_MAX);
+        run_slow_pass(world);
+    }
+    assert_true(exists(world, ref_of(&many_maps, 0, name)));
+}
+
+static void repair_request_ends_in_a_stack_that_needs_several_passes(void **state)
+{
+    check_repair(*state, request_first_repair);
+    assert_false(world_has_event(*state, "RepairIncomplete"));
+}
+
+static void repair_request_that_no_pass_can_complete_ends_with_a_warning(void **state)
+{
+    check_repair(*state, request_all_repairs);
+    assert_true(world_has_event(*state, "RepairIncomplete"));
+}
+
+/* Returns a Stack that replaces an immutable ConfigMap for each `value`, and is never ready. */
+static char *stack_with_value(int value)
+{
+    return JSON("{'metadata':{'name':'shop'},'spec':{'failurePolicy':'Keep','resources':["
+                "{'name':'m','replacementPolicy':'CreateFirst','object':{'apiVersion':'v1',"
+                "'kind':'ConfigMap','immutable':true,'data':{'v':'%d'}}},"
+                "{'name':'web','object':{" DEPLOYMENT "}}]}}",
+                value);
+}
+
+static void slow_search_of_former_objects_fails_the_resource(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *stack = stack_with_value(0);
+    world_create(world, STACK, "Stack", "default", stack);
+    for (int value = 1; value <= 5; value++) {
+        world_settle(world);
+        set_spec(world, stack_with_value(value));
+    }
+    run_slow_pass(world);
+    assert_int_equal(count_resources(world, "Failed", "take too long"), 1);
+}
+
+#define INNER(more)                                                                                \
+    "{'name':'inner'," more "'object':{'apiVersion':'" STACK "','kind':'Stack','spec':{"           \
+    "'resources':[" MAP("leaf") "]}}}"
+
+/* See ADR 0878. */
+static void omitted_resource_stays_retained_while_an_outer_stack_is_deleted(void **state)
+{
+    struct world *world = *state;
+    TT_AUTO_FREE char *top =
+        JSON("{'metadata':{'name':'top'},'spec':{'resources':[{'name':'shop','object':{"
+             "'apiVersion':'" STACK "','kind':'Stack','spec':{'resources':[%s]}}},"
+             "{'name':'hold','dependsOn':['shop'],'object':{'apiVersion':'v1','kind':'ConfigMap',"
+             "'metadata':{'finalizers':['example.com/hold']}}}]}}",
+             INNER("'deletionPolicy':'Retain',"));
+    world_create(world, STACK, "Stack", "default", top);
+    world_settle(world);
+    world_delete(world, world_ref(TT_STACK_GROUP, "stacks", "default", "top"));
+    world_settle(world);
+    set_spec(world, stack_with(&many_maps, 0,
+                               MAP("a") "," MAP("b") "," MAP("c") "," MAP("d") "," INNER(""), ""));
+    run_slow_pass(world);
+    assert_int_equal(count_resources(world, "Waiting", "for the deletion of an outer stack"), 1);
+    TT_AUTO(tt_pass) pass = world_pass(world);
+    const struct tt_stack_id id = {TT_STR("default"), TT_STR("shop")};
+    struct tt_inventory_entry entry;
+    assert_int_equal(
+        tt_inventory_get(pass->version, pass->arena, &id, TT_STR("inner"), &entry, NULL), TT_OK);
+    assert_true(entry.is_retained);
 }
 
 static void many_rejected_objects_fail_alone(void **state)
@@ -578,6 +736,12 @@ int main(void)
         TEST(cached_rejections_do_not_starve_later_resources),
         TEST(resources_beyond_the_cpu_limit_of_their_namespace_wait_for_a_later_pass),
         TEST(drift_is_repaired_even_if_finding_it_takes_all_cpu_time),
+        TEST(unrelated_writes_do_not_restart_a_stack_that_needs_several_passes),
+        TEST(unrelated_resources_leave_time_for_the_planning_of_replacements),
+        TEST(repair_request_ends_in_a_stack_that_needs_several_passes),
+        TEST(repair_request_that_no_pass_can_complete_ends_with_a_warning),
+        TEST(slow_search_of_former_objects_fails_the_resource),
+        TEST(omitted_resource_stays_retained_while_an_outer_stack_is_deleted),
         TEST(many_rejected_objects_fail_alone),
         TEST(denied_deletions_of_large_objects_do_not_block_others),
         TEST(denied_replacements_of_large_objects_are_reviewed_in_each_round),
