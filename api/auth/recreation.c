@@ -15,6 +15,13 @@ bool tt_namespace_is_newer(const struct tt_version *version, struct tt_str ns, u
     return tt_namespace_revision(version, ns) > revision;
 }
 
+bool tt_node_owner_is_newer(const struct tt_version *version, struct tt_str owner,
+                            uint64_t owner_revision, uint64_t issued_revision)
+{
+    return tt_namespace_is_newer(version, owner,
+                                 owner_revision > 0 ? owner_revision : issued_revision);
+}
+
 int tt_check_node_owner(const struct tt_version *version, struct tt_str node, struct tt_str owner,
                         uint64_t revision, struct tt_err *err)
 {

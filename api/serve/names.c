@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "api/auth/recreation.h"
 #include "api/serve/worker.h"
 #include "lib/json/find.h"
 #include "model/kinds/core/dedicated_node.h"
@@ -267,11 +268,20 @@ int api_name_claim(struct api_request *rq, struct tt_version *version, const cha
             return TT_OK;
         }
     }
-    r = api_name_check_free(rq, version, TT_IDENTITY_AGENT, name, err);
-    for (size_t i = 0; r == TT_OK && i < API_NAME_ROWS; i++) {
+    r = api_name_check_free(rq, version, TT_IDENTITY_AGENT, name, NULL);
+    if (r != TT_OK) { /* a token without the owner would join the machine as a shared node */
+        return r == TT_EEXISTS
+                   ? TT_FAIL(
+                         err, r,
+                         "the name \"%s\" is or was in use, so a node of the namespace %.*s needs "
+                         "another name",
+                         name, TT_STR_ARG(owner))
+                   : api_no_memory(err);
+    }
+    for (size_t i = 0; i < API_NAME_ROWS; i++) {
         ret_claim->compares[ret_claim->compare_count++] = (struct tt_compare){keys[i], 0};
     }
-    return r;
+    return TT_OK;
 }
 
 /* ---- registration ---- */
@@ -283,22 +293,41 @@ static void on_registered(struct tt_propose_op *op)
     worker->ops_in_flight--;
 }
 
-static void propose(struct tt_api_worker *worker, struct tt_str key,
-                    const struct tt_peer_identity *peer)
+/* Reports whether a restore has lost the agent's owner and brought back an earlier namespace of
+ * that name. The agent then cannot create the Node that would record its owner. If so, writes the
+ * key of the missing row to `key`. */
+static bool has_lost_owner(const struct tt_version *version, const struct tt_peer_identity *peer,
+                           struct tt_buf *key)
+{
+    char id[ID_SIZE];
+    row_id(TT_IDENTITY_AGENT, peer->name, id);
+    struct tt_str name = tt_str_skip(tt_str_c(id), strlen(tt_role_name(TT_IDENTITY_AGENT)) + 1);
+    return peer->role == TT_IDENTITY_AGENT &&
+           tt_check_node_owner(version, name, tt_str_c(peer->owner), peer->owner_revision, NULL) !=
+               TT_OK &&
+           tt_key_row(key, TT_STR(TT_NAME_OWNERS_TABLE), name, NULL) == TT_OK &&
+           tt_version_get(version, tt_buf_view(key)) == NULL;
+}
+
+static void propose(struct tt_api_worker *worker, const struct tt_version *version,
+                    struct tt_str key, const struct tt_peer_identity *peer)
 {
     struct tt_proposer *proposer = worker->api->config.proposer;
     struct api_names *names = worker->names;
     char text[sizeof peer->uri + sizeof peer->serial + 8];
     int size = snprintf(text, sizeof text, "seen %s %s", peer->uri, peer->serial);
     TT_ASSERT(size > 0 && (size_t)size < sizeof text);
-    const struct tt_compare absent = {key, 0};
-    const struct tt_txn_op put = {.kind = TT_OP_PUT,
-                                  .key = key,
-                                  .value = {.codec = TT_CODEC_RECORD, .bytes = tt_str_c(text)}};
-    const struct tt_txn txn = {.compares = &absent,
-                               .compare_count = 1,
-                               .ops = &put,
-                               .op_count = 1,
+    TT_AUTO_BUF struct tt_buf owner_key;
+    tt_buf_init(&owner_key, TT_OBJECT_KEY_SIZE_MAX);
+    size_t count = has_lost_owner(version, peer, &owner_key) ? 2 : 1;
+    TT_AUTO_FREE char *owner = tt_xasprintf("%s" TT_OWNER_DELETED, count > 1 ? peer->owner : "");
+    const struct tt_compare absent[] = {{key, 0}, {tt_buf_view(&owner_key), 0}};
+    const struct tt_txn_op puts[] = {put_row(key, tt_str_c(text)),
+                                     put_row(tt_buf_view(&owner_key), tt_str_c(owner))};
+    const struct tt_txn txn = {.compares = absent,
+                               .compare_count = count,
+                               .ops = puts,
+                               .op_count = count,
                                .actor = tt_str_c(peer->uri),
                                .verb = TT_STR("seen")};
     names->op = (struct tt_propose_op){
@@ -331,6 +360,6 @@ void api_name_register(struct tt_api_worker *worker, const struct tt_peer_identi
     if (tt_version_get(version, tt_buf_view(&key))) {
         *known = hash;
     } else {
-        propose(worker, tt_buf_view(&key), peer);
+        propose(worker, version, tt_buf_view(&key), peer);
     }
 }

@@ -461,8 +461,9 @@ class Restore(unittest.TestCase):
         cluster.ctl("cluster", "resume", "--yes")
         delete_namespace()
         create_namespace()
-        join("web")
-        self.assertEqual(nodes.register("web"), "shop")
+        for name in "web", "new":  # only the first is in the backup
+            join(name)
+            self.assertEqual(nodes.register(name), "shop")
 
     def test_new_permission_does_not_bypass_the_pause(self):
         """A request that is denied at first is authorized again on a newer version."""

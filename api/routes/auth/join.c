@@ -627,7 +627,7 @@ static int check_owner(struct api_request *rq, struct tt_version *version,
         return TT_OK;
     }
     const struct tt_str owner = tt_str_c(peer->owner);
-    if (!tt_namespace_is_newer(version, owner, peer->issued_revision)) {
+    if (!tt_node_owner_is_newer(version, owner, peer->owner_revision, peer->issued_revision)) {
         return tt_check_node_owner(version, tt_str_c(peer->name), owner, peer->owner_revision, err);
     }
     int r = api_name_owner(rq, version, peer->name, &recorded, err);

@@ -96,7 +96,8 @@ static int record_owner(struct tt_admission *admission, struct tt_str key, struc
 {
     struct tt_txn_op put = {
         .kind = TT_OP_PUT, .key = key, .value = {.codec = TT_CODEC_RECORD, .bytes = *owner}};
-    if (tt_namespace_is_newer(admission->version, *owner, admission->subject->issued_revision)) {
+    if (tt_node_owner_is_newer(admission->version, *owner, admission->subject->owner_revision,
+                               admission->subject->issued_revision)) {
         put.value.bytes = tt_str_c(
             tt_arena_printf(admission->arena, "%.*s" TT_OWNER_DELETED, TT_STR_ARG(*owner)));
         *owner = TT_STR(TT_DEDICATED_TO_NONE);
