@@ -38,8 +38,9 @@ bool kinds_has_normal_form(const struct tt_type *type);
  * removes the empty members that Go omits. Returns false if the arena is full. */
 bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson_mut_val *root,
                          bool is_status) TT_MUST_USE;
-/* Reports whether a field of `root`, at any depth, is unset and has a default in the schema. */
-bool kinds_lacks_defaults(const struct tt_type *type, yyjson_mut_val *root);
+/* Returns a lower bound of the bytes that the schema's defaults would add to the JSON of `root`,
+ * which is 0 only if no field lacks its default. Allocates nothing. */
+size_t kinds_missing_defaults_size(const struct tt_type *type, yyjson_mut_val *root);
 
 /* Validates `root` against its schema type (required fields, enums, limits, formats and validation
  * functions) and adds a cause for each error. old is the stored object or NULL; it lets newer

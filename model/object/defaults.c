@@ -8,7 +8,8 @@
 struct fill {
     struct rule_default rule;
     bool normalizes;  /* the root is of a Kubernetes type */
-    bool only_checks; /* changes nothing, and fails at the first field that lacks its default */
+    bool only_counts; /* changes nothing, and adds the missing defaults to `size` */
+    size_t size;
 };
 
 static bool fill_value(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val);
@@ -75,19 +76,31 @@ static bool is_unset(const struct tt_field *field, yyjson_mut_val *val)
            (tt_json_mut_to_i64(val, &number) && number == 0);
 }
 
+/* Returns a lower bound of the bytes that the field's default adds to an object's JSON. */
+static size_t default_size(const struct tt_field *field)
+{
+    yyjson_val *val = field->default_value;
+    size_t value_count = (size_t)(unsafe_yyjson_get_next(val) - val);
+    return field->name.len + strlen("\"\":") + value_count + tt_json_str_of(val).len;
+}
+
 /* Applies the type's own field defaults and defaulting functions. */
 static bool fill_fields(struct fill *fill, const struct tt_type *type, yyjson_mut_val *val)
 {
     struct rule_default *ctx = &fill->rule;
     for (uint32_t i = 0; i < type->field_count; i++) {
         const struct tt_field *field = &type->fields[i];
-        if (field->default_value != NULL && is_unset(field, tt_json_member(val, field->name)) &&
-            (fill->only_checks || !tt_json_put(ctx->doc, val, field->name,
-                                               default_copy(ctx->doc, field->default_value)))) {
+        if (field->default_value == NULL || !is_unset(field, tt_json_member(val, field->name))) {
+            continue;
+        }
+        if (fill->only_counts) {
+            fill->size += default_size(field);
+        } else if (!tt_json_put(ctx->doc, val, field->name,
+                                default_copy(ctx->doc, field->default_value))) {
             return false;
         }
     }
-    for (uint32_t i = 0; !fill->only_checks && i < type->rule_count; i++) {
+    for (uint32_t i = 0; !fill->only_counts && i < type->rule_count; i++) {
         if (type->rules[i]->fill != NULL && !type->rules[i]->fill(ctx, val)) {
             return false;
         }
@@ -165,8 +178,9 @@ bool kinds_fill_defaults(yyjson_mut_doc *doc, const struct tt_type *type, yyjson
     return fill_value(&fill, type, root);
 }
 
-bool kinds_lacks_defaults(const struct tt_type *type, yyjson_mut_val *root)
+size_t kinds_missing_defaults_size(const struct tt_type *type, yyjson_mut_val *root)
 {
-    struct fill fill = {.rule = {.root = root}, .only_checks = true};
-    return !fill_value(&fill, type, root);
+    struct fill fill = {.rule = {.root = root}, .only_counts = true};
+    (void)fill_value(&fill, type, root); /* counting cannot fail */
+    return fill.size;
 }

@@ -178,28 +178,31 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
 }
 
 /* Applies the defaults to a stored custom resource and writes it to `text`, which it initializes.
- * Returns false if the result exceeds the limits for clients. Defaults in the items of a long list
- * can exhaust an arena, so `object` must have one of its own. */
+ * Returns false if the result is too large to store. Defaults in the items of a long list can
+ * exhaust an arena, so `object` must have one of its own. */
 static bool write_defaulted(struct tt_object *object, struct tt_buf *text, uint32_t *ret_splice)
 {
-    tt_buf_init(text, TT_OBJECT_SIZE_MAX);
+    const struct tt_type *type = object->kind->type;
+    tt_buf_init(text, TT_OBJECT_GROWN_MAX);
     object->versions = NULL; /* not sent to clients */
-    return kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
-           encode_as_is(object, TT_OBJECT_SIZE_MAX, text, ret_splice, NULL) == TT_OK &&
-           (text->len / 2 < TT_OBJECT_VALUES_MAX ||
-            tt_json_find_count(tt_buf_view(text)) <= TT_OBJECT_VALUES_MAX);
+    return kinds_missing_defaults_size(type, object->root) <= TT_OBJECT_GROWN_MAX &&
+           kinds_fill_defaults(object->doc, type, object->root, false) &&
+           encode_as_is(object, TT_OBJECT_GROWN_MAX, text, ret_splice, NULL) == TT_OK;
 }
 
-bool tt_object_defaults_overflow(const struct tt_object *stored)
+bool tt_object_defaults_overflow(const struct tt_object *object)
 {
-    if (stored->kind->schema == NULL || !kinds_lacks_defaults(stored->kind->type, stored->root)) {
-        return false;
+    size_t size = object->kind->schema != NULL
+                      ? kinds_missing_defaults_size(object->kind->type, object->root)
+                      : 0;
+    if (size == 0 || size > TT_OBJECT_GROWN_MAX || tt_object_deletion_complete(object)) {
+        return size > TT_OBJECT_GROWN_MAX;
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(DEFAULTING_CHUNK, DEFAULTING_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text = {0};
-    struct tt_object copy = {.kind = stored->kind, .arena = arena, .doc = tt_json_new(arena)};
+    struct tt_object copy = {.kind = object->kind, .arena = arena, .doc = tt_json_new(arena)};
     uint32_t splice;
-    copy.root = copy.doc != NULL ? tt_json_copy(copy.doc, stored->root) : NULL;
+    copy.root = copy.doc != NULL ? tt_json_copy(copy.doc, object->root) : NULL;
     return copy.root == NULL || !write_defaulted(&copy, &text, &splice);
 }
 

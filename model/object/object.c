@@ -472,16 +472,21 @@ static bool normalize_stored(const struct tt_object *old, bool is_status)
            kinds_fill_defaults(old->doc, old->kind->type, old->root, is_status);
 }
 
-/* Applies the defaults to an update and its stored object. If those of a CRD do not fit, an update
- * of the metadata omits them, so that it can still remove a finalizer. */
+/* Reports whether an update omits the new defaults of a CRD, so that an object that they do not fit
+ * can still lose its finalizers. A change of the spec never does, because transition rules and
+ * policies must see the defaults of `old`. */
+static bool omits_defaults(const struct tt_object *object, const struct tt_object *old)
+{
+    return tt_object_defaults_overflow(old) && !spec_changed(object->root, old->root) &&
+           tt_object_defaults_overflow(object);
+}
+
+/* Applies the defaults to an update and its stored object. */
 static bool default_update(struct tt_object *object, const struct tt_object *old)
 {
-    bool overflows = tt_object_defaults_overflow(old);
-    if (overflows && !spec_changed(object->root, old->root)) {
-        return true;
-    }
-    return kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
-           (overflows || normalize_stored(old, false));
+    return omits_defaults(object, old) ||
+           (kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
+            normalize_stored(old, false));
 }
 
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
@@ -610,7 +615,7 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
                              TT_STR(TT_HELD_SIZES_ANNOTATION)); /* may be absent */
     }
     /* The CRD may have gained defaults that its whole-object validation rules rely on. */
-    bool overflows = tt_object_defaults_overflow(old);
+    bool overflows = omits_defaults(object, old);
     bool keeps_spec = object->kind->schema == NULL || overflows;
     if (!kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec)) {
         return no_memory(err);

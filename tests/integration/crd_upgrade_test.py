@@ -325,6 +325,29 @@ class Upgrade(unittest.TestCase):
         self.call("PATCH", self.url("v1", "huge"), {"metadata": {"finalizers": None}})
         self.call("GET", self.url("v1", "huge"), code=404)
 
+    def test_a_table_page_ends_after_large_objects(self):
+        for i in range(20):
+            self.create(f"d{i}", "x" * 1_000_000)
+        accept = {"Accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
+        first = self.client.call("GET", self.url("v1") + "?limit=500", None, accept).json
+        self.assertLess(len(first["rows"]), 20)
+        query = f"?limit=500&continue={first['metadata']['continue']}"
+        second = self.client.call("GET", self.url("v1") + query, None, accept).json
+        self.assertEqual(len(first["rows"]) + len(second["rows"]), 20)
+
+    def test_padding_does_not_hide_a_new_default_from_a_transition_rule(self):
+        def define(item, **more):
+            keys = {"type": "array", "items": {"type": "object", "properties": item}}
+            self.define(version("v1", keys=keys, **more), has_webhook=False)
+
+        define({})
+        self.call("POST", self.url("v1"), {"metadata": {"name": "a"}, "keys": [{}] * 30_000}, 201)
+        rules = [{"rule": "self == oldSelf", "message": "immutable"}]
+        define({"a": {**STRING, "default": "x" * 50}},
+               locked={"type": "boolean", "default": True, "x-kubernetes-validations": rules})
+        status = self.call("PATCH", self.url("v1", "a"), {"keys": None, "locked": False}, 422)
+        self.assertIn("immutable", status["message"])
+
     def test_values_that_go_cannot_decode(self):
         quantities = 2**40, "100Ei", "1E", "1.5e+30", "-.5e-09"
         times = "2026-02-30T00:00:00Z", "2026-01-01T00:00:00+99:00", "2026-01-01T24:00:00Z"

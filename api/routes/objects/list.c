@@ -42,6 +42,7 @@ enum {
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
     PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
+    TABLE_READ_SIZE_FULL = 16 << 20,
 };
 #define BY_AGE "/newest" /* placeholder key in newestFirst tokens; not a valid key */
 
@@ -237,7 +238,10 @@ static int end_page(struct api_request *rq, struct list_op *op, const struct tt_
 
 static bool is_full(const struct list_op *op)
 {
-    return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
+    /* A page of a table is built in one step, and its rows are much smaller than their objects. */
+    bool is_slow =
+        op->rq->format == API_FORMAT_TABLE && op->sent > 0 && op->read_size >= TABLE_READ_SIZE_FULL;
+    return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL || is_slow);
 }
 
 /* Lists an undecryptable object as a placeholder, whatever its unknown labels are. A list
