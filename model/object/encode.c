@@ -99,6 +99,12 @@ static int convert_custom(struct tt_object *object, struct tt_err *err)
     return object->root != checked ? tt_object_check_storable(object, err) : TT_OK;
 }
 
+/* Reports whether a custom resource exceeds its limit on values, each of which takes two bytes. */
+static bool has_too_many_values(struct tt_str text)
+{
+    return text.len / 2 >= TT_CUSTOM_VALUES_MAX && tt_json_find_count(text) > TT_CUSTOM_VALUES_MAX;
+}
+
 int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_t *ret_splice,
                      struct tt_err *err)
 {
@@ -121,8 +127,8 @@ int tt_object_encode(const struct tt_object *object, struct tt_buf *buf, uint32_
         return r;
     }
     struct tt_str text = tt_str_skip(tt_buf_view(buf), start);
-    if (stored.kind->schema != NULL && text.len / 2 >= TT_CUSTOM_VALUES_MAX &&
-        !tt_object_is_deleting(&stored) && tt_json_find_count(text) > TT_CUSTOM_VALUES_MAX) {
+    if (stored.kind->schema != NULL && !tt_object_is_deleting(&stored) &&
+        has_too_many_values(text)) {
         return TT_FAIL(err, TT_ETOOLARGE, "the object has more than %d JSON values and keys",
                        TT_CUSTOM_VALUES_MAX);
     }
@@ -183,11 +189,13 @@ void tt_object_write_spliced(struct tt_buf *buf, struct tt_str stored, uint32_t 
 static bool write_defaulted(struct tt_object *object, struct tt_buf *text, uint32_t *ret_splice)
 {
     const struct tt_type *type = object->kind->type;
-    tt_buf_init(text, TT_OBJECT_GROWN_MAX);
+    size_t size_max = TT_OBJECT_GROWN_MAX - TT_DELETION_RESERVE_SIZE;
+    tt_buf_init(text, size_max);
     object->versions = NULL; /* not sent to clients */
-    return kinds_missing_defaults_size(type, object->root) <= TT_OBJECT_GROWN_MAX &&
+    return kinds_missing_defaults_size(type, object->root) <= size_max &&
            kinds_fill_defaults(object->doc, type, object->root, false) &&
-           encode_as_is(object, TT_OBJECT_GROWN_MAX, text, ret_splice, NULL) == TT_OK;
+           encode_as_is(object, size_max, text, ret_splice, NULL) == TT_OK &&
+           !has_too_many_values(tt_buf_view(text));
 }
 
 bool tt_object_defaults_overflow(const struct tt_object *object)
@@ -195,8 +203,8 @@ bool tt_object_defaults_overflow(const struct tt_object *object)
     size_t size = object->kind->schema != NULL
                       ? kinds_missing_defaults_size(object->kind->type, object->root)
                       : 0;
-    if (size == 0 || size > TT_OBJECT_GROWN_MAX || tt_object_deletion_complete(object)) {
-        return size > TT_OBJECT_GROWN_MAX;
+    if (size == 0 || size > TT_OBJECT_GROWN_MAX) {
+        return size > 0;
     }
     TT_AUTO(tt_arena) arena = tt_arena_new(DEFAULTING_CHUNK, DEFAULTING_SIZE_MAX);
     TT_AUTO_BUF struct tt_buf text = {0};

@@ -484,9 +484,11 @@ static bool omits_defaults(const struct tt_object *object, const struct tt_objec
 /* Applies the defaults to an update and its stored object. */
 static bool default_update(struct tt_object *object, const struct tt_object *old)
 {
-    return omits_defaults(object, old) ||
-           (kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
-            normalize_stored(old, false));
+    bool omits = omits_defaults(object, old) && /* without a subresource, the status can change */
+                 tt_json_equal(yyjson_mut_obj_get(object->root, "status"),
+                               yyjson_mut_obj_get(old->root, "status"));
+    return omits || (kinds_fill_defaults(object->doc, object->kind->type, object->root, false) &&
+                     normalize_stored(old, false));
 }
 
 static int update_main(struct tt_object *object, const struct tt_object *old, struct tt_err *err)
@@ -620,7 +622,9 @@ static int update_status(struct tt_object *object, const struct tt_object *old, 
     if (!kinds_fill_defaults(object->doc, object->kind->type, root, keeps_spec)) {
         return no_memory(err);
     }
-    return overflows || normalize_stored(old, true) ? TT_OK : no_memory(err);
+    bool ok = overflows ? kinds_fill_defaults(old->doc, old->kind->type, old->root, true)
+                        : normalize_stored(old, true);
+    return ok ? TT_OK : no_memory(err);
 }
 
 int tt_object_without_spec(const struct tt_object *stored, uint64_t revision,

@@ -179,8 +179,7 @@ size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
  * version. */
 struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice);
-/* Reports whether the defaults that a custom resource lacks would make it too large to store. For
- * an object whose deletion is complete, only the size of the defaults counts. */
+/* Reports whether the defaults that a custom resource lacks would make it too large to store. */
 bool tt_object_defaults_overflow(const struct tt_object *object);
 /* Appends the stored JSON of an object to buf, inserting `revision` as its resourceVersion at the
  * byte offset `splice`. */

@@ -304,7 +304,8 @@ class Upgrade(unittest.TestCase):
             return self.call("GET", self.url("v1", name))["keys"][0]
 
         define()
-        counts = {"small": 1, "large": 30_000, "huge": 199_000}  # the last exhausts a request
+        # With the defaults, 30,000 items are too large to store and 199,000 exhaust a request.
+        counts = {"small": 1, "large": 30_000, "doomed": 30_000, "huge": 199_000}
         for name, count in counts.items():
             metadata = {"name": name, "finalizers": ["a.example/a", "a.example/b"]}
             self.call("POST", self.url("v1"), {"metadata": metadata, "keys": [{}] * count}, 201)
@@ -321,9 +322,10 @@ class Upgrade(unittest.TestCase):
         self.call("PATCH", self.url("v1", "large"), {"hostPort": "x"}, 413)
         self.call("PATCH", self.url("v1", "large"), {"keys": [{}]})
         self.assertEqual(len(first_key("large")), 3)
-        self.call("DELETE", self.url("v1", "huge"))
-        self.call("PATCH", self.url("v1", "huge"), {"metadata": {"finalizers": None}})
-        self.call("GET", self.url("v1", "huge"), code=404)
+        for url in self.url("v1", "doomed"), self.url("v1", "huge"):
+            self.call("DELETE", url)
+            self.call("PATCH", url, {"metadata": {"finalizers": None}})
+            self.call("GET", url, code=404)
 
     def test_a_table_page_ends_after_large_objects(self):
         for i in range(20):
@@ -336,17 +338,38 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(len(first["rows"]) + len(second["rows"]), 20)
 
     def test_padding_does_not_hide_a_new_default_from_a_transition_rule(self):
-        def define(item, **more):
+        def define(item, flags, **subresources):
             keys = {"type": "array", "items": {"type": "object", "properties": item}}
-            self.define(version("v1", keys=keys, **more), has_webhook=False)
+            status = {"type": "object", "properties": flags}
+            schema = version("v1", keys=keys, status=status, **flags)
+            self.define({**schema, "subresources": subresources}, has_webhook=False)
 
-        define({})
-        self.call("POST", self.url("v1"), {"metadata": {"name": "a"}, "keys": [{}] * 30_000}, 201)
+        def assert_rejected(name, patch):
+            rejection = self.call("PATCH", self.url("v1", name), patch, 422)
+            self.assertIn("immutable", rejection["message"])
+
+        define({}, {})
+        door = {"metadata": {"name": "a"}, "keys": [{}] * 30_000, "status": {}}
+        self.call("POST", self.url("v1"), door, 201)
+        item = {"a": {**STRING, "default": "x" * 50}}
         rules = [{"rule": "self == oldSelf", "message": "immutable"}]
-        define({"a": {**STRING, "default": "x" * 50}},
-               locked={"type": "boolean", "default": True, "x-kubernetes-validations": rules})
-        status = self.call("PATCH", self.url("v1", "a"), {"keys": None, "locked": False}, 422)
-        self.assertIn("immutable", status["message"])
+        flags = {"locked": {"type": "boolean", "default": True, "x-kubernetes-validations": rules}}
+        define(item, flags)
+        assert_rejected("a", {"keys": None, "locked": False})
+        assert_rejected("a", {"status": {"locked": False}})
+        define(item, flags, status={})
+        assert_rejected("a/status", {"status": {"locked": False}})
+
+    def test_new_defaults_beyond_the_limit_on_values(self):
+        def define(**item):
+            keys = {"type": "array", "items": {"type": "object", "properties": item}}
+            self.define(version("v1", keys=keys), has_webhook=False)
+
+        define()
+        self.call("POST", self.url("v1"), {"metadata": {"name": "a"}, "keys": [{}] * 110_000}, 201)
+        define(a={"type": "integer", "default": 0})  # 880 KB, but 330,000 values and keys
+        door = self.call("PATCH", self.url("v1", "a"), {"metadata": {"labels": {"a": "b"}}})
+        self.assertEqual(door["keys"][0], {})
 
     def test_values_that_go_cannot_decode(self):
         quantities = 2**40, "100Ei", "1E", "1.5e+30", "-.5e-09"

@@ -192,6 +192,9 @@ static int write_item(struct api_request *rq, struct list_op *op, const struct t
     if (row.stored.len == 0) {
         return api_no_memory(err);
     }
+    if (row.stored.len > view->text.len) { /* defaults can multiply the size */
+        op->read_size += row.stored.len - view->text.len;
+    }
     if (rq->format == API_FORMAT_TABLE) {
         struct tt_table_style style = {rq->kind, op->include,
                                        tt_clock_wall_ms(rq->worker->api->config.clock)};
