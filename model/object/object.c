@@ -472,9 +472,9 @@ static bool normalize_stored(const struct tt_object *old, bool is_status)
            kinds_fill_defaults(old->doc, old->kind->type, old->root, is_status);
 }
 
-/* Reports whether an update omits the new defaults of a CRD, so that an object that they do not fit
- * can still lose its finalizers. A change of the spec never does, because transition rules and
- * policies must see the defaults of `old`. */
+/* Reports whether an update skips the new defaults of a CRD because they would make the object too
+ * large, so that a client can still remove its finalizers. An update of the spec never skips them,
+ * because transition rules and policies must see the defaults of `old`. */
 static bool omits_defaults(const struct tt_object *object, const struct tt_object *old)
 {
     return tt_object_defaults_overflow(old) && !spec_changed(object->root, old->root) &&

@@ -24,8 +24,8 @@ struct stack_namespace {
 /* Returns the state of the namespace `ns`, which is "" for cluster-scoped objects. */
 struct stack_namespace *stack_namespace_of(const struct stack_pass *stack, struct tt_str ns);
 bool stack_is_foreign(const struct stack_pass *stack, const struct tt_object_ref *ref);
-/* Reports whether the namespace exists and is not being deleted. Only the Stack's own is guaranteed
- * to. */
+/* Reports whether the namespace exists and is not being deleted. Only the Stack's own namespace is
+ * guaranteed to exist. */
 bool stack_has_namespace(const struct stack_pass *stack, struct tt_str ns, struct tt_err *err);
 
 /* Sets is_isolated in the states of the resources that the tenants of a foreign namespace can make

@@ -36,8 +36,9 @@ int stack_order_deletions(struct stack_pass *stack, struct stack_plan *plan, yyj
  * *ret_written if a row has changed. Returns TT_EBUSY if the pass is full. */
 int stack_hold_nested(struct stack_pass *stack, const struct stack_plan *plan, yyjson_mut_doc *doc,
                       bool *ret_written, struct tt_err *err) TT_MUST_USE;
-/* Sets is_involved in stack->replacements for the managed resources and nested Stacks, for their
- * dependencies, and for the dependents of all those with their dependencies. */
+/* Sets is_involved in stack->replacements in three transitive steps: for the managed resources and
+ * nested Stacks with their dependencies, then for the dependents of the marked resources, and then
+ * for the dependencies of those dependents. */
 void stack_find_involved(struct stack_pass *stack);
 /* Sets has_dependents in stack->replacements for the resources on which a managed resource depends
  * that is removed or due for deletion. */

@@ -15,8 +15,8 @@ bool stack_repair_lists(const struct stack_pass *stack, struct tt_str name);
 /* Reports whether the Stack has a request that covers the repair `change`. */
 bool stack_repair_covers(const struct stack_pass *stack, const struct tt_stack_change *change);
 /* Removes the request once no resource waits for a repair, with a warning Event if it is malformed.
- * The removal needs a pass that writes nothing else. An omitted resource delays it only while the
- * passes advance, because a lasting request would also repair drift that nobody has reviewed. */
+ * The removal needs a pass that writes nothing else. Unchecked resources delay it only while each
+ * pass makes progress, because a request that never ends would authorize unreviewed repairs. */
 int stack_finish_repair(struct stack_pass *stack, struct tt_err *err) TT_MUST_USE;
 
 #endif
