@@ -83,6 +83,7 @@ struct stack_pass {
     bool is_rollback;          /* this Stack or a parent Stack is rolling back */
     struct tt_str obstacle;    /* why the rollback itself has failed, or "" */
     yyjson_val *revision;      /* the StackRevision that a rollback restores, or NULL */
+    uint64_t restored;         /* the store revision of that StackRevision, or 0 */
     const char *plan_reason;   /* why a PlanPolicy stops the Stack, or NULL */
     bool is_paused;            /* its identity lacks a permission */
     bool is_replacing;         /* idle during deletions across nested Stacks */

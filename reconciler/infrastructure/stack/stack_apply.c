@@ -56,14 +56,15 @@ static bool is_unchanged(const struct stack_pass *stack, const struct tt_stack_r
 }
 
 /* Reports whether the resource's state may be cached although it is not ready. Applying a resource
- * that takes part in replacements also affects other resources. */
+ * that takes part in replacements, or that a rollback keeps, also affects other resources. */
 static bool is_cacheable(const struct stack_pass *stack, const struct tt_stack_resource *resource)
 {
     bool is_replaceable = stack->replacements != NULL &&
                           (stack->replacements->is_planning || tt_kind_is_managed(resource->kind) ||
                            tt_kind_is_stack(resource->kind));
-    return !is_replaceable && !resource->has_external_refs &&
-           stack_has_stored_needs(stack, resource) && !stack_repair_lists(stack, resource->name);
+    bool may_keep_arguments = stack->is_rollback && tt_kind_is_managed(resource->kind);
+    return !is_replaceable && !may_keep_arguments && stack_has_stored_needs(stack, resource) &&
+           !stack_repair_lists(stack, resource->name);
 }
 
 /* Applies the resource with the index *ctx. */

@@ -38,6 +38,7 @@ int stack_choose_spec(struct stack_pass *stack, struct tt_err *err)
     if (r == TT_OK && revision.root != NULL) {
         stack->failure = tt_view_str(&stack->view, "status.failure");
         stack->revision = revision.root;
+        stack->restored = revision.item->mod_revision;
         stack->spec = yyjson_obj_get(revision.root, "spec");
     }
     return r;

@@ -1,6 +1,7 @@
-/* A resource's state depends on the spec, the kinds, its own object and row, and the objects of its
- * dependencies. Generations track the spec and the kinds; other changes are read from the store's
- * history since the last pass. Resources with external references are never cached.
+/* A resource's state depends on the active spec, the kinds, its own object and row, the objects of
+ * its dependencies, and the objects outside the Stack that it references. Generations track the spec
+ * and the kinds. Changes of the Stack's objects are read from the store's history since the last
+ * pass, and those of other objects from their revisions.
  *
  * Failure: if the history is compacted or too long, the revision of each object and row is read
  * instead. Other writers thus cannot discard the cache, on which a Stack that needs several passes
@@ -9,6 +10,8 @@
 
 #include "base/map.h"
 #include "base/share.h"
+#include "model/stack/evaluate.h"
+#include "model/stack/reference.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 
 enum { CHANGES_PER_RESOURCE = 16 }; /* beyond this, the history is not read */
@@ -31,6 +34,7 @@ struct stack_cache {
     struct tt_share *share;       /* one of the slots of its namespace */
     uint64_t created;             /* create revision; detects a recreated Stack */
     int64_t generation;           /* of the spec */
+    uint64_t restored;            /* stack_pass.restored */
     uint64_t kinds;               /* generation of the kinds */
     bool is_rollback;             /* passed to nested Stacks; set by a parent too */
     uint64_t revision;            /* store revision for which it is valid */
@@ -87,6 +91,7 @@ static bool is_valid_for(const struct stack_cache *cache, const struct stack_pas
 {
     return cache != NULL && cache->created == stack->view.item->create_revision &&
            cache->generation == stack->generation && cache->is_rollback == stack->is_rollback &&
+           cache->restored == stack->restored &&
            cache->kinds == tt_kinds_generation(stack->pass->kinds) &&
            cache->count == stack->graph.resource_count;
 }
@@ -150,6 +155,38 @@ static void look_up_touched(const struct stack_pass *stack, uint64_t since, bool
     }
 }
 
+struct external_search {
+    const struct stack_pass *stack;
+    uint64_t since;
+};
+
+/* Returns 1 if the reference is external and its object may have changed, or else 0. An object of
+ * the Stack itself may still change in this pass. */
+static int is_touched_external(void *ctx, struct tt_str reference, const struct tt_field_path *path)
+{
+    const struct external_search *search = ctx;
+    const struct stack_pass *stack = search->stack;
+    const struct tt_interpolate interp = {.graph = &stack->graph, .is_static = true};
+    struct tt_source source;
+    (void)path;
+    if (!tt_reference_is_external(reference)) {
+        return 0;
+    }
+    tt_source_find(&interp, &(struct tt_operand){.text = reference}, &source);
+    return source.type != TT_SOURCE_OBJECT ||
+           tt_graph_find_object(&stack->graph, &source.ref) != NULL ||
+           is_touched_item(tt_world_item(&stack->world, &source.ref), search->since);
+}
+
+static bool has_touched_external(const struct stack_pass *stack,
+                                 const struct tt_stack_resource *resource, uint64_t since)
+{
+    struct external_search search = {stack, since};
+    const struct tt_reference_visit visit = {is_touched_external, &search};
+    return resource->has_external_refs &&
+           tt_references_each(resource->kind, resource->object, NULL, &visit) != 0;
+}
+
 /* Invalidates the changed resources and their dependents. Returns false if the whole cache is
  * invalid. */
 static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
@@ -164,7 +201,7 @@ static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
     }
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct tt_stack_resource *resource = &stack->graph.resources[i];
-        bool is_touched = touched[i];
+        bool is_touched = touched[i] || has_touched_external(stack, resource, cache->revision);
         for (uint32_t n = 0; n < resource->need_count; n++) {
             is_touched |= touched[resource->needs[n]];
         }
@@ -191,6 +228,7 @@ static struct stack_cache *create_cache(struct stack_caches *caches, struct stac
     cache->share = share;
     cache->created = stack->view.item->create_revision;
     cache->generation = stack->generation;
+    cache->restored = stack->restored;
     cache->kinds = tt_kinds_generation(stack->pass->kinds);
     cache->is_rollback = stack->is_rollback;
     cache->count = count;
@@ -202,10 +240,6 @@ static struct stack_cache *create_cache(struct stack_caches *caches, struct stac
 void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack)
 {
     struct stack_cache *cache = tt_map_get(caches->by_key, stack->key);
-    if (stack->failure.len > 0) { /* `generation` does not identify a rollback's spec */
-        stack_drop_cache(caches, stack->key);
-        return;
-    }
     if (!is_valid_for(cache, stack) || !refresh(cache, stack)) {
         cache = create_cache(caches, cache, stack);
     }
@@ -217,7 +251,8 @@ void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack)
     cache->rechecked_size = 0;
     stack->cache = cache;
     stack->is_cached = cache->is_settled;
-    stack->authorized_at = &cache->authorized_at;
+    /* A rollback can switch to another identity (stack_authorize.c). */
+    stack->authorized_at = stack->failure.len == 0 ? &cache->authorized_at : NULL;
 }
 
 bool stack_has_stored_needs(const struct stack_pass *stack,

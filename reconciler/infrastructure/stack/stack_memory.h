@@ -24,8 +24,8 @@ void stack_caches_free(struct stack_caches *caches);
 void stack_drop_cache(struct stack_caches *caches, struct tt_str key);
 /* Sets stack->is_cached, which marks the resources that were ready in the last pass and are
  * unchanged since. They can be skipped unless this pass writes one of their dependencies. Call it
- * after reading the Stack's graph. Leaves is_cached NULL if this Stack's generation was rolled back
- * or its namespace has used its share of `caches`. */
+ * after reading the Stack's graph. Leaves is_cached NULL if the Stack's namespace has used its
+ * share of `caches`. */
 void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack);
 /* Reports whether no dependency is written in this pass or about to be, so that references resolve
  * to stored values. */

@@ -559,7 +559,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     r = write_row(stack, change, change->is_kept ? TT_INVENTORY_KEPT : 0, err);
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
-            is_ready && !change->is_kept && !is_planning(stack) && !resource->has_external_refs &&
+            is_ready && !change->is_kept && !is_planning(stack) &&
             stack_has_stored_needs(stack, resource);
     }
     return r;

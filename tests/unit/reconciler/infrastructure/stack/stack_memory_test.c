@@ -7,9 +7,10 @@
 
 #define KEY "default/s"
 enum {
-    RUNS = 3,
+    RUNS = 4,
     ROUNDS = 16,
     RESOURCE_COUNT = 70,
+    LAST_DEPLOYMENT = 67,
     TEXTS = 3,
     SPEC_SIZE_MAX = 64 << 10,
     NAME_SIZE = 16
@@ -18,6 +19,7 @@ enum {
 struct scenario {
     struct world *world;
     struct tt_rng rng;
+    bool rolls_back;
 };
 static struct scenario *current; /* for callbacks without a context */
 
@@ -42,8 +44,10 @@ static struct tt_object_ref ref_of(unsigned number, char name[NAME_SIZE])
  * object outside the Stack. */
 static void write_spec(struct tt_buf *text)
 {
-    tt_buf_c(text, "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"Keep\","
-                   "\"resources\":[");
+    tt_buf_printf(text,
+                  "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"failurePolicy\":\"%s\","
+                  "\"progressDeadlineSeconds\":30,\"resources\":[",
+                  current->rolls_back ? "Rollback" : "Keep");
     for (unsigned i = 0; i < RESOURCE_COUNT; i++) {
         tt_buf_printf(
             text, "%s{\"name\":\"m%u\",%s\"object\":{\"metadata\":{\"annotations\":{\"t\":",
@@ -92,12 +96,10 @@ static void change_text(struct tt_object *object)
         tt_json_set_str(object->doc, object->root, "metadata.annotations.t", tt_str_c(text)));
 }
 
-/* Sets a status in which either all pods are available or none is. */
-static void change_status(struct tt_object *object)
+static void set_status(struct tt_object *object, int64_t pods)
 {
     static const char *const counts[] = {"status.replicas", "status.updatedReplicas",
                                          "status.availableReplicas"};
-    int64_t pods = draw(4) > 0;
     for (size_t i = 0; i < 3; i++) {
         assert_true(
             tt_json_set(object->doc, object->root, counts[i], yyjson_mut_sint(object->doc, pods)));
@@ -105,6 +107,22 @@ static void change_status(struct tt_object *object)
     assert_true(tt_json_set(
         object->doc, object->root, "status.observedGeneration",
         yyjson_mut_sint(object->doc, tt_json_mut_get_i64(object->root, "metadata.generation", 0))));
+}
+
+/* Sets a status in which either all pods are available or none is. */
+static void change_status(struct tt_object *object)
+{
+    set_status(object, draw(4) > 0);
+}
+
+static void make_available(struct tt_object *object)
+{
+    set_status(object, 1);
+}
+
+static void make_unavailable(struct tt_object *object)
+{
+    set_status(object, 0);
 }
 
 static bool exists(struct tt_object_ref ref)
@@ -189,9 +207,31 @@ static bool reconcile_twice(bool is_lost)
     return is_busy;
 }
 
+/* Makes the first spec ready, and then applies another one, which misses its deadline. */
+static void start_rollback(void)
+{
+    const struct tt_object_ref stack = world_ref("infra.tutti.dev", "stacks", "default", "s");
+    char name[NAME_SIZE];
+    for (unsigned i = 0; i < RESOURCE_COUNT; i++) { /* dependencies come first */
+        if (is_deployment(i)) {
+            world_settle(current->world);
+            world_edit(current->world, ref_of(i, name), make_available);
+        }
+    }
+    world_settle(current->world);
+    world_edit(current->world, ref_of(LAST_DEPLOYMENT, name), make_unavailable);
+    world_edit(current->world, stack, change_spec);
+    while (reconcile_twice(false)) {
+    }
+    current->world->now_ms += 40000;
+    assert_true(reconcile_twice(false));
+    assert_true(world_has_event(current->world, "RollingBack"));
+    world_edit(current->world, ref_of(LAST_DEPLOYMENT, name), make_available);
+}
+
 static void run(uint64_t seed)
 {
-    struct scenario scenario = {.world = world_new()};
+    struct scenario scenario = {.world = world_new(), .rolls_back = seed % 2 == 0};
     TT_AUTO_BUF struct tt_buf text;
     current = &scenario;
     tt_rng_seed(&scenario.rng, seed);
@@ -201,6 +241,9 @@ static void run(uint64_t seed)
                  "{\"metadata\":{\"name\":\"beside\",\"annotations\":{\"t\":\"b\"}}}");
     write_spec(&text);
     world_create(scenario.world, "infra.tutti.dev/v1", "Stack", "default", text.ptr);
+    if (scenario.rolls_back) {
+        start_rollback();
+    }
     for (unsigned round = 0; round < ROUNDS; round++) {
         unsigned passes = draw(6); /* may be too few to converge */
         while (passes-- > 0 && reconcile_twice(draw(5) == 0)) {

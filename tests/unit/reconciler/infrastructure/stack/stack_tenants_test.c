@@ -97,19 +97,7 @@ static char *stack_with(const struct objects *objects, int count, const char *mo
 /* Stores the spec of the Stack `json`, which it frees, without reconciling it. */
 static void set_spec(struct world *world, char *json)
 {
-    struct tt_pass *pass = world_pass(world);
-    const struct tt_object_ref ref = stack_ref();
-    struct tt_view view;
-    struct tt_object object;
-    yyjson_doc *doc = NULL;
-    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
-    assert_int_equal(tt_pass_edit(pass, &view, &object, NULL), TT_OK);
-    assert_int_equal(tt_json_read(pass->arena, tt_str_c(json), &doc, NULL), TT_OK);
-    yyjson_val *spec = yyjson_obj_get(yyjson_doc_get_root(doc), "spec");
-    assert_true(
-        tt_json_set(object.doc, object.root, "spec", yyjson_val_mut_copy(object.doc, spec)));
-    assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), TT_OK);
-    world_commit(world, pass);
+    store_spec(world, json);
     tt_free(json);
 }
 

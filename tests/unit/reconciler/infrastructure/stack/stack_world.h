@@ -190,8 +190,8 @@ static inline void bring_up(struct world *world)
     assert_string_equal(steps(world), "config:Ready web:Ready last:Ready");
 }
 
-/* Writes a new spec as a client's update would, and settles the world. */
-static inline void update_spec(struct world *world, const char *json)
+/* Writes a new spec as a client's update would. */
+static inline void store_spec(struct world *world, const char *json)
 {
     struct tt_pass *pass = world_pass(world);
     struct tt_object_ref ref = stack_ref();
@@ -207,6 +207,12 @@ static inline void update_spec(struct world *world, const char *json)
     assert_true(tt_json_put(object.doc, object.root, TT_STR("spec"), spec));
     assert_int_equal(tt_pass_update_admitted(pass, &view, &object, NULL), 0);
     world_commit(world, pass);
+}
+
+/* Writes a new spec, and settles the world. */
+static inline void update_spec(struct world *world, const char *json)
+{
+    store_spec(world, json);
     world_settle(world);
 }
 
