@@ -43,6 +43,11 @@ static int failed(struct tt_admission *admission, const struct tt_object *object
         err);
 }
 
+static int too_large(struct tt_err *err)
+{
+    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
+}
+
 /* Returns an error message if the webhook returned the wrong type or changed the object's identity,
  * else NULL. A webhook may change labels, annotations and fields outside metadata. */
 static const char *check_converted(const struct tt_object *object, const struct tt_object *other)
@@ -64,11 +69,15 @@ static int read_response(struct tt_admission *admission, const struct tt_object 
 {
     struct tt_issues ignored;
     yyjson_doc *doc = NULL;
-    if (call->code != TT_OK ||
-        tt_json_read_large(object->arena, call->response, TT_CONVERSION_RESPONSE_SIZE_MAX, &doc,
+    if (call->code != TT_OK) {
+        return failed(admission, object, call->message, err);
+    }
+    size_t failure_count = tt_arena_failure_count(object->arena);
+    if (tt_json_read_large(object->arena, call->response, TT_CONVERSION_RESPONSE_SIZE_MAX, &doc,
                            NULL) != TT_OK) {
-        return failed(admission, object,
-                      call->code ? call->message : "its response is not valid JSON", err);
+        return tt_arena_failure_count(object->arena) != failure_count
+                   ? too_large(err)
+                   : failed(admission, object, "its response is not valid JSON", err);
     }
     yyjson_val *response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
     yyjson_val *list = yyjson_obj_get(response, "convertedObjects");
@@ -91,11 +100,6 @@ static int read_response(struct tt_admission *admission, const struct tt_object 
     }
     tt_issues_init(&ignored, object->arena);
     return tt_object_adopt(other, TT_FIELDS_IGNORE, &ignored, err);
-}
-
-static int too_large(struct tt_err *err)
-{
-    return TT_FAIL(err, TT_ETOOLARGE, "the object is too large to be converted");
 }
 
 /* Reports whether this attempt has already queued the conversion, such as for another webhook. */

@@ -327,15 +327,28 @@ class Upgrade(unittest.TestCase):
             self.call("PATCH", url, {"metadata": {"finalizers": None}})
             self.call("GET", url, code=404)
 
-    def test_a_table_page_ends_after_large_objects(self):
-        for i in range(20):
-            self.create(f"d{i}", "x" * 1_000_000)
-        accept = {"Accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
-        first = self.client.call("GET", self.url("v1") + "?limit=500", None, accept).json
-        self.assertLess(len(first["rows"]), 20)
-        query = f"?limit=500&continue={first['metadata']['continue']}"
-        second = self.client.call("GET", self.url("v1") + query, None, accept).json
-        self.assertEqual(len(first["rows"]) + len(second["rows"]), 20)
+    def test_a_list_of_costly_objects_is_complete_across_its_steps(self):
+        def define(**fields):
+            keys = {"type": "array", "items": {"type": "object", "properties": fields}}
+            self.define(version("v1", keys=keys), has_webhook=False)
+
+        def get(form, query):
+            accept = {"Accept": f"application/json;as={form};g=meta.k8s.io;v=v1"}
+            return self.client.call("GET", self.url("v1") + query, None, accept).json
+
+        define()
+        names = [f"d{i:03}" for i in range(100)]
+        for name in names:
+            self.call("POST", self.url("v1"), {"metadata": {"name": name}, "keys": [{}] * 20_000}, 201)
+        # Each object grows to 60 MB before the server finds that this default does not fit.
+        define(a={"type": "object", "properties": {"s": STRING}, "default": {"s": "x" * 3000}})
+        pages = [get("Table", "?limit=500")]
+        while token := pages[-1]["metadata"].get("continue"):
+            pages.append(get("Table", f"?limit=500&continue={token}"))
+        self.assertGreater(len(pages), 1)
+        self.assertEqual([row["cells"][0] for page in pages for row in page["rows"]], names)
+        items = get("PartialObjectMetadataList", "?limit=500")["items"]
+        self.assertEqual([item["metadata"]["name"] for item in items], names)
 
     def test_padding_does_not_hide_a_new_default_from_a_transition_rule(self):
         def define(item, flags, **subresources):

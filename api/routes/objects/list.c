@@ -11,6 +11,9 @@
  *
  * With a selector, the scan reads only the candidates of an index (list_index.h), if there is one.
  *
+ * The size of an object does not bound the time to match it or to apply new defaults, so each step
+ * also measures its CPU time. A slow step yields, or ends its page if the response is buffered.
+ *
  * The scan pauses at an object that needs its conversion webhook, and converts a batch from there.
  *
  * Failure: an expired continue token gets a 410 with a token that continues from the same key at
@@ -19,6 +22,7 @@
  * watch cache has the collection's changes (ADR 0622). */
 #include "api/routes/features.h"
 #include "api/routes/objects/list_index.h"
+#include "api/routes/objects/list_revision.h"
 #include "api/routes/objects/list_token.h"
 #include "api/routes/objects/newest.h"
 #include "api/serve/convert.h"
@@ -42,7 +46,10 @@ enum {
     TABLE_PAGE_MAX = 5000, /* rows per page; buffered until the head is written */
     PAGE_BYTES_MAX = 48 << 20,
     PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
-    TABLE_READ_SIZE_FULL = 16 << 20,
+    STEP_CPU_MS = 100,
+    UNPAGED_CPU_MS_MAX = 4000, /* of a YAML list, which can neither yield nor end early */
+    MEASURE_SIZE = 64 << 10,   /* read between two readings of the CPU clock, a system call */
+    ITEM_SIZE_MIN = 1 << 10,   /* the least that an object counts toward MEASURE_SIZE */
 };
 #define BY_AGE "/newest" /* placeholder key in newestFirst tokens; not a valid key */
 
@@ -53,17 +60,25 @@ struct lister {
     struct tt_list streams;       /* struct list_op of the tenants' lists that are being streamed */
 };
 
+/* The work since the list last got the thread. */
+struct list_step {
+    size_t unmeasured_size; /* read since the CPU clock was */
+    uint64_t began_ns;      /* the first reading of that clock; 0: none */
+    uint64_t cpu_ms;        /* spent since then */
+};
+
 struct list_op {
-    struct api_request *rq;        /* borrowed */
-    struct tt_list link;           /* in lister->streams, or unlinked */
-    struct api_range whole;        /* range of the whole collection */
-    struct tt_str from, to;        /* remaining range; in the arena */
-    uint64_t at_revision;          /* of the scan; 0 for the version's own */
-    uint64_t revision;             /* reported to the client */
-    uint64_t limit;                /* 0 if unlimited */
-    uint64_t sent;                 /* objects written so far */
-    size_t sent_size;              /* their bytes */
-    size_t read_size;              /* bytes of the objects read since the stream last yielded */
+    struct api_request *rq; /* borrowed */
+    struct tt_list link;    /* in lister->streams, or unlinked */
+    struct api_range whole; /* range of the whole collection */
+    struct tt_str from, to; /* remaining range; in the arena */
+    uint64_t at_revision;   /* of the scan; 0 for the version's own */
+    uint64_t revision;      /* reported to the client */
+    uint64_t limit;         /* 0 if unlimited */
+    uint64_t sent;          /* objects written so far */
+    size_t sent_size;       /* their bytes */
+    size_t read_size;       /* bytes of the objects read since the stream last yielded */
+    struct list_step step;
     uint64_t expected;             /* remaining count from the token; 0 if unknown */
     uint64_t remaining;            /* objects after this page; 0 if not reported */
     uint64_t slow_ms;              /* monotonic; when the stream becomes slow */
@@ -115,50 +130,6 @@ static int narrow_to_name(struct api_request *rq, struct list_op *op, struct tt_
     return TT_OK;
 }
 
-static int check_match(const struct api_query *query, bool exact, struct tt_err *err)
-{
-    struct tt_str match = query->resource_version_match;
-    if (match.len == 0) {
-        return TT_OK;
-    }
-    if (!exact && !tt_str_eq_c(match, "NotOlderThan")) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "resourceVersionMatch: Unsupported value: \"%.*s\": supported values: "
-                       "\"Exact\", \"NotOlderThan\"",
-                       TT_STR_ARG(match));
-    }
-    if (query->resource_version.len == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "resourceVersionMatch: Forbidden: resourceVersionMatch is "
-                       "forbidden unless resourceVersion is provided");
-    }
-    if (exact && query->revision == 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "resourceVersionMatch: Forbidden: resourceVersionMatch "
-                       "\"Exact\" is forbidden for resourceVersion \"0\"");
-    }
-    return TT_OK;
-}
-
-/* Validates the combination of resourceVersion, resourceVersionMatch and continue. */
-static int check_revision(const struct api_request *rq, struct list_op *op, struct tt_err *err)
-{
-    const struct api_query *query = &rq->query;
-    bool has_match = query->resource_version_match.len > 0;
-    bool exact = tt_str_eq_c(query->resource_version_match, "Exact");
-    if (query->continue_token.len > 0 && (has_match || query->revision > 0)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "specifying resource version is not allowed when using continue");
-    }
-    bool legacy_exact = !has_match && query->limit > 0;
-    op->at_revision = exact || legacy_exact ? query->revision : 0;
-    if (query->newest_first && op->at_revision > 0) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "newestFirst cannot list a past revision: omit resourceVersion");
-    }
-    return check_match(query, exact, err);
-}
-
 /* ---- writing ---- */
 
 /* Skips executions of other state machines with a cheap text search. StateMachine names never
@@ -191,9 +162,6 @@ static int write_item(struct api_request *rq, struct list_op *op, const struct t
         tt_object_text(rq->kind, rq->worker->scratch, view->text, row.revision, &row.splice);
     if (row.stored.len == 0) {
         return api_no_memory(err);
-    }
-    if (row.stored.len > view->text.len) { /* defaults can multiply the size */
-        op->read_size += row.stored.len - view->text.len;
     }
     if (rq->format == API_FORMAT_TABLE) {
         struct tt_table_style style = {rq->kind, op->include,
@@ -241,10 +209,24 @@ static int end_page(struct api_request *rq, struct list_op *op, const struct tt_
 
 static bool is_full(const struct list_op *op)
 {
-    /* A page of a table is built in one step, and its rows are much smaller than their objects. */
-    bool is_slow =
-        op->rq->format == API_FORMAT_TABLE && op->sent > 0 && op->read_size >= TABLE_READ_SIZE_FULL;
-    return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL || is_slow);
+    return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
+}
+
+/* Adds an object of `size` bytes to the step. Most lists end before the clock is read. */
+static void measure(struct list_step *step, size_t size)
+{
+    step->unmeasured_size += size > ITEM_SIZE_MIN ? size : ITEM_SIZE_MIN;
+    if (step->unmeasured_size >= MEASURE_SIZE) {
+        uint64_t now_ns = tt_clock_thread_ns();
+        step->began_ns = step->began_ns > 0 ? step->began_ns : now_ns;
+        step->cpu_ms = (now_ns - step->began_ns) / 1000000;
+        step->unmeasured_size = 0;
+    }
+}
+
+static bool is_slow(const struct list_op *op)
+{
+    return op->step.cpu_ms >= STEP_CPU_MS;
 }
 
 /* Lists an undecryptable object as a placeholder, whatever its unknown labels are. A list
@@ -320,8 +302,16 @@ static bool is_buffered(const struct api_request *rq, const struct list_op *op)
  * the bytes that it reads, so that a list with few matches is not streamed. */
 static bool has_room(const struct list_op *op, unsigned count)
 {
-    return count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE &&
+    return count < CHUNK_ITEMS && op->chunk.len < CHUNK_SIZE && !is_slow(op) &&
            (op->read_size < STEP_SIZE || tt_sm_state(&op->rq->sm) != API_STREAMING);
+}
+
+/* Reports whether the page ends before the next object is read, even if it is empty. A dialect may
+ * take an empty page for the end of the list. */
+static bool ends_early(const struct api_request *rq, const struct list_op *op)
+{
+    return (op->newest != NULL && api_newest_is_over_limit(op->newest)) ||
+           (is_slow(op) && op->limit > 0 && rq->dialect == NULL);
 }
 
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
@@ -333,9 +323,13 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             *ret_end = true;
             return TT_OK;
         }
-        if (op->newest != NULL && api_newest_is_over_limit(op->newest)) {
+        if (ends_early(rq, op)) {
             *ret_end = true;
-            return end_page(rq, op, item, err); /* the page may be empty */
+            return end_page(rq, op, item, err);
+        }
+        if (rq->is_yaml && op->step.cpu_ms >= UNPAGED_CPU_MS_MAX) {
+            return TT_FAIL(err, TT_ETOOLARGE,
+                           "the list takes too long to build as YAML: set limit, or request JSON");
         }
         struct api_view view = {0};
         int r = read_item(rq, item, &view, err);
@@ -344,6 +338,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             return r;
         }
         op->read_size += item->value.bytes.len;
+        measure(&op->step, item->value.bytes.len);
         if (view.text.len == 0) {
             continue;
         }
@@ -478,7 +473,7 @@ static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_e
     return r ? r : api_reviews_send(rq, resume_list, err);
 }
 
-/* Streams until the client's backlog is full, STEP_SIZE bytes are read or the list is complete. */
+/* Streams until the client's backlog is full, the step is over or the list is complete. */
 static void pump(struct api_request *rq)
 {
     struct list_op *op = rq->op;
@@ -501,7 +496,7 @@ static void pump(struct api_request *rq)
             api_stream_end(rq);
             return;
         }
-        if (op->read_size >= STEP_SIZE && op->pending == NULL) {
+        if ((op->read_size >= STEP_SIZE || is_slow(op)) && op->pending == NULL) {
             op->read_size = 0;
             tt_buf_reset(&op->chunk);
             api_reviews_clear(rq);
@@ -523,8 +518,9 @@ static void on_drain(void *ctx, struct tt_http_exchange *ex)
 {
     (void)ctx;
     struct api_request *rq = tt_http_user(ex);
-    const struct list_op *op = rq->op;
+    struct list_op *op = rq->op;
     if (tt_sm_state(&rq->sm) == API_STREAMING && op->pending == NULL) {
+        op->step = (struct list_step){0};
         pump(rq);
     }
 }
@@ -565,9 +561,11 @@ static int first_chunk(struct api_request *rq, struct list_op *op, struct tt_err
 
 static int resume_list(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
+    struct list_op *op = rq->op;
     (void)version; /* the scan pins its own */
+    op->step = (struct list_step){0};
     if (tt_sm_state(&rq->sm) != API_STREAMING) {
-        return first_chunk(rq, rq->op, err);
+        return first_chunk(rq, op, err);
     }
     pump(rq);
     return TT_OK;
@@ -703,7 +701,7 @@ static int handle_list(struct api_request *rq, struct tt_err *err)
     op->from = op->whole.from;
     op->to = op->whole.to;
     if (r == TT_OK) {
-        r = check_revision(rq, op, err);
+        r = api_list_revision(&rq->query, &op->at_revision, err);
     }
     if (r == TT_OK) {
         r = narrow_to_name(rq, op, err);
