@@ -276,7 +276,7 @@ static int parse_values(struct server_options *o, struct tt_err *err)
     if (r == TT_OK) {
         r = tt_install_options_check(&o->install, err);
     }
-    return r != TT_OK ? r : backup_options_check(&o->backup, err);
+    return r != TT_OK ? r : backup_options_check(&o->backup, o->data_dir, err);
 }
 
 static int check_required(const struct server_options *o, struct tt_err *err)

@@ -2,6 +2,13 @@
  * is needed. */
 #include "server/backup/options.h"
 
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+
+#include "base/buf.h"
+#include "base/mem.h"
+
 enum { RETENTION_MAX = 10000 };
 
 /* Reports whether `text` can be used in a URL without escaping. */
@@ -36,7 +43,40 @@ static int check_s3(struct backup_options *o, struct tt_err *err)
     return TT_OK;
 }
 
-static int check_destination(const struct backup_options *o, struct tt_err *err)
+/* Appends the absolute form of `path`, which need not exist, with a final slash. The path's length
+ * bounds the recursion. */
+static void append_resolved(struct tt_buf *buf, const char *path)
+{
+    char real[PATH_MAX];
+    if (realpath(path, real) != NULL) {
+        tt_buf_printf(buf, "%s/", strcmp(real, "/") == 0 ? "" : real);
+        return;
+    }
+    TT_AUTO_FREE char *for_parent = tt_xstrdup(path);
+    TT_AUTO_FREE char *for_name = tt_xstrdup(path);
+    const char *parent = dirname(for_parent);
+    if (strcmp(parent, path) != 0) {
+        append_resolved(buf, parent);
+    }
+    tt_buf_printf(buf, "%s/", basename(for_name));
+}
+
+static bool is_within(const char *path, const char *dir)
+{
+    TT_AUTO_BUF struct tt_buf inner;
+    TT_AUTO_BUF struct tt_buf outer;
+    tt_buf_init(&inner, PATH_MAX);
+    tt_buf_init(&outer, PATH_MAX);
+    append_resolved(&inner, path);
+    append_resolved(&outer, dir);
+    struct tt_str text = tt_buf_view(&inner), prefix = tt_buf_view(&outer);
+    /* ".." remains only below a directory that does not exist yet. */
+    return tt_buf_ok(&outer) && tt_str_starts(text, prefix) &&
+           tt_str_find_str(text, TT_STR("/../")) < 0;
+}
+
+static int check_destination(const struct backup_options *o, const char *data_dir,
+                             struct tt_err *err)
 {
     if (o->dir != NULL && o->s3 != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--backup-dir and --backup-s3 are mutually exclusive");
@@ -44,6 +84,11 @@ static int check_destination(const struct backup_options *o, struct tt_err *err)
     if (o->dir != NULL && strstr(o->dir, "://") != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "--backup-dir is a local path; for S3, use --backup-s3");
+    }
+    if (o->dir != NULL && data_dir != NULL && is_within(o->dir, data_dir)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--backup-dir must be outside --data-dir, which a restore requires you to "
+                       "empty");
     }
     if (o->s3 == NULL && (o->s3_endpoint || o->s3_region || o->s3_credentials || o->s3_ca)) {
         return TT_FAIL(err, TT_EBADREQUEST, "the --backup-s3-* options require --backup-s3");
@@ -55,9 +100,9 @@ static int check_destination(const struct backup_options *o, struct tt_err *err)
     return TT_OK;
 }
 
-int backup_options_check(struct backup_options *o, struct tt_err *err)
+int backup_options_check(struct backup_options *o, const char *data_dir, struct tt_err *err)
 {
-    int r = check_destination(o, err);
+    int r = check_destination(o, data_dir, err);
     if (r != TT_OK) {
         return r;
     }

@@ -152,6 +152,7 @@ class Backups(unittest.TestCase):
                 (["--backup-dir", "x", "--backup-schedule", "0 0 30 2 *"], "cron schedule"),
                 (["--backup-dir", "x", "--backup-retention", "0"], "between 1 and"),
                 (["--backup-dir", "s3://bucket"], "is a local path"),
+                (["--backup-dir", f"{cluster.first[0].data_dir}/a/b/"], "outside --data-dir"),
                 (["--backup-s3", "bucket"], "must be s3://"),
                 (["--backup-s3", "s3://bucket"], "requires --backup-s3-credentials"),
             ):
