@@ -282,8 +282,8 @@ static void log_rejoin_required(const struct identity *identity, const char *why
         text = tt_xasprintf(
             "%s, so the servers reject this node. Its pods are left unchanged. Remove %s; then "
             "have an administrator run playbooks/site.yml --limit %s, or `tuttictl pki token agent "
-            "--name %s` (with --owner NAMESPACE for a tenant's node), and start this agent with "
-            "that token (option token-file)",
+            "--name %s`, and start this agent with that token (option token-file). A tenant's node "
+            "needs a token with --owner NAMESPACE, and another name if it was revoked",
             why, files->cert_path, files->name, files->name);
     } else {
         bool is_site = files->role == TT_IDENTITY_SITE;

@@ -127,11 +127,13 @@ int api_name_check_free(struct api_request *rq, struct tt_version *version, enum
     for (size_t i = 0; i < API_NAME_ROWS && !taken; i++) {
         taken = tt_version_get(version, keys[i]) != NULL;
     }
-    return taken ? TT_FAIL(err, TT_EEXISTS,
-                           "the name \"%s\" is or was in use; an administrator can reassign it "
-                           "with tuttictl pki token %s --name %s",
-                           name, tt_role_name(role), name)
-                 : TT_OK;
+    return taken
+               ? TT_FAIL(err, TT_EEXISTS,
+                         "the name \"%s\" is or was in use; an administrator can reassign it "
+                         "with tuttictl pki token %s --name %s%s",
+                         name, tt_role_name(role), name,
+                         role == TT_IDENTITY_AGENT ? ", unless a tenant controls this machine" : "")
+               : TT_OK;
 }
 
 static int owner_row(struct api_request *rq, const char *name, struct tt_str *ret_key,
@@ -210,11 +212,12 @@ static int check_unowned(struct tt_version *version, const struct tt_item *row, 
         tt_str_xdup(tt_str_skip(row->key, strlen("t/" TT_NAME_OWNERS_TABLE "/")));
     return api_revoked_at(version, TT_IDENTITY_AGENT, name) > row->mod_revision
                ? TT_OK
-               : TT_FAIL(err, TT_EEXISTS,
-                         "the name \"%s\" belongs to the namespace %.*s, which could impersonate "
-                         "the new machine: choose another name, pass --owner, or first run "
-                         "tuttictl pki revoke agent/%s",
-                         name, TT_STR_ARG(row->value.bytes), name);
+               : TT_FAIL(
+                     err, TT_EEXISTS,
+                     "the name \"%s\" belongs to the namespace %.*s, which could impersonate "
+                     "the new machine: choose another name, or pass --owner. To give the name to a "
+                     "shared node that no tenant controls, first run tuttictl pki revoke agent/%s",
+                     name, TT_STR_ARG(row->value.bytes), name);
 }
 
 int api_name_assign(struct api_request *rq, struct tt_version *version, enum tt_role role,

@@ -430,10 +430,11 @@ static int respond_certificate(struct api_request *rq, struct tt_str certificate
 static int reject_token(struct tt_err *err)
 {
     tt_err_init(err);
-    return TT_FAIL(err, TT_EUNAUTHORIZED,
-                   "invalid token: unknown, expired, already used, or for another name. An "
-                   "administrator can create a new one: tuttictl pki token agent|server --name "
-                   "NAME, or tuttictl site|user invite NAME");
+    return TT_FAIL(
+        err, TT_EUNAUTHORIZED,
+        "invalid token: unknown, expired, already used, or for another name. An "
+        "administrator can create a new one: tuttictl pki token agent|server --name "
+        "NAME (with --owner NAMESPACE for a tenant's node), or tuttictl site|user invite NAME");
 }
 
 static void join_cleanup(struct api_request *rq)
@@ -644,6 +645,22 @@ struct renew_op {
     char hosts[HOSTS_SIZE]; /* granted only to servers; may be "" */
 };
 
+static int reject_revoked(const struct tt_peer_identity *peer, struct tt_err *err)
+{
+    /* A token without the owner would join a tenant's machine as a shared node. */
+    if (peer->role == TT_IDENTITY_AGENT && peer->owner[0] != '\0') {
+        return TT_FAIL(err, TT_EFORBIDDEN,
+                       "%s is revoked and cannot be renewed: join it under another name (tuttictl "
+                       "pki token agent --name NEW-NAME --owner %s)",
+                       peer->uri, peer->owner);
+    }
+    return TT_FAIL(err, TT_EFORBIDDEN,
+                   "%s is revoked and cannot be renewed: an administrator must readmit it "
+                   "(tuttictl pki %s %s)",
+                   peer->uri, peer->role == TT_IDENTITY_USER ? "issue user" : "token",
+                   peer->role == TT_IDENTITY_USER ? peer->name : tt_role_name(peer->role));
+}
+
 static int renew_with(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
     struct renew_op *op = rq->op;
@@ -652,11 +669,7 @@ static int renew_with(struct api_request *rq, struct tt_version *version, struct
     char groups[GROUPS_SIZE];
     api_store_id(rq->worker->api, version, store_id);
     if (api_is_revoked(version, store_id, peer)) {
-        return TT_FAIL(err, TT_EFORBIDDEN,
-                       "%s is revoked and cannot be renewed: an administrator must readmit it "
-                       "(tuttictl pki %s %s)",
-                       peer->uri, peer->role == TT_IDENTITY_USER ? "issue user" : "token",
-                       peer->role == TT_IDENTITY_USER ? peer->name : tt_role_name(peer->role));
+        return reject_revoked(peer, err);
     }
     join_groups(peer, groups);
     struct tt_pki_subject subject = {
