@@ -14,7 +14,9 @@
 #include "lib/tls/context_revision.h"
 #include "model/object/keys.h"
 
-#define REVOCATIONS TT_STR("revocations")
+#define TABLE       "revocations"
+#define REVOCATIONS TT_STR(TABLE)
+#define ROW_PREFIX  "t/" TABLE "/"
 enum { REFRESH_MS = 2000 };
 
 struct revocations {
@@ -107,14 +109,17 @@ static void load_revocations(struct tt_api_worker *worker, struct tt_version *ve
     tt_free(revocations);
 }
 
-/* Reads the row for `id`. Returns false if there is none. */
+/* Reads the row for `id`. Returns false if there is none. Each write calls this several times, so
+ * it allocates nothing. */
 static bool find_row(struct tt_version *version, struct tt_str id, struct tt_revocation *ret)
 {
-    TT_AUTO_BUF struct tt_buf key;
-    tt_buf_init(&key, TT_OBJECT_KEY_SIZE_MAX);
-    const struct tt_item *item = tt_key_row(&key, REVOCATIONS, id, NULL) == TT_OK
-                                     ? tt_version_get(version, tt_buf_view(&key))
-                                     : NULL;
+    enum { PREFIX_SIZE = sizeof ROW_PREFIX - 1 };
+    char key[PREFIX_SIZE + TT_REVOCATION_ID_SIZE] = ROW_PREFIX;
+    if (id.len > TT_REVOCATION_ID_SIZE) {
+        return false;
+    }
+    memcpy(key + PREFIX_SIZE, id.ptr, id.len);
+    const struct tt_item *item = tt_version_get(version, tt_str(key, PREFIX_SIZE + id.len));
     if (item) {
         *ret = api_revocation_of(item, id);
     }

@@ -15,8 +15,13 @@
 
 void tt_revocation_id(enum tt_role role, const char *name, char out[TT_REVOCATION_ID_SIZE])
 {
-    int size = snprintf(out, TT_REVOCATION_ID_SIZE, "%s.%s", tt_role_name(role), name);
-    TT_ASSERT(size > 0 && size < TT_REVOCATION_ID_SIZE); /* names have at most 127 characters */
+    const char *prefix = tt_role_name(role);
+    size_t prefix_size = strlen(prefix), name_size = strlen(name);
+    /* Names have at most 127 characters. */
+    TT_ASSERT(prefix_size + 1 + name_size < TT_REVOCATION_ID_SIZE);
+    memcpy(out, prefix, prefix_size);
+    out[prefix_size] = '.';
+    memcpy(out + prefix_size + 1, name, name_size + 1);
 }
 
 bool tt_revocation_is_identity(struct tt_str id)
