@@ -75,20 +75,25 @@ static bool is_within(const char *path, const char *dir)
            tt_str_find_str(text, TT_STR("/../")) < 0;
 }
 
+static int check_dir(const char *dir, const char *data_dir, struct tt_err *err)
+{
+    if (strstr(dir, "://") != NULL) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--backup-dir is a local path; for S3, use --backup-s3");
+    }
+    if (data_dir != NULL && is_within(dir, data_dir)) {
+        return TT_FAIL(err, TT_EBADREQUEST,
+                       "--backup-dir must be outside --data-dir, which a restore requires you to "
+                       "empty");
+    }
+    return TT_OK;
+}
+
 static int check_destination(const struct backup_options *o, const char *data_dir,
                              struct tt_err *err)
 {
     if (o->dir != NULL && o->s3 != NULL) {
         return TT_FAIL(err, TT_EBADREQUEST, "--backup-dir and --backup-s3 are mutually exclusive");
-    }
-    if (o->dir != NULL && strstr(o->dir, "://") != NULL) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--backup-dir is a local path; for S3, use --backup-s3");
-    }
-    if (o->dir != NULL && data_dir != NULL && is_within(o->dir, data_dir)) {
-        return TT_FAIL(err, TT_EBADREQUEST,
-                       "--backup-dir must be outside --data-dir, which a restore requires you to "
-                       "empty");
     }
     if (o->s3 == NULL && (o->s3_endpoint || o->s3_region || o->s3_credentials || o->s3_ca)) {
         return TT_FAIL(err, TT_EBADREQUEST, "the --backup-s3-* options require --backup-s3");
@@ -97,7 +102,7 @@ static int check_destination(const struct backup_options *o, const char *data_di
         return TT_FAIL(err, TT_EBADREQUEST,
                        "--backup-schedule requires --backup-dir or --backup-s3");
     }
-    return TT_OK;
+    return o->dir != NULL ? check_dir(o->dir, data_dir, err) : TT_OK;
 }
 
 int backup_options_check(struct backup_options *o, const char *data_dir, struct tt_err *err)

@@ -23,8 +23,8 @@ struct backup_options {
 };
 /* Validates the options and fills in the derived members. The schedule defaults to every six hours
  * and, with S3, the region to us-east-1. `retention` has no default here and must be 1 to 10,000.
- * `dir` and `s3` are mutually exclusive; neither is required unless a schedule is set. `dir` must be
- * outside `data_dir`, unless that is NULL. */
+ * `dir` and `s3` are mutually exclusive; neither is required unless a schedule is set. `dir` must
+ * be outside `data_dir`, unless that is NULL. */
 int backup_options_check(struct backup_options *options, const char *data_dir,
                          struct tt_err *err) TT_MUST_USE;
 
