@@ -147,12 +147,18 @@ bool tt_rollback_loses_volume(const struct tt_stack_world *world, const struct t
                           has_earlier_claim(world, ref, object, (struct ordinals){0});
 }
 
+bool tt_rollback_reads_claims(const struct tt_stack_world *world,
+                              const struct tt_stack_resource *resource)
+{
+    return world->is_rollback && is_stateful_set(&resource->ref);
+}
+
 bool tt_rollback_retain_claims(const struct tt_stack_world *world,
                                const struct tt_stack_change *change)
 {
     const struct tt_object_ref *ref = &change->resource->ref;
     yyjson_mut_val *set = change->desired.root;
-    if (!world->is_rollback || !is_stateful_set(ref) ||
+    if (!tt_rollback_reads_claims(world, change->resource) ||
         !tt_str_eq_c(tt_json_mut_get_str(set, WHEN_SCALED), "Delete")) {
         return true;
     }

@@ -19,6 +19,9 @@ bool tt_rollback_keeps(const struct tt_stack_world *world, const struct tt_stack
 /* Reports whether deleting the object `ref` would delete a claim or a volume that predates the
  * failed update. */
 bool tt_rollback_loses_volume(const struct tt_stack_world *world, const struct tt_object_ref *ref);
+/* Reports whether tt_rollback_retain_claims may read claims for the resource. */
+bool tt_rollback_reads_claims(const struct tt_stack_world *world,
+                              const struct tt_stack_resource *resource);
 /* Sets whenScaled to Retain in the desired StatefulSet if a rollback removes a replica whose claim
  * predates the failed update. Returns false if the document is full. */
 bool tt_rollback_retain_claims(const struct tt_stack_world *world,

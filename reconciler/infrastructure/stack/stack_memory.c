@@ -1,7 +1,7 @@
 /* A resource's state depends on the active spec, the kinds, its own object and row, the objects of
- * its dependencies, and the objects outside the Stack that it references. Generations track the spec
- * and the kinds. Changes of the Stack's objects are read from the store's history since the last
- * pass, and those of other objects from their revisions.
+ * its dependencies, and the objects outside the Stack that it references. Generations track the
+ * spec and the kinds. Changes of the Stack's objects are read from the store's history since the
+ * last pass, and those of other objects from their revisions.
  *
  * Failure: if the history is compacted or too long, the revision of each object and row is read
  * instead. Other writers thus cannot discard the cache, on which a Stack that needs several passes
@@ -11,6 +11,7 @@
 #include "base/map.h"
 #include "base/share.h"
 #include "model/stack/evaluate.h"
+#include "model/stack/policy/rollback.h"
 #include "model/stack/reference.h"
 #include "reconciler/infrastructure/stack/stack_attempt.h"
 
@@ -187,6 +188,12 @@ static bool has_touched_external(const struct stack_pass *stack,
            tt_references_each(resource->kind, resource->object, NULL, &visit) != 0;
 }
 
+bool stack_is_tracked(const struct stack_pass *stack, const struct tt_stack_resource *resource)
+{
+    return !tt_rollback_reads_claims(&stack->world, resource) &&
+           !has_touched_external(stack, resource, UINT64_MAX);
+}
+
 /* Invalidates the changed resources and their dependents. Returns false if the whole cache is
  * invalid. */
 static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
@@ -201,7 +208,10 @@ static bool refresh(struct stack_cache *cache, const struct stack_pass *stack)
     }
     for (uint32_t i = 0; i < cache->count; i++) {
         const struct tt_stack_resource *resource = &stack->graph.resources[i];
-        bool is_touched = touched[i] || has_touched_external(stack, resource, cache->revision);
+        bool is_cached =
+            cache->is_settled[i] || (cache->states != NULL && cache->states[i] != NULL);
+        bool is_touched =
+            touched[i] || (is_cached && has_touched_external(stack, resource, cache->revision));
         for (uint32_t n = 0; n < resource->need_count; n++) {
             is_touched |= touched[resource->needs[n]];
         }
@@ -283,7 +293,8 @@ void stack_cache_state(struct stack_pass *stack, uint32_t at, bool is_cacheable)
     }
     drop_state(cache, at);
     if (!is_cacheable || state->step == STACK_READY || state->is_deferred ||
-        state->approval_id != 0 || state->owned_size < LARGE_OBJECT_SIZE) {
+        state->approval_id != 0 || state->owned_size < LARGE_OBJECT_SIZE ||
+        !stack_is_tracked(stack, &stack->graph.resources[at])) {
         return;
     }
     if (cache->states == NULL) {

@@ -27,6 +27,10 @@ void stack_drop_cache(struct stack_caches *caches, struct tt_str key);
  * after reading the Stack's graph. Leaves is_cached NULL if the Stack's namespace has used its
  * share of `caches`. */
 void stack_load_cache(struct stack_caches *caches, struct stack_pass *stack);
+/* Reports whether the cache can detect every change of the resource's inputs. It cannot for an
+ * external reference to a missing object or to one of the Stack, or for the claims that a rollback
+ * reads. Caching such a resource would also count as progress in every pass (ADR 0915). */
+bool stack_is_tracked(const struct stack_pass *stack, const struct tt_stack_resource *resource);
 /* Reports whether no dependency is written in this pass or about to be, so that references resolve
  * to stored values. */
 bool stack_has_stored_needs(const struct stack_pass *stack,

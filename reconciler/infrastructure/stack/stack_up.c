@@ -560,7 +560,7 @@ static int settle(struct stack_pass *stack, const struct tt_stack_change *change
     if (stack->is_cached != NULL && r == TT_OK && stack->pass->write_count == writes) {
         stack->is_cached[resource - stack->graph.resources] =
             is_ready && !change->is_kept && !is_planning(stack) &&
-            stack_has_stored_needs(stack, resource);
+            stack_has_stored_needs(stack, resource) && stack_is_tracked(stack, resource);
     }
     return r;
 }

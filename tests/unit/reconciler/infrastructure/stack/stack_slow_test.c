@@ -1,4 +1,4 @@
-/* Tests that a Stack converges although no pass has the CPU time for all its resources (ADR 0915). */
+/* Tests that a Stack converges although no pass has the time for all its resources (ADR 0915). */
 #include "model/object/condition.h"
 #include "tests/unit/reconciler/infrastructure/stack/stack_world.h"
 

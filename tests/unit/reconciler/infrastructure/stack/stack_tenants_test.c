@@ -27,6 +27,10 @@ static char *double_quoted(char *text)
     "'apiVersion':'site.tutti.dev/v1','kind':'Placement','spec':{'selector':{'matchLabels':{"      \
     "'a':'b'}},'sites':{}}"
 #define MAP(name) "{'name':'" name "','object':{'apiVersion':'v1','kind':'ConfigMap'}}"
+/* A resource that every pass must check again. */
+#define UNTRACKED                                                                                  \
+    "{'name':'u','object':{'apiVersion':'v1','kind':'ConfigMap','data':{'v':'${configmap/"         \
+    "a:metadata.name}'}}}"
 /* Makes the Stack plan replacements. */
 #define REPLACEABLE                                                                                \
     "{'name':'x','object':{'apiVersion':'" STACK "','kind':'Stack','spec':{'locals':{'a':1},"      \
@@ -359,7 +363,7 @@ static void check_repair(struct world *world, void (*request)(struct tt_object *
 {
     char name[16];
     create(world, &(struct objects){.manifest = ""}, MAP("a"), false);
-    set_spec(world, stack_with(&many_maps, many_maps.count, MAP("a"), ""));
+    set_spec(world, stack_with(&many_maps, many_maps.count, MAP("a") "," UNTRACKED, ""));
     world_edit(world, stack_ref(), ignore_drift);
     world_settle(world);
     world_delete(world, ref_of(&many_maps, 0, name));
