@@ -263,7 +263,7 @@ struct tt_str tt_object_text(const struct tt_kind *kind, struct tt_arena *arena,
                              struct tt_str stored, uint64_t revision, uint32_t *splice)
 {
     struct tt_str head = kind->head;
-    bool needs_defaults = revision < kind->defined_at && kind->type->has_defaults;
+    bool needs_defaults = tt_object_may_lack_defaults(kind, revision);
     /* Never for a storage alias. */
     struct tt_str defaulted =
         needs_defaults ? default_stored(kind, arena, stored, splice) : TT_STR("");

@@ -171,6 +171,11 @@ enum { TT_SPLICE_SIZE = 48 };
 /* Writes `"resourceVersion":"123",` for `revision` to `out`, without a NUL, and returns its length.
  * The text is for insertion at the start of a stored object's metadata, which is never empty. */
 size_t tt_object_splice(uint64_t revision, char out[TT_SPLICE_SIZE]);
+/* Reports whether an object that was stored at `revision` may lack defaults of its current CRD. */
+static inline bool tt_object_may_lack_defaults(const struct tt_kind *kind, uint64_t revision)
+{
+    return revision < kind->defined_at && kind->type->has_defaults;
+}
 /* Returns the JSON to serve as `kind` for an object that was stored at `revision`, still without
  * resourceVersion. That is `stored` itself, or a copy in the arena if it needs another API version,
  * current field names, or the defaults of a newer CRD. *splice is the offset at which

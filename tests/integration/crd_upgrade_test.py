@@ -14,6 +14,8 @@ STRING = {"type": "string"}
 INT_OR_STRING = {"x-kubernetes-int-or-string": True, "anyOf": [{"type": "integer"}, STRING]}
 NUMBER = r"(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))"
 QUANTITY = {"pattern": f"^{NUMBER}(([KMGTPE]i)|[numkMGTPE]|([eE]{NUMBER}))?$"}
+# With 20,000 items, an object grows to 60 MB before the server finds that this does not fit.
+COSTLY_DEFAULT = {"type": "object", "properties": {"s": STRING}, "default": {"s": "x" * 3000}}
 
 
 def version(name, served=True, **properties):
@@ -339,9 +341,9 @@ class Upgrade(unittest.TestCase):
         define()
         names = [f"d{i:03}" for i in range(100)]
         for name in names:
-            self.call("POST", self.url("v1"), {"metadata": {"name": name}, "keys": [{}] * 20_000}, 201)
-        # Each object grows to 60 MB before the server finds that this default does not fit.
-        define(a={"type": "object", "properties": {"s": STRING}, "default": {"s": "x" * 3000}})
+            door = {"metadata": {"name": name}, "keys": [{}] * 20_000}
+            self.call("POST", self.url("v1"), door, 201)
+        define(a=COSTLY_DEFAULT)
         pages = [get("Table", "?limit=500")]
         while token := pages[-1]["metadata"].get("continue"):
             pages.append(get("Table", f"?limit=500&continue={token}"))
@@ -349,6 +351,24 @@ class Upgrade(unittest.TestCase):
         self.assertEqual([row["cells"][0] for page in pages for row in page["rows"]], names)
         items = get("PartialObjectMetadataList", "?limit=500")["items"]
         self.assertEqual([item["metadata"]["name"] for item in items], names)
+
+    def test_a_slow_list_of_one_name_reveals_no_other_name(self):
+        def define(**fields):
+            keys = {"type": "array", "items": {"type": "object", "properties": fields}}
+            self.define(version("v1", keys=keys), has_webhook=False)
+
+        define()
+        for ns in (f"{self.ns}-{i}" for i in range(30)):
+            self.call("POST", "/api/v1/namespaces", {"metadata": {"name": ns}}, 201)
+            for name in "allowed", "hidden":
+                door = {"metadata": {"name": name}, "keys": [{}] * 20_000}
+                self.call("POST", f"/apis/{self.group}/v1/namespaces/{ns}/doors", door, 201)
+        define(a=COSTLY_DEFAULT)
+        path = f"/apis/{self.group}/v1/doors?limit=500&fieldSelector=metadata.name%3Dallowed"
+        accept = {"Accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
+        table = self.client.call("GET", path, None, accept).json
+        self.assertNotIn("continue", table["metadata"])  # a token names the next object
+        self.assertEqual(len(table["rows"]), 30)
 
     def test_padding_does_not_hide_a_new_default_from_a_transition_rule(self):
         def define(item, flags, **subresources):

@@ -638,6 +638,9 @@ class Undecryptable(unittest.TestCase):
 
         self.assertEqual(types(), {"lost": "tutti.dev/undecryptable", "new": "Opaque"})
         self.assertEqual(list(types("?labelSelector=a%3Db")), ["lost"])
+        only_new = "/api/v1/secrets?fieldSelector=metadata.name%3Dnew"
+        self.assertNotIn("lost", client.call("GET", only_new).text)
+        self.assertNotIn("lost", client.call("GET", only_new + "&watch=1&timeoutSeconds=1").text)
         by_name = "fieldSelector=metadata.name%3Dlost"
         self.assertEqual(watch(by_name)()["type"], "ERROR")
         next_event = watch("labelSelector=a%3Db")

@@ -47,9 +47,9 @@ enum {
     PAGE_BYTES_MAX = 48 << 20,
     PAGE_SIZE_FULL = 896 << 10, /* below 2 MiB even with one more maximal object */
     STEP_CPU_MS = 100,
-    UNPAGED_CPU_MS_MAX = 4000, /* of a YAML list, which can neither yield nor end early */
-    MEASURE_SIZE = 64 << 10,   /* read between two readings of the CPU clock, a system call */
-    ITEM_SIZE_MIN = 1 << 10,   /* the least that an object counts toward MEASURE_SIZE */
+    BUFFERED_CPU_MS_MAX = 4000, /* of a list that can neither yield nor end early */
+    MEASURE_SIZE = 64 << 10,    /* read between two readings of the CPU clock, a system call */
+    ITEM_SIZE_MIN = 1 << 10,    /* the least that an object counts toward MEASURE_SIZE */
 };
 #define BY_AGE "/newest" /* placeholder key in newestFirst tokens; not a valid key */
 
@@ -212,10 +212,12 @@ static bool is_full(const struct list_op *op)
     return op->limit > 0 && (op->sent == op->limit || op->sent_size >= PAGE_SIZE_FULL);
 }
 
-/* Adds an object of `size` bytes to the step. Most lists end before the clock is read. */
-static void measure(struct list_step *step, size_t size)
+/* Adds an object to the step. Most lists end before the clock is read. */
+static void measure(struct list_step *step, const struct tt_kind *kind, const struct tt_item *item)
 {
-    step->unmeasured_size += size > ITEM_SIZE_MIN ? size : ITEM_SIZE_MIN;
+    size_t size = item->value.bytes.len > ITEM_SIZE_MIN ? item->value.bytes.len : ITEM_SIZE_MIN;
+    step->unmeasured_size +=
+        tt_object_may_lack_defaults(kind, item->mod_revision) ? MEASURE_SIZE : size;
     if (step->unmeasured_size >= MEASURE_SIZE) {
         uint64_t now_ns = tt_clock_thread_ns();
         step->began_ns = step->began_ns > 0 ? step->began_ns : now_ns;
@@ -242,6 +244,7 @@ static int read_undecryptable(struct api_request *rq, const struct tt_item *item
     if (api_selectors_exact(rq, "metadata.name").len > 0 && rq->path.ns.len > 0) {
         return code;
     }
+    ret_view->text = tt_placeholder_is_selected(item, rq->fields) ? ret_view->text : TT_STR("");
     tt_err_init(err);
     return TT_OK;
 }
@@ -306,12 +309,17 @@ static bool has_room(const struct list_op *op, unsigned count)
            (op->read_size < STEP_SIZE || tt_sm_state(&op->rq->sm) != API_STREAMING);
 }
 
-/* Reports whether the page ends before the next object is read, even if it is empty. A dialect may
- * take an empty page for the end of the list. */
+/* Reports whether the page ends before the next object is read, even if it is empty. The token
+ * then names that object, which a client that may list only one name or node must not learn. A
+ * dialect may take an empty page for the end of the list. */
 static bool ends_early(const struct api_request *rq, const struct list_op *op)
 {
-    return (op->newest != NULL && api_newest_is_over_limit(op->newest)) ||
-           (is_slow(op) && op->limit > 0 && rq->dialect == NULL);
+    if (op->newest != NULL && api_newest_is_over_limit(op->newest)) {
+        return true;
+    }
+    return is_slow(op) && op->limit > 0 && rq->dialect == NULL &&
+           api_selectors_exact(rq, "metadata.name").len == 0 &&
+           api_selectors_exact(rq, "spec.nodeName").len == 0;
 }
 
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
@@ -327,9 +335,10 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             *ret_end = true;
             return end_page(rq, op, item, err);
         }
-        if (rq->is_yaml && op->step.cpu_ms >= UNPAGED_CPU_MS_MAX) {
-            return TT_FAIL(err, TT_ETOOLARGE,
-                           "the list takes too long to build as YAML: set limit, or request JSON");
+        if (op->step.cpu_ms >= BUFFERED_CPU_MS_MAX && rq->dialect == NULL) {
+            return TT_FAIL(
+                err, TT_ETOOLARGE,
+                "the list takes too long to build: select one namespace, or request JSON");
         }
         struct api_view view = {0};
         int r = read_item(rq, item, &view, err);
@@ -338,7 +347,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             return r;
         }
         op->read_size += item->value.bytes.len;
-        measure(&op->step, item->value.bytes.len);
+        measure(&op->step, rq->kind, item);
         if (view.text.len == 0) {
             continue;
         }
