@@ -3,6 +3,7 @@
 
 Usage: crd_upgrade_test.py [unittest arguments]
 """
+import base64
 import unittest
 
 from api_server import Watch
@@ -360,15 +361,18 @@ class Upgrade(unittest.TestCase):
         define()
         for ns in (f"{self.ns}-{i}" for i in range(30)):
             self.call("POST", "/api/v1/namespaces", {"metadata": {"name": ns}}, 201)
-            for name in "allowed", "hidden":
-                door = {"metadata": {"name": name}, "keys": [{}] * 20_000}
+            for name, count in ("allowed", 20_000), ("hidden1", 1), ("hidden2", 1):
+                door = {"metadata": {"name": name}, "keys": [{}] * count}
                 self.call("POST", f"/apis/{self.group}/v1/namespaces/{ns}/doors", door, 201)
         define(a=COSTLY_DEFAULT)
         path = f"/apis/{self.group}/v1/doors?limit=500&fieldSelector=metadata.name%3Dallowed"
         accept = {"Accept": "application/json;as=Table;g=meta.k8s.io;v=v1"}
-        table = self.client.call("GET", path, None, accept).json
-        self.assertNotIn("continue", table["metadata"])  # a token names the next object
-        self.assertEqual(len(table["rows"]), 30)
+        pages = [self.client.call("GET", path, None, accept).json]
+        while token := pages[-1]["metadata"].get("continue"):
+            self.assertNotIn(b"hidden", base64.urlsafe_b64decode(token + "=="))
+            pages.append(self.client.call("GET", f"{path}&continue={token}", None, accept).json)
+        self.assertGreater(len(pages), 1)
+        self.assertEqual(sum(len(page["rows"]) for page in pages), 30)
 
     def test_padding_does_not_hide_a_new_default_from_a_transition_rule(self):
         def define(item, flags, **subresources):

@@ -62,23 +62,23 @@ struct lister {
 
 /* The work since the list last got the thread. */
 struct list_step {
-    size_t unmeasured_size; /* read since the CPU clock was */
+    size_t unmeasured_size; /* since the last reading of the CPU clock */
     uint64_t began_ns;      /* the first reading of that clock; 0: none */
     uint64_t cpu_ms;        /* spent since then */
 };
 
 struct list_op {
-    struct api_request *rq; /* borrowed */
-    struct tt_list link;    /* in lister->streams, or unlinked */
-    struct api_range whole; /* range of the whole collection */
-    struct tt_str from, to; /* remaining range; in the arena */
-    uint64_t at_revision;   /* of the scan; 0 for the version's own */
-    uint64_t revision;      /* reported to the client */
-    uint64_t limit;         /* 0 if unlimited */
-    uint64_t sent;          /* objects written so far */
-    size_t sent_size;       /* their bytes */
-    size_t read_size;       /* bytes of the objects read since the stream last yielded */
-    struct list_step step;
+    struct api_request *rq;        /* borrowed */
+    struct tt_list link;           /* in lister->streams, or unlinked */
+    struct api_range whole;        /* range of the whole collection */
+    struct tt_str from, to;        /* remaining range; in the arena */
+    uint64_t at_revision;          /* of the scan; 0 for the version's own */
+    uint64_t revision;             /* reported to the client */
+    uint64_t limit;                /* 0 if unlimited */
+    uint64_t sent;                 /* objects written so far */
+    size_t sent_size;              /* their bytes */
+    size_t read_size;              /* bytes of the objects read since the stream last yielded */
+    struct list_step step;         /* reset whenever the list continues */
     uint64_t expected;             /* remaining count from the token; 0 if unknown */
     uint64_t remaining;            /* objects after this page; 0 if not reported */
     uint64_t slow_ms;              /* monotonic; when the stream becomes slow */
@@ -309,17 +309,19 @@ static bool has_room(const struct list_op *op, unsigned count)
            (op->read_size < STEP_SIZE || tt_sm_state(&op->rq->sm) != API_STREAMING);
 }
 
-/* Reports whether the page ends before the next object is read, even if it is empty. The token
- * then names that object, which a client that may list only one name or node must not learn. A
- * dialect may take an empty page for the end of the list. */
+/* Reports whether a buffered page has used its time. A dialect may stop at an empty page. */
+static bool is_overdue(const struct api_request *rq, const struct list_op *op)
+{
+    return is_slow(op) && op->limit > 0 && is_buffered(rq, op) && rq->dialect == NULL;
+}
+
+/* Reports whether the page ends before the next object is matched, even if it is empty. The token
+ * then names that object, which a client that may list only one name or node must not learn. */
 static bool ends_early(const struct api_request *rq, const struct list_op *op)
 {
-    if (op->newest != NULL && api_newest_is_over_limit(op->newest)) {
-        return true;
-    }
-    return is_slow(op) && op->limit > 0 && rq->dialect == NULL &&
-           api_selectors_exact(rq, "metadata.name").len == 0 &&
-           api_selectors_exact(rq, "spec.nodeName").len == 0;
+    return (op->newest != NULL && api_newest_is_over_limit(op->newest)) ||
+           (is_overdue(rq, op) && api_selectors_exact(rq, "metadata.name").len == 0 &&
+            api_selectors_exact(rq, "spec.nodeName").len == 0);
 }
 
 static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end, struct tt_err *err)
@@ -336,9 +338,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
             return end_page(rq, op, item, err);
         }
         if (op->step.cpu_ms >= BUFFERED_CPU_MS_MAX && rq->dialect == NULL) {
-            return TT_FAIL(
-                err, TT_ETOOLARGE,
-                "the list takes too long to build: select one namespace, or request JSON");
+            return TT_FAIL(err, TT_ETOOLARGE, "the list takes too long: request it as plain JSON");
         }
         struct api_view view = {0};
         int r = read_item(rq, item, &view, err);
@@ -351,7 +351,7 @@ static int fill_chunk(struct api_request *rq, struct list_op *op, bool *ret_end,
         if (view.text.len == 0) {
             continue;
         }
-        if (is_full(op)) {
+        if (is_full(op) || is_overdue(rq, op)) {
             *ret_end = true;
             return end_page(rq, op, item, err);
         }
