@@ -462,13 +462,13 @@ static bool is_next_generation(const struct tt_object *object, const struct tt_o
 
 /* Converts the stored object to the normal form in place, so that comparisons with its update find
  * only real changes. An earlier version, a controller or an admission plugin may have stored
- * another form, and a CRD may have gained defaults. */
+ * another form, and a kind may have gained defaults. */
 static bool normalize_stored(const struct tt_object *old, bool is_status)
 {
     if (old->kind->schema != NULL) {
         return kinds_fill_defaults(old->doc, old->kind->type, old->root, false);
     }
-    return !kinds_has_normal_form(old->kind->type) ||
+    return (is_status && !kinds_has_normal_form(old->kind->type)) ||
            kinds_fill_defaults(old->doc, old->kind->type, old->root, is_status);
 }
 

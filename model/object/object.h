@@ -105,7 +105,7 @@ enum tt_object_part {
  * it is a subresource. TT_PART_STATUS takes only status and, for some kinds, annotations other than
  * tutti's from `object`; TT_PART_EPHEMERAL takes only spec.ephemeralContainers; TT_PART_RESIZE
  * takes only the containers' resources and resizePolicy (TT_EINVALID if their names differ).
- * Applies defaults, also to `old` if it has a Kubernetes type, and increments the generation (if
+ * Applies defaults, also to `old`, and increments the generation (if
  * the kind has one) when anything outside metadata and status changed, except for the tags of a
  * kind with has_tags. Returns TT_EBADREQUEST if the name or namespace is set and differs, and
  * TT_ECONFLICT if the uid is set and differs. */
