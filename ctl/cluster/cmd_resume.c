@@ -4,7 +4,8 @@
  * The plan consists of the open effects, the objects whose controllers are suspended and the pods
  * that nodes report as orphaned. If any of them cannot be listed, both commands fail, because a
  * partial plan could hide a deletion. resume_stacks.c adds the plans of Stacks.
- * The resume also fails while a GitRepository is not synced, unless that is allowed (ADR 0645). */
+ * The resume also fails while a GitRepository is not synced or a Placement withholds a change,
+ * unless that is allowed (ADR 0645). */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -31,6 +32,7 @@ enum section {
     REPAIRS,
     EXECUTIONS,
     DELIVERIES,
+    WITHHELD,
     ORPHANS,
     REPOSITORIES,
     ROLLOUTS,
@@ -53,7 +55,9 @@ static const struct {
                  "drift checks"},
     [EXECUTIONS] = {"Executions that repeat their steps since the backup, or handle a timeout",
                     "executions"},
-    [DELIVERIES] = {"Objects that sites overwrite with the hub's version, or delete", "deliveries"},
+    [DELIVERIES] = {"Objects that sites overwrite with the hub's version", "deliveries"},
+    [WITHHELD] = {"Placements that withhold changes, so that sites first apply an earlier version",
+                  "withholding Placements"},
     [ORPHANS] = {"Nodes that remove pods that are not in the backup, with their ephemeral data",
                  "nodes with orphaned pods"},
     [REPOSITORIES] = {"GitRepositories that are not synced, and would apply an outdated commit",
@@ -88,9 +92,11 @@ static const struct {
 struct plan {
     bool yes;                                /* --yes */
     bool allows_unsynced;                    /* --allow-unsynced */
+    bool allows_withheld;                    /* --allow-withheld */
     struct ctl_table *tables[SECTION_COUNT]; /* owned; without headers */
     const struct ctl_resource *resource;     /* borrowed; the one being listed */
     size_t unsynced_count;                   /* rows in REPOSITORIES */
+    size_t withheld_count;                   /* rows in WITHHELD */
     struct tt_str restore_id;                /* borrowed */
     struct tt_map *listed;                   /* owned; for ctl_resume_record */
 };
@@ -123,6 +129,11 @@ static bool is_running(yyjson_val *execution)
 static bool is_delivery(const struct ctl_resource *resource)
 {
     return is_kind(resource, "site.tutti.dev", "Delivery");
+}
+
+static bool is_placement(const struct ctl_resource *resource)
+{
+    return is_kind(resource, "site.tutti.dev", "Placement");
 }
 
 static bool is_storage(const struct ctl_resource *resource)
@@ -195,6 +206,42 @@ static enum section classify_repository(const struct plan *plan, yyjson_val *rep
                : REPOSITORIES;
 }
 
+/* Returns the section of a Delivery, and sets *ret_detail to what the site does with it. */
+static enum section classify_delivery(yyjson_val *delivery, struct tt_str *ret_detail)
+{
+    struct tt_str kind = tt_json_get_str(delivery, "spec.object.kind");
+    if (yyjson_is_true(tt_json_get(delivery, "spec.remove"))) {
+        *ret_detail = TT_STR("the site deletes the object");
+        return DELETIONS;
+    }
+    *ret_detail = tt_is_placeholder(delivery) ? TT_STR("unknown: cannot be decrypted")
+                  : tt_str_eq_c(kind, "Stack")
+                      ? TT_STR("apply; deletes the Stack's resources that this version lacks")
+                  : tt_str_eq_c(kind, "Job")
+                      ? TT_STR("apply; runs the Job again if the site's differs")
+                      : TT_STR("apply");
+    return DELIVERIES;
+}
+
+/* Returns WITHHELD if a Placement's Deliveries may lack its current objects, or else
+ * SECTION_COUNT. The sites cannot report during the pause, so no wave or dependency completes. */
+static enum section classify_placement(yyjson_val *placement, struct tt_str *ret_detail)
+{
+    yyjson_val *ready = tt_condition_find(placement, "Ready");
+    struct tt_str reason = tt_json_get_str(ready, "reason");
+    if (tt_json_get_i64(placement, "status.observedGeneration", 0) !=
+        tt_json_get_i64(placement, "metadata.generation", 0)) {
+        *ret_detail = TT_STR("its last change is not reconciled yet");
+        return WITHHELD;
+    }
+    *ret_detail = tt_json_get_str(ready, "message");
+    return tt_json_get_i64(placement, "status.withheld", 0) > 0 || tt_str_eq_c(reason, "Held") ||
+                   tt_str_eq_c(reason, "Paused") || tt_str_eq_c(reason, "Blocked") ||
+                   tt_str_eq_c(reason, "PlacementFailed")
+               ? WITHHELD
+               : SECTION_COUNT;
+}
+
 /* Returns the object's drift policy, the Stack that can override it, and why it is not ready. */
 static char *describe_external(yyjson_val *object, const char missing[TT_MISSING_SIZE])
 {
@@ -231,9 +278,9 @@ static void add_object(struct plan *plan, yyjson_val *object)
         section = is_running(object) ? EXECUTIONS : SECTION_COUNT;
         detail = tt_json_get_str(object, "spec.stateMachine");
     } else if (is_delivery(resource)) {
-        section = DELIVERIES;
-        detail = tt_str_c(yyjson_is_true(tt_json_get(object, "spec.remove")) ? "delete" : "apply");
-        detail = tt_is_placeholder(object) ? TT_STR("unknown: cannot be decrypted") : detail;
+        section = classify_delivery(object, &detail);
+    } else if (is_placement(resource)) {
+        section = classify_placement(object, &detail);
     } else if (is_kind(resource, "delivery.tutti.dev", "GitRepository")) {
         detail = tt_str_c(action);
         section = classify_repository(plan, object, &detail);
@@ -317,7 +364,7 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
     for (size_t i = 0; r == TT_OK && i < ctl_resources_count(resources); i++) {
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
         if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource) &&
-            !is_storage(resource) && !is_kind(resource, "", "Node") &&
+            !is_placement(resource) && !is_storage(resource) && !is_kind(resource, "", "Node") &&
             other_action(resource) == NULL) {
             continue;
         }
@@ -484,6 +531,7 @@ static int run_plan(const struct ctl_args *args, struct tt_err *err)
     }
     if (r == TT_OK) {
         plan->unsynced_count = ctl_table_row_count(plan->tables[REPOSITORIES]);
+        plan->withheld_count = ctl_table_row_count(plan->tables[WITHHELD]);
         print_sections(plan);
     }
     for (size_t i = 0; i < SECTION_COUNT; i++) {
@@ -519,6 +567,12 @@ static int run_resume(const struct ctl_args *args, struct tt_err *err)
                        "the cluster remains paused: run \"tuttictl sync\" for each GitRepository "
                        "that is not synced, or pass --allow-unsynced to apply its outdated commit");
     }
+    if (plan->withheld_count > 0 && !plan->allows_withheld) {
+        return TT_FAIL(
+            err, TT_EBADREQUEST,
+            "the cluster remains paused: release the changes that Placements withhold "
+            "(docs/ops/backup.md#sites), or pass --allow-withheld to roll sites back first");
+    }
     if (!plan->yes && !confirm()) {
         return TT_FAIL(err, TT_EBADREQUEST,
                        "the cluster remains paused: confirm the plan at the prompt, or pass --yes");
@@ -534,6 +588,8 @@ static const struct ctl_option resume_options[] = {
     CTL_OPTION(struct plan, yes, "yes", 'y', NULL, "Resume without asking for confirmation"),
     CTL_OPTION(struct plan, allows_unsynced, "allow-unsynced", 0, NULL,
                "Resume even if GitRepositories are not synced"),
+    CTL_OPTION(struct plan, allows_withheld, "allow-withheld", 0, NULL,
+               "Resume even if Placements withhold changes from sites"),
     {.name = NULL},
 };
 
@@ -554,7 +610,7 @@ const struct ctl_command ctl_resume_commands[] = {
     },
     {
         .name = "cluster resume",
-        .usage = "[--yes] [--allow-unsynced]",
+        .usage = "[--yes] [--allow-unsynced] [--allow-withheld]",
         .summary = "End the pause that follows a restore.",
         .help = "Shows the output of \"tuttictl cluster plan\" and asks for confirmation. Only\n"
                 "another restore pauses the cluster again. See docs/ops/backup.md.\n\n"

@@ -456,6 +456,7 @@ static int deliver(struct placement_pass *run, size_t at, struct tt_err *err)
     bool is_admitted = waves_admit(run, at);
     tally->has_waiting_sites |= !is_admitted;
     if (!is_admitted || is_blocked(run, at)) {
+        tally->withheld += tt_version_get(run->pass->version, run->locations[at].key) != NULL;
         return deliver_stable(run, at, err);
     }
     r = is_new ? TT_OK : load_delivery(run, at, &delivery, err);

@@ -323,6 +323,13 @@ const char *tally_explain_failure(struct tt_pass *pass, int code, const struct t
     return failure.message;
 }
 
+static bool set_withheld(struct tt_object *object, int64_t count)
+{
+    (void)tt_json_remove_path(object->root, "status.withheld"); /* may be absent */
+    return count == 0 || tt_json_set(object->doc, object->root, "status.withheld",
+                                     yyjson_mut_sint(object->doc, count));
+}
+
 int tally_update_status(const struct tally *tally, struct tt_pass *pass,
                         const struct tt_view *placement, const char *held, struct tt_err *err)
 {
@@ -349,7 +356,8 @@ int tally_update_status(const struct tally *tally, struct tt_pass *pass,
         {"status.readyReplicas", tally->ready},
     };
     size_t count = tally->failure != NULL ? 2 : sizeof numbers / sizeof numbers[0];
-    bool ok = tt_object_set_condition(&object, &ready, pass->now_ms, false);
+    bool ok = tt_object_set_condition(&object, &ready, pass->now_ms, false) &&
+              set_withheld(&object, tally->withheld);
     for (size_t i = 0; ok && i < count; i++) {
         ok = tt_json_set(object.doc, object.root, numbers[i].path,
                          yyjson_mut_sint(object.doc, numbers[i].value));

@@ -14,6 +14,7 @@
 /* The aggregate for one Placement. Each message is in the arena, or NULL if it does not apply. */
 struct tally {
     int64_t sites, objects, applied, replicas, ready; /* as in the status */
+    int64_t withheld;                                 /* as in the status */
     size_t wave;                       /* the first unsettled wave; later ones wait */
     const char *failure;               /* why the namespace is blocked */
     const char *paused;                /* which permission its identity lacks */

@@ -6,6 +6,7 @@ Usage: restore_test.py [unittest arguments]
 import http.server
 import json
 import os
+import re
 import shutil
 import subprocess
 import threading
@@ -683,6 +684,42 @@ class Restore(unittest.TestCase):
         hub.ctl("cluster", "resume", "--yes")
         wait_for("the site changes", lambda: images() != ["v2"])
         self.assertEqual(images(), ["v3"])
+
+    def test_resume_fails_while_a_wave_withholds_a_correction(self):
+        hub = self.enterContext(Cluster(count=1))
+        api = "/apis/site.tutti.dev/v1"
+        placement = f"{api}/namespaces/default/placements/all"
+
+        def images():
+            items = hub.call("GET", f"{api}/deliveries")["items"]
+            return re.findall(r"image-v\d", str([item["spec"] for item in items]))
+
+        def template(image):
+            return {"metadata": {"labels": {"a": "b"}},
+                    "spec": {"containers": [{"name": "c", "image": image}]}}  # fmt: skip
+
+        for name in "canary", "shop":
+            hub.ctl("site", "invite", name)
+            hub.call("PATCH", f"{api}/sites/{name}", {"metadata": {"labels": {"n": name}}}, MERGE)
+        create(hub, DEPLOYMENTS, "web", {"replicas": 0, "selector": {"matchLabels": {"a": "b"}},
+                                         "template": template("image-v1")})  # fmt: skip
+        create(hub, f"{api}/namespaces/default/placements", "all", {"selector": {}, "sites": {}})
+        wait_for("the Deliveries", lambda: images() == ["image-v1"] * 2)
+        waves = [{"sites": {"matchLabels": {"n": "canary"}}}]
+        hub.call("PATCH", placement, {"spec": {"waves": waves}}, MERGE)
+        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+
+        restore(hub)
+        hub.call("PATCH", f"{DEPLOYMENTS}/web", {"spec": {"template": template("image-v2")}}, MERGE)
+        wait_for("the first wave", lambda: hub.call("GET", placement)["status"].get("withheld"))
+        self.assertEqual(images(), ["image-v2", "image-v1"])
+        plan = hub.ctl("cluster", "resume", "--yes", code=2)
+        self.assertRegex(plan, r"withhold changes.*\n +default +placement\S*/all")
+        self.assertTrue(is_paused(hub))
+        hub.call("PATCH", placement, {"spec": {"waves": None}}, MERGE)
+        wait_for("the release", lambda: "withheld" not in hub.call("GET", placement)["status"])
+        self.assertEqual(images(), ["image-v2"] * 2)
+        hub.ctl("cluster", "resume", "--yes")
 
 
 if __name__ == "__main__":
