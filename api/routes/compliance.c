@@ -425,10 +425,12 @@ static uint32_t write_report(struct tt_buf *out, struct reader *reader,
     return splice;
 }
 
+/* A continue token names a finding in scope, so a list of one name must exclude the others here. */
 static bool is_in_scope(const struct api_request *rq, const struct tt_compliance_finding *finding)
 {
     struct tt_str ns = ref_of(finding).ns;
-    return rq->kind->namespaced == (ns.len > 0) && passes(rq->path.ns, ns);
+    return rq->kind->namespaced == (ns.len > 0) && passes(rq->path.ns, ns) &&
+           passes(api_selectors_exact(rq, "metadata.name"), finding->uid);
 }
 
 static int respond_report(struct reader *reader, struct tt_err *err)

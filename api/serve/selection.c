@@ -4,6 +4,7 @@
 
 #include "api/auth/recreation.h"
 #include "api/serve/worker.h"
+#include "model/crd/conversion.h"
 
 /* Restricts a watch of RESOURCE/NAME to that name, in addition to the query's selectors. */
 static int require_name(struct api_request *rq, struct tt_err *err)
@@ -49,6 +50,27 @@ bool api_selectors_match(const struct api_request *rq, yyjson_val *object)
 {
     return tt_label_selector_imatch(rq->labels, tt_json_get(object, "metadata.labels")) &&
            tt_field_selector_match(rq->fields, object);
+}
+
+/* Skips executions of other state machines with a cheap text search. StateMachine names never
+ * contain escapes. */
+static bool mentions_machine(const struct api_request *rq, struct tt_str text)
+{
+    struct tt_str machine = api_selectors_exact(rq, "spec.stateMachine");
+    return machine.len == 0 || !tt_str_eq_c(rq->kind->group, "workflow.tutti.dev") ||
+           tt_str_find_str(text, machine) >= 0;
+}
+
+bool api_selectors_match_text(struct api_request *rq, struct tt_str text)
+{
+    if (api_selectors_all(rq)) {
+        return true;
+    }
+    if (!mentions_machine(rq, text)) {
+        return false;
+    }
+    yyjson_val *root = tt_versions_read(rq->kind, rq->worker->scratch, text);
+    return root != NULL && api_selectors_match(rq, root);
 }
 
 int api_collection_range(struct api_request *rq, struct api_range *ret_range, struct tt_err *err)

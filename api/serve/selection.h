@@ -22,6 +22,8 @@ struct tt_str api_selectors_exact(const struct api_request *rq, const char *path
  * empty, and so select every object. Call api_selectors_parse first. */
 bool api_selectors_all(const struct api_request *rq);
 bool api_selectors_match(const struct api_request *rq, yyjson_val *object);
+/* Matches stored JSON, which it parses in the worker's scratch arena if necessary. */
+bool api_selectors_match_text(struct api_request *rq, struct tt_str text);
 
 struct api_range {
     struct tt_str from; /* first key: the collection's prefix */

@@ -253,6 +253,11 @@ static int prepare_change(struct tt_watch *watch, struct watch_context **context
 /* Sends the current change to a watch. Returns 0 if it was sent or filtered out. */
 static int send_change(struct tt_watch *watch, struct watch_context *context)
 {
+    const struct tt_item *item =
+        context->now.item != NULL ? context->now.item : context->before.item;
+    if (item != NULL && tt_field_selector_excludes_key(watch->filter.fields, item->key)) {
+        return TT_OK;
+    }
     int r = prepare_change(watch, &context);
     if (r) {
         return r;

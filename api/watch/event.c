@@ -152,7 +152,7 @@ static bool side_matches(struct watch_context *context, struct watch_side *side,
     }
     yyjson_val *root = root_for(context, side, filter->kind);
     if (side->is_placeholder) {
-        return tt_placeholder_is_selected(side->item, filter->fields);
+        return true; /* its labels are unknown, and omitting it would report a deletion */
     }
     if (!root) {
         return false;

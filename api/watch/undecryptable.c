@@ -33,11 +33,3 @@ struct tt_str tt_item_placeholder(const struct tt_item *item, const struct tt_se
     *ret_splice = (uint32_t)strlen(head);
     return tt_str_c(text != NULL ? text : "");
 }
-
-bool tt_placeholder_is_selected(const struct tt_item *item, const struct tt_field_selector *fields)
-{
-    struct tt_object_ref ref;
-    struct tt_str name;
-    return fields == NULL || !tt_field_selector_exact(fields, "metadata.name", &name) ||
-           (tt_key_parse(item->key, &ref) && tt_str_eq(ref.name, name));
-}

@@ -1,6 +1,7 @@
 /* Field selectors: path=value terms over the fields that a kind lists. Values may escape ',', '='
  * and '\' with a backslash. A missing field is treated as empty. Parsing needs no kind, so a
  * request can be authorized by its selector before the response reveals which kinds exist. */
+#include "model/object/keys.h"
 #include "model/object/selector.h"
 
 #include <stdlib.h>
@@ -280,6 +281,14 @@ bool tt_field_selector_exact(const struct tt_field_selector *selector, const cha
     }
     *ret_value = found->value;
     return true;
+}
+
+bool tt_field_selector_excludes_key(const struct tt_field_selector *selector, struct tt_str key)
+{
+    struct tt_object_ref ref;
+    struct tt_str name;
+    return selector != NULL && tt_field_selector_exact(selector, "metadata.name", &name) &&
+           tt_key_parse(key, &ref) && !tt_str_eq(ref.name, name);
 }
 
 bool tt_field_selector_only(const struct tt_field_selector *selector, const char *path,

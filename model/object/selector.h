@@ -80,6 +80,10 @@ bool tt_field_selector_match(const struct tt_field_selector *selector, yyjson_va
  * turns lists and watches by metadata.name into a lookup. */
 bool tt_field_selector_exact(const struct tt_field_selector *selector, const char *path,
                              struct tt_str *ret_value);
+/* Reports whether the selector, which may be NULL, requires another metadata.name than that of the
+ * object with the store key `key`. Lists and watches must not read such an object, because a client
+ * that selects one name may lack the permission to learn of others, even from an error. */
+bool tt_field_selector_excludes_key(const struct tt_field_selector *selector, struct tt_str key);
 /* Reports whether the selector has exactly one term and that term is an equality on `path`. If so,
  * sets *ret_value to its value, borrowed from the selector. */
 bool tt_field_selector_only(const struct tt_field_selector *selector, const char *path,

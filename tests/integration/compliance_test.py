@@ -227,6 +227,8 @@ class Compliance(AwsTest):
         self.assertEqual(names, sorted(f"m{i}" for i in range(1010)))
         self.assertEqual(self.cluster.ctl("get", "reports", "-n", "many").count("ConfigMap"), 1010)
         self.call("GET", f"{path}?limit=1&continue=x", codes=(400,))
+        by_name = self.call("GET", f"{path}?limit=1&fieldSelector=metadata.name%3Dnone")
+        self.assertNotIn("continue", by_name["metadata"])  # a token would name another object
 
     def test_an_exception_applies_until_it_expires(self):
         self.namespace("excepted")

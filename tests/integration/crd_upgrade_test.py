@@ -353,6 +353,16 @@ class Upgrade(unittest.TestCase):
         items = get("PartialObjectMetadataList", "?limit=500")["items"]
         self.assertEqual([item["metadata"]["name"] for item in items], names)
 
+    def test_a_list_or_watch_of_one_name_converts_no_other_object(self):
+        self.create("hidden")
+        self.define(V1, V2)
+        self.webhook.is_broken = True
+        path = f"/apis/{self.group}/v2/doors?fieldSelector=metadata.name%3D"
+        self.assertEqual(self.client.call("GET", path + "hidden").code, 500)
+        self.assertEqual(self.call("GET", path + "allowed")["items"], [])
+        events = self.client.call("GET", path + "allowed&watch=1&timeoutSeconds=1")
+        self.assertEqual(events.text, "")
+
     def test_a_slow_list_of_one_name_reveals_no_other_name(self):
         def define(**fields):
             keys = {"type": "array", "items": {"type": "object", "properties": fields}}

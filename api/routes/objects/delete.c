@@ -467,6 +467,8 @@ static int collection_proposed(struct api_request *rq, const struct api_outcome 
     return TT_OK;
 }
 
+enum { BATCH_READ_SIZE_MAX = 8 << 20 }; /* including the objects that do not match */
+
 /* Returns the smallest key greater than `key`. */
 static int key_after(struct api_request *rq, struct tt_str key, struct tt_str *ret_next,
                      struct tt_err *err)
@@ -491,14 +493,17 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
     }
     const struct tt_item *item = NULL;
     const struct tt_item *newest = NULL;
-    while (r == TT_OK && batch->op_count + batch->pending_count < BATCH_OPS &&
-           batch->size < BATCH_SIZE_MAX && !tt_reviews_is_depleted(batch->reviews) &&
+    size_t read_size = 0;
+    while (r == TT_OK && read_size < BATCH_READ_SIZE_MAX &&
+           batch->op_count + batch->pending_count < BATCH_OPS && batch->size < BATCH_SIZE_MAX &&
+           !tt_reviews_is_depleted(batch->reviews) &&
            batch->scanned_size < TT_ADMISSION_SCANNED_SIZE_MAX && (item = tt_scan_next(scan))) {
         r = add_item(rq, op, item, batch, err);
         if (batch->has_deferred) {
             break;
         }
         newest = item;
+        read_size += item->value.bytes.len;
         if (r == TT_EPENDING) { /* the batch's webhook calls are sent together */
             batch->pending_count++;
             r = TT_OK;

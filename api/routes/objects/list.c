@@ -132,27 +132,6 @@ static int narrow_to_name(struct api_request *rq, struct list_op *op, struct tt_
 
 /* ---- writing ---- */
 
-/* Skips executions of other state machines with a cheap text search. StateMachine names never
- * contain escapes. */
-static bool mentions_machine(const struct api_request *rq, struct tt_str text)
-{
-    struct tt_str machine = api_selectors_exact(rq, "spec.stateMachine");
-    return machine.len == 0 || !tt_str_eq_c(rq->kind->group, "workflow.tutti.dev") ||
-           tt_str_find_str(text, machine) >= 0;
-}
-
-static bool matches(struct api_request *rq, struct tt_str text)
-{
-    if (api_selectors_all(rq)) {
-        return true;
-    }
-    if (!mentions_machine(rq, text)) {
-        return false;
-    }
-    yyjson_val *root = tt_versions_read(rq->kind, rq->worker->scratch, text);
-    return root != NULL && api_selectors_match(rq, root);
-}
-
 static int write_item(struct api_request *rq, struct list_op *op, const struct tt_item *item,
                       const struct api_view *view, struct tt_err *err)
 {
@@ -244,7 +223,6 @@ static int read_undecryptable(struct api_request *rq, const struct tt_item *item
     if (api_selectors_exact(rq, "metadata.name").len > 0 && rq->path.ns.len > 0) {
         return code;
     }
-    ret_view->text = tt_placeholder_is_selected(item, rq->fields) ? ret_view->text : TT_STR("");
     tt_err_init(err);
     return TT_OK;
 }
@@ -269,6 +247,10 @@ static int read_item(struct api_request *rq, const struct tt_item *item, struct 
 {
     struct tt_arena *scratch = rq->worker->scratch;
     struct tt_str stored;
+    if (tt_field_selector_excludes_key(rq->fields, item->key)) {
+        ret_view->text = TT_STR("");
+        return TT_OK;
+    }
     tt_arena_reset(scratch);
     int r = tt_item_text(item, rq->worker->api->config.sealer, scratch, &stored, err);
     if (r) {
@@ -280,7 +262,7 @@ static int read_item(struct api_request *rq, const struct tt_item *item, struct 
         return name_unconverted(rq, item, r, err);
     }
     ret_view->splice = text.ptr == stored.ptr ? item->value.splice : (uint32_t)rq->kind->head.len;
-    ret_view->text = matches(rq, text) ? text : TT_STR("");
+    ret_view->text = api_selectors_match_text(rq, text) ? text : TT_STR("");
     return TT_OK;
 }
 
@@ -469,6 +451,9 @@ static int convert_batch(struct api_request *rq, struct list_op *op, struct tt_e
     api_convert_restart(rq);
     const struct tt_item *item;
     for (size_t i = 0; r == TT_OK && i < CONVERT_ITEMS && (item = tt_scan_next(scan)); i++) {
+        if (tt_field_selector_excludes_key(rq->fields, item->key)) {
+            continue;
+        }
         struct tt_str text = item->value.bytes;
         tt_arena_reset(rq->worker->scratch);
         tt_err_init(err);
@@ -646,7 +631,7 @@ static int list_from(struct api_request *rq, struct tt_version *version, struct 
     }
     if (rq->query.newest_first) {
         uint64_t count = tt_version_count_range(version, op->from, op->to);
-        op->newest = api_newest_new(op->scan, count, op->until);
+        op->newest = api_newest_new(op->scan, count, op->until, rq->fields);
     } else if (!api_selectors_all(rq)) {
         op->found = find_candidates(rq, op);
     }

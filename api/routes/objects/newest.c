@@ -45,7 +45,8 @@ static void heap_sort(struct place *heap, size_t count)
     }
 }
 
-struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t until)
+struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t until,
+                                  const struct tt_field_selector *fields)
 {
     struct api_newest *newest = TT_NEW(struct api_newest);
     const struct tt_item *item;
@@ -53,7 +54,8 @@ struct api_newest *api_newest_new(struct tt_scan *scan, uint64_t count, uint64_t
     struct place *entries = newest->entries = tt_xcalloc(count_max + 1, sizeof *entries);
     while ((item = tt_scan_next(scan)) != NULL) {
         struct place entry = {item->create_revision, item};
-        if (until > 0 && entry.created > until) {
+        if ((until > 0 && entry.created > until) ||
+            tt_field_selector_excludes_key(fields, item->key)) {
             continue;
         }
         if (newest->count < count_max) {

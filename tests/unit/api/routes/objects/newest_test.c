@@ -19,7 +19,7 @@ static void assert_order(struct tt_store *store, uint64_t until, unsigned newest
     struct tt_scan *scan = NULL;
     assert_int_equal(tt_scan_new(version, TT_STR("k/"), TT_STR("k0"), 0, &scan, NULL), 0);
     uint64_t count = tt_version_count_range(version, TT_STR("k/"), TT_STR("k0"));
-    struct api_newest *all = api_newest_new(scan, count, until);
+    struct api_newest *all = api_newest_new(scan, count, until, NULL);
     for (unsigned i = newest; i > 0; i--) {
         const struct tt_item *item = api_newest_next(all);
         assert_non_null(item);
@@ -70,7 +70,7 @@ static void items_per_request_are_limited(void **state)
     tt_store_publish(store);
     struct tt_version *version = tt_store_version(store);
     assert_int_equal(tt_scan_new(version, TT_STR("k/"), TT_STR("k0"), 0, &scan, NULL), 0);
-    struct api_newest *all = api_newest_new(scan, COUNT, 0);
+    struct api_newest *all = api_newest_new(scan, COUNT, 0, NULL);
     uint64_t revision = tt_version_revision(version);
     for (unsigned i = 0; i < API_NEWEST_MAX; i++) {
         assert_int_equal(api_newest_next(all)->create_revision, revision - i);
