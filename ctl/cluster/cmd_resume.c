@@ -4,7 +4,7 @@
  * The plan consists of the open effects, the objects whose controllers are suspended and the pods
  * that nodes report as orphaned. If any of them cannot be listed, both commands fail, because a
  * partial plan could hide a deletion. resume_stacks.c adds the plans of Stacks.
- * The resume also fails while a GitRepository is not synced or a Placement withholds a change,
+ * The resume also fails while a GitRepository is not synced or a change is withheld from a site,
  * unless that is allowed (ADR 0645). */
 #include <stdio.h>
 #include <unistd.h>
@@ -56,8 +56,8 @@ static const struct {
     [EXECUTIONS] = {"Executions that repeat their steps since the backup, or handle a timeout",
                     "executions"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version", "deliveries"},
-    [WITHHELD] = {"Placements that withhold changes, so that sites first apply an earlier version",
-                  "withholding Placements"},
+    [WITHHELD] = {"Changes that are withheld from sites, which first apply an earlier version",
+                  "withheld from sites"},
     [ORPHANS] = {"Nodes that remove pods that are not in the backup, with their ephemeral data",
                  "nodes with orphaned pods"},
     [REPOSITORIES] = {"GitRepositories that are not synced, and would apply an outdated commit",
@@ -279,6 +279,10 @@ static void add_object(struct plan *plan, yyjson_val *object)
         detail = tt_json_get_str(object, "spec.stateMachine");
     } else if (is_delivery(resource)) {
         section = classify_delivery(object, &detail);
+        /* An object has a Delivery for each site. */
+        (void)ctl_resume_record(plan->listed, CTL_RESUME_DELIVERED,
+                                tt_json_get_str(object, "spec.object.kind"),
+                                tt_json_get(object, "spec.object.metadata"));
     } else if (is_placement(resource)) {
         section = classify_placement(object, &detail);
     } else if (is_kind(resource, "delivery.tutti.dev", "GitRepository")) {
@@ -471,6 +475,7 @@ static int add_stacks(struct plan *plan, struct ctl_session *session, struct tt_
                                        .changes = plan->tables[STACK_CHANGES],
                                        .rollbacks = plan->tables[ROLLBACKS],
                                        .unplanned = plan->tables[UNPLANNED],
+                                       .withheld = plan->tables[WITHHELD],
                                        .listed = plan->listed};
     return ctl_resume_add_stacks(&stacks, err);
 }
@@ -570,7 +575,7 @@ static int run_resume(const struct ctl_args *args, struct tt_err *err)
     if (plan->withheld_count > 0 && !plan->allows_withheld) {
         return TT_FAIL(
             err, TT_EBADREQUEST,
-            "the cluster remains paused: release the changes that Placements withhold "
+            "the cluster remains paused: release the changes that are withheld from sites "
             "(docs/ops/backup.md#sites), or pass --allow-withheld to roll sites back first");
     }
     if (!plan->yes && !confirm()) {
@@ -589,7 +594,7 @@ static const struct ctl_option resume_options[] = {
     CTL_OPTION(struct plan, allows_unsynced, "allow-unsynced", 0, NULL,
                "Resume even if GitRepositories are not synced"),
     CTL_OPTION(struct plan, allows_withheld, "allow-withheld", 0, NULL,
-               "Resume even if Placements withhold changes from sites"),
+               "Resume even if changes are withheld from sites"),
     {.name = NULL},
 };
 

@@ -16,12 +16,24 @@ enum { ARENA_CHUNK = 64 << 10, ARENA_MAX = 256 << 20 };
 /* One namespace must not delay the resume, or displace the rows of others. */
 enum { NAMESPACE_MS_MAX = 5000, NAMESPACE_CHANGES_MAX = 20000, DETAIL_SIZE_MAX = 500 };
 
+/* Returns the key of an object in `listed`, which the caller frees. */
+static char *key_of(const char *section, struct tt_str kind, yyjson_val *named)
+{
+    return tt_xasprintf("%s/%.*s/%.*s/%.*s", section, TT_STR_ARG(kind),
+                        TT_STR_ARG(tt_json_get_str(named, "namespace")),
+                        TT_STR_ARG(tt_json_get_str(named, "name")));
+}
+
+static bool is_delivered(const struct tt_map *listed, struct tt_str kind, yyjson_val *named)
+{
+    TT_AUTO_FREE char *key = key_of(CTL_RESUME_DELIVERED, kind, named);
+    return tt_map_get(listed, tt_str_c(key)) != NULL;
+}
+
 bool ctl_resume_record(struct tt_map *listed, const char *section, struct tt_str kind,
                        yyjson_val *named)
 {
-    TT_AUTO_FREE char *key = tt_xasprintf("%s/%.*s/%.*s/%.*s", section, TT_STR_ARG(kind),
-                                          TT_STR_ARG(tt_json_get_str(named, "namespace")),
-                                          TT_STR_ARG(tt_json_get_str(named, "name")));
+    TT_AUTO_FREE char *key = key_of(section, kind, named);
     bool is_new = tt_map_get(listed, tt_str_c(key)) == NULL;
     TT_IGNORE(tt_map_set(listed, tt_str_c(key), listed, NULL)); /* if full, rows may repeat */
     return is_new;
@@ -83,6 +95,18 @@ static void add_change(struct ctl_resume_stacks *plan, yyjson_val *change, bool 
     }
 }
 
+/* Lists a pending change of an object whose Deliveries therefore have an earlier version. */
+static void add_withheld(struct ctl_resume_stacks *plan, yyjson_val *change)
+{
+    struct tt_str kind = tt_json_get_str(change, "kind"), stack = tt_json_get_str(change, "stack");
+    if (stack.len > 0 && is_delivered(plan->listed, kind, change) &&
+        ctl_resume_record(plan->listed, "withheld", kind, change)) {
+        TT_AUTO_FREE char *detail =
+            tt_xasprintf("the Stack %.*s has not changed it yet", TT_STR_ARG(stack));
+        add_named(plan->withheld, kind, change, detail);
+    }
+}
+
 static int check_time(const struct ctl_resume_stacks *plan, struct tt_err *err)
 {
     return tt_clock_ms(tt_clock_real()) - plan->ns_start_ms <= NAMESPACE_MS_MAX
@@ -109,6 +133,9 @@ static int add_changes(struct ctl_resume_stacks *plan, const struct ctl_plan_req
                            "its namespace has too many changes: run \"tuttictl plan\"");
         }
         add_change(plan, change, request->replaces);
+        if (!request->replaces) { /* a rollback is not a correction */
+            add_withheld(plan, change);
+        }
     }
     return TT_OK;
 }

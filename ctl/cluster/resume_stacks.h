@@ -10,10 +10,13 @@
 #include "ctl/common/session.h"
 #include "ctl/common/table.h"
 
+/* The section under which the caller first records the objects that have a Delivery. */
+#define CTL_RESUME_DELIVERED "delivered"
+
 /* The tables have four columns: indentation, namespace, object and detail. */
 struct ctl_resume_stacks {
     struct ctl_session *session;
-    struct ctl_table *deletions, *changes, *rollbacks, *unplanned;
+    struct ctl_table *deletions, *changes, *rollbacks, *unplanned, *withheld;
     struct tt_map *listed; /* the changes that have a row */
     char *ns;              /* owned; the namespace being planned; initially NULL */
     uint64_t ns_start_ms;  /* monotonic */

@@ -714,12 +714,43 @@ class Restore(unittest.TestCase):
         wait_for("the first wave", lambda: hub.call("GET", placement)["status"].get("withheld"))
         self.assertEqual(images(), ["image-v2", "image-v1"])
         plan = hub.ctl("cluster", "resume", "--yes", code=2)
-        self.assertRegex(plan, r"withhold changes.*\n +default +placement\S*/all")
+        self.assertRegex(plan, r"earlier version:\n +default +placement\S*/all")
         self.assertTrue(is_paused(hub))
         hub.call("PATCH", placement, {"spec": {"waves": None}}, MERGE)
         wait_for("the release", lambda: "withheld" not in hub.call("GET", placement)["status"])
         self.assertEqual(images(), ["image-v2"] * 2)
         hub.ctl("cluster", "resume", "--yes")
+
+    def test_resume_fails_while_a_stack_withholds_a_correction(self):
+        hub = self.enterContext(Cluster(count=1))
+        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+
+        def resource(name, image, replicas, **more):
+            template = {"metadata": {"labels": {"a": name}},
+                        "spec": {"containers": [{"name": "c", "image": image}]}}  # fmt: skip
+            spec = {"replicas": replicas, "selector": {"matchLabels": {"a": name}}}
+            body = {"apiVersion": "apps/v1", "kind": "Deployment"}
+            body["spec"] = {**spec, "template": template}
+            return {"name": name, "object": body, **more}
+
+        def status():
+            return hub.call("GET", f"{stacks}/s")["status"]
+
+        hub.ctl("site", "invite", "shop")
+        create(hub, stacks, "s", {"resources": [resource("web", "v1", 0)]})
+        create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
+               {"selector": {}, "sites": {}})  # fmt: skip
+        wait_for("the Delivery", lambda: hub.call("GET", DELIVERIES)["items"])
+        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+
+        restore(hub)
+        resources = [resource("gate", "v1", 1), resource("web", "v2", 0, dependsOn=["gate"])]
+        hub.call("PATCH", f"{stacks}/s", {"spec": {"resources": resources}}, MERGE)
+        wait_for("the Stack waits", lambda: "for gate" in str(status()))
+        plan = hub.ctl("cluster", "resume", "--yes", code=2)
+        self.assertRegex(plan, r"deployment/web +the Stack \S+ has not changed it yet")
+        hub.ctl("cluster", "resume", "--yes", "--allow-withheld")
+        self.assertFalse(is_paused(hub))
 
 
 if __name__ == "__main__":
