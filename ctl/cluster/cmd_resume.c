@@ -279,10 +279,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
         detail = tt_json_get_str(object, "spec.stateMachine");
     } else if (is_delivery(resource)) {
         section = classify_delivery(object, &detail);
-        /* An object has a Delivery for each site. */
-        (void)ctl_resume_record(plan->listed, CTL_RESUME_DELIVERED,
-                                tt_json_get_str(object, "spec.object.kind"),
-                                tt_json_get(object, "spec.object.metadata"));
+        ctl_resume_record_delivered(plan->listed, tt_json_get(object, "spec.object"));
     } else if (is_placement(resource)) {
         section = classify_placement(object, &detail);
     } else if (is_kind(resource, "delivery.tutti.dev", "GitRepository")) {

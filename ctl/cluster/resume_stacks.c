@@ -26,7 +26,7 @@ static char *key_of(const char *section, struct tt_str kind, yyjson_val *named)
 
 static bool is_delivered(const struct tt_map *listed, struct tt_str kind, yyjson_val *named)
 {
-    TT_AUTO_FREE char *key = key_of(CTL_RESUME_DELIVERED, kind, named);
+    TT_AUTO_FREE char *key = key_of("delivered", kind, named);
     return tt_map_get(listed, tt_str_c(key)) != NULL;
 }
 
@@ -37,6 +37,17 @@ bool ctl_resume_record(struct tt_map *listed, const char *section, struct tt_str
     bool is_new = tt_map_get(listed, tt_str_c(key)) == NULL;
     TT_IGNORE(tt_map_set(listed, tt_str_c(key), listed, NULL)); /* if full, rows may repeat */
     return is_new;
+}
+
+void ctl_resume_record_delivered(struct tt_map *listed, yyjson_val *manifest)
+{
+    yyjson_val *metadata = yyjson_obj_get(manifest, "metadata");
+    struct tt_str ns = tt_json_get_str(metadata, "namespace");
+    /* An object has a Delivery for each site. */
+    if (ctl_resume_record(listed, "delivered", tt_json_get_str(manifest, "kind"), metadata) &&
+        ns.len > 0) {
+        TT_IGNORE(tt_map_set(listed, ns, listed, NULL)); /* other keys contain a slash */
+    }
 }
 
 static void add_named(struct ctl_table *table, struct tt_str kind, yyjson_val *named,
@@ -99,7 +110,8 @@ static void add_change(struct ctl_resume_stacks *plan, yyjson_val *change, bool 
 static void add_withheld(struct ctl_resume_stacks *plan, yyjson_val *change)
 {
     struct tt_str kind = tt_json_get_str(change, "kind"), stack = tt_json_get_str(change, "stack");
-    if (stack.len > 0 && is_delivered(plan->listed, kind, change) &&
+    bool is_release = tt_str_eq_c(tt_json_get_str(change, "action"), "release");
+    if (stack.len > 0 && !is_release && is_delivered(plan->listed, kind, change) &&
         ctl_resume_record(plan->listed, "withheld", kind, change)) {
         TT_AUTO_FREE char *detail =
             tt_xasprintf("the Stack %.*s has not changed it yet", TT_STR_ARG(stack));
@@ -232,7 +244,12 @@ static int add_stack_page(void *ctx, yyjson_val *root, struct tt_err *err)
         }
         if (add_stack(plan, stack, &cause) != TT_OK) {
             TT_AUTO_FREE char *text = tt_err_text(&cause);
-            add_named(plan->unplanned, TT_STR("Stack"), yyjson_obj_get(stack, "metadata"), text);
+            yyjson_val *metadata = yyjson_obj_get(stack, "metadata");
+            add_named(plan->unplanned, TT_STR("Stack"), metadata, text);
+            if (tt_map_get(plan->listed, ns) != NULL) {
+                add_named(plan->withheld, TT_STR("Stack"), metadata,
+                          "cannot be planned, and may manage placed objects");
+            }
         }
     }
     return TT_OK;

@@ -10,9 +10,6 @@
 #include "ctl/common/session.h"
 #include "ctl/common/table.h"
 
-/* The section under which the caller first records the objects that have a Delivery. */
-#define CTL_RESUME_DELIVERED "delivered"
-
 /* The tables have four columns: indentation, namespace, object and detail. */
 struct ctl_resume_stacks {
     struct ctl_session *session;
@@ -26,6 +23,9 @@ struct ctl_resume_stacks {
  * the object's name and namespace. */
 bool ctl_resume_record(struct tt_map *listed, const char *section, struct tt_str kind,
                        yyjson_val *named);
+/* Records the manifest, which may be NULL, of an object that has a Delivery. Its pending changes
+ * then get a row in `withheld`, and so do the Stacks of its namespace that cannot be planned. */
+void ctl_resume_record_delivered(struct tt_map *listed, yyjson_val *manifest);
 /* Plans every Stack that is not ready. A Stack that cannot be planned gets a row in `unplanned` and
  * is not an error, because its owner could otherwise prevent the resume. */
 int ctl_resume_add_stacks(struct ctl_resume_stacks *plan, struct tt_err *err) TT_MUST_USE;

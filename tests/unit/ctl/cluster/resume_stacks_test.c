@@ -11,6 +11,7 @@ struct fixture {
     size_t change_count; /* for each Stack in "a" */
     uint64_t delay_ms;
     const char *fields; /* added to each change; may be NULL */
+    bool has_delivery;  /* in "a" */
     size_t serial;
     struct ctl_resume_stacks plan; /* its session points to the fixture */
 };
@@ -59,11 +60,18 @@ static void assert_rows(struct fixture fixture, size_t change_count, size_t unpl
                                        .deletions = ctl_table_new(4),
                                        .changes = ctl_table_new(4),
                                        .unplanned = ctl_table_new(4),
+                                       .withheld = ctl_table_new(4),
                                        .listed = tt_map_new(CTL_TABLE_ROWS_MAX, NULL)};
+    yyjson_doc *delivered = yyjson_read(STACK("a"), strlen(STACK("a")), 0);
+    ctl_resume_record_delivered(plan->listed,
+                                fixture.has_delivery ? yyjson_doc_get_root(delivered) : NULL);
+    yyjson_doc_free(delivered);
     assert_int_equal(ctl_resume_add_stacks(plan, NULL), TT_OK);
     assert_int_equal(ctl_table_row_count(plan->changes), change_count);
     assert_int_equal(ctl_table_row_count(plan->unplanned), unplanned_count);
     assert_int_equal(ctl_table_row_count(plan->deletions), 1);
+    assert_int_equal(ctl_table_row_count(plan->withheld), fixture.has_delivery);
+    ctl_table_free(plan->withheld);
     ctl_table_free(plan->deletions);
     ctl_table_free(plan->changes);
     ctl_table_free(plan->unplanned);
@@ -83,6 +91,12 @@ static void time_is_limited_per_namespace(void **state)
     assert_rows((struct fixture){.change_count = 1, .delay_ms = 5001}, 1, 1);
 }
 
+static void unplanned_stack_beside_a_placed_object_counts_as_withheld(void **state)
+{
+    (void)state;
+    assert_rows((struct fixture){.change_count = 1, .delay_ms = 5001, .has_delivery = true}, 1, 1);
+}
+
 static void update_without_a_preview_is_not_planned(void **state)
 {
     (void)state;
@@ -95,6 +109,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(changes_are_limited_per_namespace),
         cmocka_unit_test(time_is_limited_per_namespace),
+        cmocka_unit_test(unplanned_stack_beside_a_placed_object_counts_as_withheld),
         cmocka_unit_test(update_without_a_preview_is_not_planned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
