@@ -322,7 +322,7 @@ static void print_readmit_hint(struct ctl_session *session)
         ctl_print("; on a host that cannot reach the cluster, use pki issue --as-of %s/%llu",
                   as_of.store_id, (unsigned long long)as_of.revision);
     }
-    ctl_print(". A tenant's node must join under another name, with --owner\n");
+    ctl_print("\na tenant's node must join under another name, with --owner\n");
 }
 
 static void print_revoked(struct ctl_session *session, const struct target *target)
