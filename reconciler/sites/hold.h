@@ -36,22 +36,12 @@ struct hold {
     bool has_bindings;              /* a Placement still gives the site an object */
     bool keeps_dependencies;        /* the update of a workload may wait for its wave */
 };
-/* Reports whether updating the manifest of an object delivered to a site from `before` to `now`
- * would scale spec.replicas down to 0 or remove a name from a Stack's spec.resources, or may remove
- * instances of its loops and conditions. */
-bool hold_is_destructive(yyjson_val *before, yyjson_mut_val *now);
-/* Reports whether withdrawing the manifest may delete data that the hub cannot restore. */
-bool hold_deletes_data(const struct tt_kinds *kinds, yyjson_val *manifest);
 /* Reports whether the Delivery has a Stack that may use the site agent's permissions outside the
  * namespace `ns`, such as for a cluster-scoped resource. */
 bool hold_reaches_outside(const struct tt_kinds *kinds, struct tt_str ns, yyjson_val *delivery);
 /* Reports whether a site keeps the objects of the Delivery's Stack when it is withdrawn. The
  * Stack's spec.deletionPolicy counts only after the site has applied it. */
 bool hold_is_retained(yyjson_val *delivery);
-/* Reports whether updating a manifest from `before` to `now` may delete data by scaling down or
- * replacing something. In a Stack, it may if a stateful resource differs, or anything that the
- * resource references does. */
-bool hold_changes_data(const struct tt_kinds *kinds, yyjson_val *before, yyjson_mut_val *now);
 /* Reports whether a change is large enough to need a user's confirmation: it deletes, stops or
  * replaces more than 10 of the namespace's workloads at the site, and more than a quarter of
  * them. */

@@ -1,6 +1,7 @@
 /* Withdraws the Deliveries that are no longer desired, and holds mass changes (hold.h). */
 #include "model/kinds/site/retention.h"
 #include "model/object/strategy.h"
+#include "model/stack/policy/data_loss.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
@@ -31,8 +32,8 @@ static void count_disrupted(struct placement_pass *run, const struct placement_b
         pods != NULL && !placement_is_same_text(tt_json_get(before, "spec.template"), pods);
     bool may_scale_to_zero = binding->has_no_share || placement_has_local_replicas(binding->local);
     struct hold *hold = tt_map_get(run->holds_by_site, binding->site);
-    hold->disrupted +=
-        replaces_pods || (!may_scale_to_zero && hold_is_destructive(before, binding->object));
+    hold->disrupted += replaces_pods ||
+                       (!may_scale_to_zero && tt_manifest_is_destructive(before, binding->object));
 }
 
 /* Keeps the site's obsolete dependencies if the update of a workload may have to wait for its wave,
@@ -81,8 +82,8 @@ void placement_record_update(struct placement_pass *run, size_t at, const struct
     }
     bool is_outside = reaches_outside(run, delivery->root);
     if (is_outside ||
-        hold_changes_data(run->pass->kinds, tt_json_get(delivery->root, "spec.object"),
-                          binding->object)) {
+        tt_manifest_changes_data(run->pass->kinds, tt_json_get(delivery->root, "spec.object"),
+                                 binding->object)) {
         run->results[at] = DELETES_DATA;
         require_confirmation(hold, run->locations[at].ref.name.ptr, is_outside);
     }
@@ -170,8 +171,9 @@ static int check_withdrawal(struct indirect *indirect, struct orphan *orphan,
     yyjson_val *manifest = tt_json_get(view->root, "spec.object");
     bool is_outside = deletes_outside(run, view->root);
     bool is_rbac = is_dependency && !may_be_dependency(run, view);
-    bool is_guarded = is_outside || has_lost_labels(run, hold, view) ||
-                      (hold->indirect == NULL && hold_deletes_data(run->pass->kinds, manifest));
+    bool is_guarded =
+        is_outside || has_lost_labels(run, hold, view) ||
+        (hold->indirect == NULL && tt_manifest_deletes_data(run->pass->kinds, manifest));
     if (is_dependency && !is_guarded) {
         return TT_OK;
     }
@@ -198,7 +200,7 @@ static int check_stateless_failback(struct placement_pass *run, const struct tt_
 {
     const struct placement_binding *returned = tt_map_get(run->returned, view->ref.name);
     if (returned == NULL || deletes_outside(run, view->root) ||
-        hold_deletes_data(run->pass->kinds, tt_json_get(view->root, "spec.object"))) {
+        tt_manifest_deletes_data(run->pass->kinds, tt_json_get(view->root, "spec.object"))) {
         *ret_is = false;
         return TT_OK;
     }

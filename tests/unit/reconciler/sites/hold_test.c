@@ -1,4 +1,5 @@
 /* Tests which edits of a delivered Stack count as destructive. Specs use ` for the double quote. */
+#include "model/stack/policy/data_loss.h"
 #include "reconciler/sites/hold.h"
 
 #include <setjmp.h>
@@ -43,7 +44,7 @@ static void test_loops_and_conditions(void **state)
                                        TT_JSON_DUPLICATES_REJECT, NULL, &now, NULL),
                          0);
         assert_int_equal(
-            hold_is_destructive(yyjson_doc_get_root(before), yyjson_mut_doc_get_root(now)),
+            tt_manifest_is_destructive(yyjson_doc_get_root(before), yyjson_mut_doc_get_root(now)),
             cases[i].is_destructive);
     }
 }
