@@ -362,6 +362,15 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(self.call("GET", path + "allowed")["items"], [])
         events = self.client.call("GET", path + "allowed&watch=1&timeoutSeconds=1")
         self.assertEqual(events.text, "")
+        self.call("DELETE", self.url("v2") + "?fieldSelector=metadata.name%3Dallowed")
+
+    def test_collection_deletion_passes_large_unmatched_objects(self):
+        for i in range(10):
+            self.create(f"large{i}", "x" * 1_000_000)
+        self.create("last", labels={"a": "b"})
+        self.call("DELETE", self.url("v1") + "?labelSelector=a%3Db")
+        self.call("GET", self.url("v1", "last"), code=404)
+        self.call("GET", self.url("v1", "large9"))
 
     def test_a_slow_list_of_one_name_reveals_no_other_name(self):
         def define(**fields):

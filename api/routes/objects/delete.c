@@ -498,7 +498,9 @@ static int collect(struct api_request *rq, struct collection_op *op, struct tt_v
            batch->op_count + batch->pending_count < BATCH_OPS && batch->size < BATCH_SIZE_MAX &&
            !tt_reviews_is_depleted(batch->reviews) &&
            batch->scanned_size < TT_ADMISSION_SCANNED_SIZE_MAX && (item = tt_scan_next(scan))) {
-        r = add_item(rq, op, item, batch, err);
+        r = tt_field_selector_excludes_key(rq->fields, item->key)
+                ? TT_OK
+                : add_item(rq, op, item, batch, err);
         if (batch->has_deferred) {
             break;
         }

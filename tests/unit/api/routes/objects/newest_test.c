@@ -53,6 +53,30 @@ static void newest_key_comes_first(void **state)
     tt_store_free(store);
 }
 
+static void other_names_are_omitted(void **state)
+{
+    struct tt_store *store = tt_store_new();
+    TT_AUTO(tt_arena) arena = tt_arena_new(4096, 1 << 20);
+    const struct tt_field_selector *fields = NULL;
+    struct tt_scan *scan = NULL;
+    uint64_t index = 0;
+    (void)state;
+    (void)test_put(store, &index, TT_STR("o/core/secrets/a/mine"), TT_STR("1"));
+    (void)test_put(store, &index, TT_STR("o/core/secrets/a/other"), TT_STR("1"));
+    tt_store_publish(store);
+    struct tt_version *version = tt_store_version(store);
+    assert_int_equal(tt_field_selector_parse(arena, TT_STR("metadata.name=mine"), &fields, NULL),
+                     0);
+    assert_int_equal(tt_scan_new(version, TT_STR("o/"), TT_STR("o0"), 0, &scan, NULL), 0);
+    struct api_newest *selected = api_newest_new(scan, 2, 0, fields);
+    assert_true(tt_str_ends(api_newest_next(selected)->key, TT_STR("/mine")));
+    assert_null(api_newest_next(selected));
+    api_newest_free(selected);
+    tt_scan_free(scan);
+    tt_version_unref(version);
+    tt_store_free(store);
+}
+
 /* A client that filters a large list must continue with another request, so other requests are not
  * starved. */
 static void items_per_request_are_limited(void **state)
@@ -89,6 +113,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(newest_key_comes_first),
+        cmocka_unit_test(other_names_are_omitted),
         cmocka_unit_test(items_per_request_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
