@@ -21,14 +21,17 @@
 #include "model/kinds/infra/executables.h"
 #include "model/kinds/infra/takeover.h"
 #include "model/kinds/network/service_address.h"
+#include "model/kinds/site/generation.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
+#include "model/kinds/storage/stateful.h"
 #include "model/object/autoscaled.h"
 #include "model/object/condition.h"
 #include "model/object/decode.h"
 #include "model/object/renames.h"
 #include "model/patch/three_way.h"
+#include "model/stack/policy/data_loss.h"
 
 static const char *const data_fields[] = {"data", "binaryData"};
 enum { DATA_FIELDS = sizeof data_fields / sizeof data_fields[0] };
@@ -184,6 +187,41 @@ static int mark_tenants(const struct deliver_input *input, yyjson_mut_doc *doc,
                                                                : TT_TOO_LARGE(err, "the object");
 }
 
+static struct tt_str applied_generation_of(yyjson_mut_val *object)
+{
+    yyjson_mut_val *annotations = tt_json_mut_get(object, "metadata.annotations");
+    return tt_json_mut_str_of(
+        tt_json_member(annotations, TT_STR(TT_APPLIED_GENERATION_ANNOTATION)));
+}
+
+/* Records the Delivery's generation in an object that can hold data. Like the tenants annotation,
+ * it is not part of the last-applied state. */
+static int mark_generation(const struct deliver_input *input, yyjson_mut_doc *doc,
+                           yyjson_mut_val *object, struct tt_err *err)
+{
+    bool is_tracked = input->delivery_uid.len > 0 &&
+                      (tt_object_is_stateful(input->kind, input->desired) ||
+                       tt_str_eq_c(tt_json_get_str(input->desired, "kind"), "StatefulSet"));
+    const char *text =
+        is_tracked ? tt_arena_printf(input->arena, "%.*s/%lld", TT_STR_ARG(input->delivery_uid),
+                                     (long long)input->generation)
+                   : "";
+    return text != NULL && tt_delivery_annotate(doc, object, TT_APPLIED_GENERATION_ANNOTATION,
+                                                tt_str_c(text))
+               ? TT_OK
+               : TT_TOO_LARGE(err, "the object");
+}
+
+/* Reports whether the site has applied a later generation of the same Delivery. */
+static bool is_outdated(const struct deliver_input *input, yyjson_mut_val *live)
+{
+    struct tt_str rest = applied_generation_of(live), uid;
+    int64_t applied;
+    return input->delivery_uid.len > 0 && tt_str_cut(&rest, '/', &uid) &&
+           tt_str_eq(uid, input->delivery_uid) && tt_str_to_i64(rest, &applied) &&
+           applied > input->generation;
+}
+
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
 {
     if (yyjson_arr_size(input->local_fields) > LOCAL_FIELDS_MAX) {
@@ -215,6 +253,7 @@ static int build_new(const struct deliver_input *input, yyjson_mut_doc **ret_doc
     int r = prepare(input, ret_doc, err);
     if (r == TT_OK) {
         r = mark_tenants(input, *ret_doc, yyjson_mut_doc_get_root(*ret_doc), err);
+        r = r ? r : mark_generation(input, *ret_doc, yyjson_mut_doc_get_root(*ret_doc), err);
     }
     return r == TT_OK && !set_local_fields(input, *ret_doc) ? TT_TOO_LARGE(err, "the object") : r;
 }
@@ -453,6 +492,11 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     if (r == TT_OK) {
         r = mark_tenants(input, doc, merged, err);
     }
+    /* A new generation alone causes no write. */
+    if (r == TT_OK && !tt_delivery_annotate(doc, merged, TT_APPLIED_GENERATION_ANNOTATION,
+                                            applied_generation_of(live))) {
+        r = TT_TOO_LARGE(err, "the object");
+    }
     return r == TT_OK ? keep_autoscaled(input, doc, merged, err) : r;
 }
 
@@ -520,7 +564,10 @@ static int removal_action(const struct deliver_input *input, yyjson_mut_val *liv
 {
     yyjson_mut_doc *doc = NULL;
     *ret_action = is_retained(input, live) ? DELIVER_REMOVED : DELIVER_DELETE;
-    if (*ret_action == DELIVER_REMOVED || input->desired == NULL ||
+    if (*ret_action == DELIVER_DELETE && is_outdated(input, live)) {
+        *ret_action = DELIVER_HOLD;
+    }
+    if (*ret_action != DELIVER_DELETE || input->desired == NULL ||
         yyjson_mut_obj_get(live, "spec") == NULL) {
         return TT_OK;
     }
@@ -532,6 +579,26 @@ static int removal_action(const struct deliver_input *input, yyjson_mut_val *liv
     if (tt_placed_adds_retention(yyjson_mut_doc_get_root(doc), live)) {
         *ret_action = DELIVER_REPLACE;
     }
+    return TT_OK;
+}
+
+/* Adjusts *action, from update_action, for a Delivery that predates the applied one. If the object
+ * is unchanged, its annotation is reset, so that it does not hold the hub's next changes. */
+static int adjust_outdated(const struct deliver_input *input, yyjson_mut_val *live,
+                           yyjson_mut_val *merged, enum deliver_action *action, struct tt_err *err)
+{
+    if (*action != DELIVER_REPLACE) {
+        *action = DELIVER_ANNOTATE;
+        return TT_OK;
+    }
+    yyjson_alc alc;
+    tt_json_alc(input->arena, &alc);
+    yyjson_val *before = yyjson_doc_get_root(yyjson_mut_val_imut_copy(live, &alc));
+    if (before == NULL) {
+        return TT_TOO_LARGE(err, "the object");
+    }
+    *action =
+        tt_manifest_changes_data(input->kinds, before, merged) ? DELIVER_HOLD : DELIVER_REPLACE;
     return TT_OK;
 }
 
@@ -554,8 +621,14 @@ static int decide_update(const struct deliver_input *input, yyjson_mut_doc *live
     }
     *ret_action = update_action(input, live, merged);
     *ret_body = merged;
-    if (*ret_action != DELIVER_REPLACE) {
-        return TT_OK;
+    if (is_outdated(input, yyjson_mut_doc_get_root(live))) {
+        r = adjust_outdated(input, yyjson_mut_doc_get_root(live), merged, ret_action, err);
+    }
+    if (r == TT_OK && *ret_action != DELIVER_NOTHING) {
+        r = mark_generation(input, desired, merged, err);
+    }
+    if (r != TT_OK || *ret_action != DELIVER_REPLACE) {
+        return r;
     }
     r = check_stack_inputs(input, desired, merged, err);
     if (r == TT_OK) {

@@ -19,20 +19,24 @@ enum deliver_action {
     DELIVER_NOTHING, /* already up to date */
     DELIVER_CREATE,
     DELIVER_REPLACE,
-    DELIVER_ANNOTATE, /* a REPLACE that changes only the tenants annotation */
+    DELIVER_ANNOTATE, /* a REPLACE that changes only the agent's annotations */
     DELIVER_DELETE,
     DELIVER_REMOVED,   /* removal: no hub-owned object exists, or it is retained */
+    DELIVER_HOLD,      /* the Delivery predates the applied one, and may delete data */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
 struct deliver_input {
-    struct tt_arena *arena;     /* borrowed */
-    const struct tt_kind *kind; /* NULL: a custom resource */
-    struct tt_str owner;        /* value of the ownership annotation */
-    yyjson_val *desired;        /* the manifest; may be NULL for a removal */
-    yyjson_val *local_fields;   /* paths of site-owned fields; NULL = none */
-    struct tt_str live;         /* the local object; empty if absent */
-    bool has_tenants;           /* of the namespace on the hub */
-    bool is_removal;            /* the object is to be deleted */
+    struct tt_arena *arena;       /* borrowed */
+    const struct tt_kinds *kinds; /* borrowed; may be NULL if `delivery_uid` is empty */
+    const struct tt_kind *kind;   /* NULL: a custom resource */
+    struct tt_str owner;          /* value of the ownership annotation */
+    yyjson_val *desired;          /* the manifest; may be NULL for a removal */
+    yyjson_val *local_fields;     /* paths of site-owned fields; NULL = none */
+    struct tt_str live;           /* the local object; empty if absent */
+    struct tt_str delivery_uid;   /* empty: no generation is recorded or compared */
+    int64_t generation;           /* tt_delivery_object_generation */
+    bool has_tenants;             /* of the namespace on the hub */
+    bool is_removal;              /* the object is to be deleted */
 };
 /* Decides whether an object that the hub delivers must be created, replaced, deleted or left
  * unchanged in the local cluster, and sets *ret_action. For CREATE and REPLACE, *ret_body is the

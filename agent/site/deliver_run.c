@@ -19,6 +19,7 @@
 #include "base/elide.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "model/kinds/site/generation.h"
 #include "model/kinds/site/placed.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/autoscaled.h"
@@ -355,6 +356,26 @@ static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
     run_report(run, "Applied");
 }
 
+/* Reports a state other than Refused, which would fail over a healthy workload. */
+static void hold(struct run *run)
+{
+    static const char cause[] = "the site has applied a later version than the restored hub has, "
+                                "and this one may delete data";
+    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
+        (void)snprintf(run->message, sizeof run->message, /* fits */
+                       "%s. To confirm the deletion, delete the object at the site", cause);
+    } else {
+        (void)snprintf(run->message, sizeof run->message, /* fits */
+                       "%s. Apply your current manifest to the hub. To accept the hub's version "
+                       "instead, run: tuttictl delete delivery -n %.*s %.*s",
+                       cause, TT_STR_ARG(tt_json_get_str(run->delivery, "metadata.namespace")),
+                       TT_STR_ARG(tt_json_get_str(run->delivery, "metadata.name")));
+    }
+    run->is_settled = false;
+    run_mark_tenants(run);
+    run_report(run, "Held");
+}
+
 static void act(struct run *run, enum deliver_action action, struct tt_str live,
                 yyjson_mut_val *body)
 {
@@ -380,6 +401,9 @@ static void act(struct run *run, enum deliver_action action, struct tt_str live,
         break;
     case DELIVER_REMOVED:
         run_report(run, "Removed");
+        break;
+    case DELIVER_HOLD:
+        hold(run);
         break;
     case DELIVER_NOT_OWNED:
         run_reject(run, "an object with this name exists at the site and is not owned by the hub");
@@ -426,11 +450,14 @@ static void decide(struct run *run, struct tt_str live)
     tt_err_init(&local_err);
     const struct deliver_input input = {
         .arena = run->arena,
+        .kinds = run->order.kinds,
         .kind = run->kind,
         .owner = tt_str_c(run->order.config->owner),
         .desired = tt_json_get(run->delivery, "spec.object"),
         .local_fields = tt_json_get(run->delivery, "spec.local"),
         .live = live,
+        .delivery_uid = tt_json_get_str(run->delivery, "metadata.uid"),
+        .generation = tt_delivery_object_generation(run->delivery),
         .has_tenants = tt_delivery_has_tenants(run->delivery),
         .is_removal = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))};
     enum deliver_action action = DELIVER_NOTHING;

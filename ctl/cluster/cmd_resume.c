@@ -216,7 +216,7 @@ static enum section classify_delivery(yyjson_val *delivery, struct tt_str *ret_d
     }
     *ret_detail = tt_is_placeholder(delivery) ? TT_STR("unknown: cannot be decrypted")
                   : tt_str_eq_c(kind, "Stack")
-                      ? TT_STR("apply; deletes the Stack's resources that this version lacks")
+                      ? TT_STR("apply; may delete the Stack's resources that this version lacks")
                   : tt_str_eq_c(kind, "Job")
                       ? TT_STR("apply; runs the Job again if the site's differs")
                       : TT_STR("apply");

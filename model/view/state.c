@@ -159,6 +159,8 @@ static enum tt_view_state field_state(struct tt_str group, struct tt_str kind, y
         {cost, "Budget", "status.state", "AtRisk", TT_VIEW_WARNING, "may be exceeded"},
         {cost, "Budget", "status.state", "Exceeded", TT_VIEW_FAILED, "exceeded"},
         {"site.tutti.dev", "Delivery", "status.state", "Refused", TT_VIEW_FAILED, "refused"},
+        {"site.tutti.dev", "Delivery", "status.state", "Held", TT_VIEW_WAITING,
+         "waits for a confirmation"},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
         if (tt_str_eq_c(kind, rules[i].kind) && tt_str_eq_c(group, rules[i].group) &&

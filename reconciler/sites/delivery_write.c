@@ -2,6 +2,7 @@
 
 #include "api/admission/delivered/delivered.h"
 #include "lib/json/build.h"
+#include "model/kinds/site/generation.h"
 #include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
 #include "model/object/strategy.h"
@@ -138,6 +139,28 @@ static void record_failover(struct placement_pass *run, const struct placement_b
     }
 }
 
+/* Keeps a generation without a new version from counting as a correction after a restore. */
+static bool keep_object_generation(const struct tt_view *old, struct tt_object *delivery)
+{
+    const char *text = tt_arena_printf(delivery->arena, "%lld",
+                                       (long long)tt_delivery_object_generation(old->root));
+    return text != NULL && tt_delivery_annotate(delivery->doc, delivery->root,
+                                                TT_OBJECT_GENERATION_ANNOTATION, tt_str_c(text));
+}
+
+static bool set_object_generation(const struct placement_binding *binding,
+                                  const struct delivery *delivery, struct tt_object *updated)
+{
+    yyjson_val *old = delivery->view.root;
+    if (!placement_is_same_text(tt_json_get(old, "spec.object"), delivery->object)) {
+        return tt_delivery_annotate(updated->doc, updated->root, TT_OBJECT_GENERATION_ANNOTATION,
+                                    TT_STR(""));
+    }
+    return delivery_is_current(&delivery->view, binding, delivery->object) ||
+           tt_json_get(old, "spec.remove") != NULL ||
+           keep_object_generation(&delivery->view, updated);
+}
+
 static int update(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
@@ -156,7 +179,7 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
                 tt_json_set(doc, object.root, "spec.local", yyjson_val_mut_copy(doc, local)));
-    ok = ok && set_moved(binding, &object) &&
+    ok = ok && set_moved(binding, &object) && set_object_generation(binding, delivery, &object) &&
          waves_annotate(run, binding, delivery->view.root, doc, object.root);
     return ok ? tt_pass_update(run->pass, &delivery->view, &object, TT_PART_MAIN, err)
               : TT_TOO_LARGE(err, "the namespace's placement data");
@@ -228,7 +251,7 @@ int delivery_reschedule(struct placement_pass *run, const struct placement_bindi
     yyjson_mut_doc *doc = object.doc;
     record_failover(run, binding, view);
     bool ok =
-        set_moved(binding, &object) &&
+        set_moved(binding, &object) && keep_object_generation(view, &object) &&
         (!scales || (tt_json_set(doc, object.root, REPLICAS, yyjson_mut_sint(doc, replicas)) &&
                      indirect_set_origin(binding, doc, object.root)));
     return ok ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)

@@ -174,6 +174,9 @@ static void find_in_delivery(yyjson_val *delivery, const struct cause_lookup *lo
     } else if (tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Refused")) {
         tt_buf_c(&cause->text, "was rejected by the site");
         finder_write_reason(&cause->text, ": ", yyjson_obj_get(delivery, "status"));
+    } else if (tt_str_eq_c(tt_json_get_str(delivery, "status.state"), "Held")) {
+        tt_buf_c(&cause->text, "is held by the site");
+        finder_write_reason(&cause->text, ": ", yyjson_obj_get(delivery, "status"));
     } else if (ready < desired) {
         tt_buf_printf(&cause->text, "%lld of %lld pods are ready at the site", (long long)ready,
                       (long long)desired);

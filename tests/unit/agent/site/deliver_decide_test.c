@@ -1,5 +1,6 @@
 /* Tests the action that the site agent chooses for an object that the hub delivers. */
 #include "agent/site/deliver_decide.h"
+#include "model/kinds/site/generation.h"
 #include "model/kinds/site/placed.h"
 #include "tests/support/steps.h"
 
@@ -492,6 +493,80 @@ static void node_port_is_omitted_if_the_type_at_the_site_does_not_use_it(void **
     assert_int_equal(update_node_port("LoadBalancer"), 30081);
 }
 
+#define RESOURCE(name, kind)                                                                       \
+    "{\"name\":\"" name "\",\"object\":{\"apiVersion\":\"v1\",\"kind\":\"" kind "\"}}"
+#define STACK_WITH(more)                                                                           \
+    "{\"apiVersion\":\"infra.tutti.dev/"                                                           \
+    "v1\",\"kind\":\"Stack\",\"metadata\":{\"name\":\"s\"},\"spec\":{\"resources\":[" RESOURCE(    \
+        "a", "ConfigMap") more "]}}"
+#define WITH_CLAIM STACK_WITH("," RESOURCE("b", "PersistentVolumeClaim"))
+
+/* The site has applied `applied` from generation 5 of the Delivery "u". */
+static const struct {
+    const char *what, *applied, *manifest, *uid;
+    int64_t generation;
+    bool is_removal;
+    enum deliver_action expected;
+    const char *recorded; /* in the written object; NULL if there is none */
+} generations[] = {
+    {"an earlier version without the claim", WITH_CLAIM, STACK_WITH(""), "u", 4, false,
+     DELIVER_HOLD, NULL},
+    {"an earlier removal", WITH_CLAIM, WITH_CLAIM, "u", 4, true, DELIVER_HOLD, NULL},
+    {"a later removal", WITH_CLAIM, WITH_CLAIM, "u", 6, true, DELIVER_DELETE, NULL},
+    {"a correction with the same generation", WITH_CLAIM, STACK_WITH(""), "u", 5, false,
+     DELIVER_REPLACE, "u/5"},
+    {"a recreated Delivery", WITH_CLAIM, STACK_WITH(""), "v", 1, false, DELIVER_REPLACE, "v/1"},
+    {"an earlier version that loses no data", STACK_WITH("," RESOURCE("b", "Service")),
+     STACK_WITH(""), "u", 4, false, DELIVER_REPLACE, "u/4"},
+    {"an earlier generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 2, false,
+     DELIVER_ANNOTATE, "u/2"},
+    {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 6, false,
+     DELIVER_NOTHING, NULL},
+};
+
+static void outdated_delivery_is_held_if_it_may_delete_data(void **state)
+{
+    TT_AUTO(tt_registry) registry = NULL;
+    (void)state;
+    assert_int_equal(tt_registry_new(&registry, NULL), TT_OK);
+    TT_AUTO(tt_kinds) kinds = tt_registry_get(registry);
+    for (size_t i = 0; i < sizeof generations / sizeof generations[0]; i++) {
+        TT_AUTO(tt_arena) arena = tt_arena_new(16 << 10, 1 << 20);
+        TT_AUTO_BUF struct tt_buf live;
+        yyjson_doc *applied = NULL, *manifest = NULL;
+        enum deliver_action action;
+        yyjson_mut_val *body = NULL;
+        tt_buf_init(&live, 4096);
+        assert_int_equal(tt_json_read(arena, tt_str_c(generations[i].applied), &applied, NULL), 0);
+        assert_int_equal(tt_json_read(arena, tt_str_c(generations[i].manifest), &manifest, NULL),
+                         0);
+        struct deliver_input input = {
+            .arena = arena,
+            .kinds = kinds,
+            .kind = tt_kinds_kind(kinds, TT_STR("infra.tutti.dev/v1"), TT_STR("Stack")),
+            .owner = TT_STR(OWNER),
+            .desired = yyjson_doc_get_root(applied),
+            .delivery_uid = TT_STR("u"),
+            .generation = 5};
+        assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+        tt_json_mut_write(&live, body);
+        input.live = tt_buf_view(&live);
+        input.desired = yyjson_doc_get_root(manifest);
+        input.delivery_uid = tt_str_c(generations[i].uid);
+        input.generation = generations[i].generation;
+        input.is_removal = generations[i].is_removal;
+        assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
+        yyjson_mut_val *recorded = yyjson_mut_obj_get(tt_json_mut_get(body, "metadata.annotations"),
+                                                      TT_APPLIED_GENERATION_ANNOTATION);
+        if (action != generations[i].expected ||
+            (generations[i].recorded != NULL &&
+             !yyjson_mut_equals_str(recorded, generations[i].recorded))) {
+            fail_msg("%s: action %d, annotation %s", generations[i].what, action,
+                     yyjson_mut_get_str(recorded));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -504,6 +579,7 @@ int main(void)
         cmocka_unit_test(local_fields_are_limited),
         cmocka_unit_test(node_port_is_omitted_if_the_type_at_the_site_does_not_use_it),
         cmocka_unit_test(changed_spec_is_taken_over),
+        cmocka_unit_test(outdated_delivery_is_held_if_it_may_delete_data),
         cmocka_unit_test(new_playbook_receives_only_the_values_of_the_hub),
         cmocka_unit_test(former_field_names_do_not_block_a_new_playbook),
         cmocka_unit_test(omitted_defaults_cause_no_takeover),
