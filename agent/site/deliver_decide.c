@@ -458,6 +458,17 @@ static int restore_stack_inputs(yyjson_mut_doc *doc, yyjson_mut_val *desired,
     return TT_OK;
 }
 
+/* Sets the agent's own annotations. The generation keeps its value, so that it alone causes no
+ * write. */
+static int mark_merged(const struct deliver_input *input, yyjson_mut_doc *doc,
+                       yyjson_mut_val *merged, yyjson_mut_val *live, struct tt_err *err)
+{
+    return tt_delivery_annotate(doc, merged, TT_APPLIED_GENERATION_ANNOTATION,
+                                applied_generation_of(live))
+               ? mark_tenants(input, doc, merged, err)
+               : TT_TOO_LARGE(err, "the object");
+}
+
 static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
                  yyjson_mut_doc *desired_doc, yyjson_mut_val **ret_merged, struct tt_err *err)
 {
@@ -489,14 +500,7 @@ static int merge(const struct deliver_input *input, yyjson_mut_doc *live_doc,
     if (r == TT_OK && is_stack(input)) {
         r = restore_stack_inputs(doc, desired, merged, err);
     }
-    if (r == TT_OK) {
-        r = mark_tenants(input, doc, merged, err);
-    }
-    /* A new generation alone causes no write. */
-    if (r == TT_OK && !tt_delivery_annotate(doc, merged, TT_APPLIED_GENERATION_ANNOTATION,
-                                            applied_generation_of(live))) {
-        r = TT_TOO_LARGE(err, "the object");
-    }
+    r = r == TT_OK ? mark_merged(input, doc, merged, live, err) : r;
     return r == TT_OK ? keep_autoscaled(input, doc, merged, err) : r;
 }
 
