@@ -10,6 +10,7 @@
 
 #include "base/intmath.h"
 #include "base/json.h"
+#include "base/map.h"
 #include "model/cost/report.h"
 #include "model/kpi/rollout.h"
 
@@ -53,13 +54,14 @@ static yyjson_val *peek(const struct evaluator *self, const struct tt_item *item
     return tt_kpi_parse(self->scratch, item);
 }
 
-static bool is_selected(struct tt_str names, struct tt_str name)
+/* Returns the set of the comma-separated names, which the caller frees. */
+static struct tt_map *index_names(struct tt_str names)
 {
-    bool is_listed = names.len == 0;
-    for (struct tt_str one; !is_listed && names.len > 0 && tt_str_cut(&names, ',', &one);) {
-        is_listed = tt_str_eq(one, name);
+    struct tt_map *set = tt_map_new(names.len + 1, NULL);
+    for (struct tt_str one; names.len > 0 && tt_str_cut(&names, ',', &one);) {
+        TT_IGNORE(tt_map_set(set, one, set, NULL)); /* has room for all */
     }
-    return is_listed;
+    return set;
 }
 
 /* Loads the selected KPI objects. Returns the number of those beyond the limit. */
@@ -67,11 +69,13 @@ static size_t load_kpis(struct evaluator *self)
 {
     char id[TT_KPI_PREFIX_SIZE];
     size_t omitted = 0;
+    struct tt_map *names = NULL; /* most namespaces have no KPI */
     snprintf(id, sizeof id, "%.*s/", TT_STR_ARG(self->query->ns));
     TT_AUTO(tt_scan) scan = tt_kpi_scan_new(self->query->version, TT_KPI_OBJECTS, id);
     for (const struct tt_item *item; (item = tt_scan_next(scan)) != NULL;) {
         struct tt_str name = tt_str_skip(item->key, strlen(TT_KPI_OBJECTS) + strlen(id));
-        if (!is_selected(self->query->names, name)) {
+        names = names != NULL ? names : index_names(self->query->names);
+        if (self->query->names.len > 0 && tt_map_get(names, name) == NULL) {
             continue;
         }
         yyjson_val *object = self->kpi_count < TT_KPI_COUNT_MAX ? peek(self, item) : NULL;
@@ -86,6 +90,7 @@ static size_t load_kpis(struct evaluator *self)
         snprintf(kpi.name, sizeof kpi.name, "%.*s", TT_STR_ARG(name));
         self->kpis[self->kpi_count++] = kpi;
     }
+    tt_map_free(names);
     return omitted;
 }
 
