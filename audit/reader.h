@@ -11,6 +11,7 @@
 
 struct tt_audit_log;
 enum { TT_AUDIT_PAGE_MAX = 5000, TT_AUDIT_PAGE_SIZE_MAX = 8 << 20, TT_AUDIT_PROBLEMS_MAX = 16 };
+enum { TT_AUDIT_EXCLUDED_MAX = 16000 }; /* records that `includes` rejects for one page */
 
 /* A record matches if it meets every condition that is not empty or zero. */
 struct tt_audit_query {
@@ -28,6 +29,9 @@ struct tt_audit_query {
     uint64_t after_id;  /* exclusive */
     uint64_t before_id; /* exclusive */
     bool newest_first;
+    /* A further condition, or NULL. It receives the `ctx` of the search. The index cannot apply it,
+     * so a page also ends after TT_AUDIT_EXCLUDED_MAX rejections. */
+    bool (*includes)(void *ctx, const struct tt_audit_record *record);
     size_t limit; /* 0 or more than TT_AUDIT_PAGE_MAX: TT_AUDIT_PAGE_MAX */
 };
 struct tt_audit_page {

@@ -199,11 +199,17 @@ static int merge(struct cursor *cursors, void (*visit)(void *, const struct tt_a
     for (size_t i = 0; r == TT_OK && i < TT_AUDIT_CHAIN_COUNT; i++) {
         r = advance(&cursors[i], err);
     }
-    size_t size = 0;
+    size_t size = 0, excluded_count = 0;
     for (struct cursor *cursor; r == TT_OK && (cursor = next_cursor(cursors)) != NULL;) {
-        visit(ctx, &cursor->record);
-        size += cursor->record_size;
-        if (++page->count == cursor->search->query.limit ||
+        const struct tt_audit_query *query = &cursor->search->query;
+        if (query->includes == NULL || query->includes(ctx, &cursor->record)) {
+            visit(ctx, &cursor->record);
+            size += cursor->record_size;
+            page->count++;
+        } else {
+            excluded_count++;
+        }
+        if (page->count == query->limit || excluded_count == TT_AUDIT_EXCLUDED_MAX ||
             size > TT_AUDIT_PAGE_SIZE_MAX - TT_AUDIT_RECORD_SIZE_MAX) {
             page->has_more = true;
             page->next_id = cursor->record.id;

@@ -274,6 +274,25 @@ class Audit(unittest.TestCase):
             self.assertEqual("changes" in self.call("GET", search, user=user).json["items"][0],
                              has_changes)
 
+    def test_hidden_records_do_not_end_a_page_of_a_history(self):
+        for _ in range(20):
+            self.call("GET", f"{self.core}/secrets/db", user="ann")
+        path = f"/tutti/v1/history?namespace={self.ns}&resource=secrets&name=db&limit=1&user=ann"
+        page = self.call("GET", path, user="ann").json
+        self.assertEqual((page["items"], page["more"]), ([], False))
+
+    def test_namespace_auditor_sees_only_successful_cluster_lists(self):
+        def lists(user):
+            path = f"/tutti/v1/audit?namespace={self.ns}&resource=secrets&name=db&verb=list"
+            return {one["user"]: one for one in self.call("GET", path, user=user).json["items"]}
+
+        self.call("GET", "/api/v1/secrets")
+        self.assertEqual(self.send("GET", "/api/v1/secrets", user="bob").code, 403)
+        wait_for("the denial", lambda: "bob" in lists("admin"))
+        self.assertIn("source", lists("admin")["admin"])
+        self.assertNotIn("bob", lists("ann"))
+        self.assertNotIn("source", lists("ann")["admin"])
+
     def test_denials_are_counted_for_the_real_caller(self):
         secret = f"{self.core}/secrets/db?token={VALUE}"
         for _ in range(5):

@@ -13,7 +13,7 @@
 #include "lib/http/uri.h"
 #include "lib/json/find.h"
 
-enum { LIMIT_MAX = 1000, ROUNDS_MAX = 16, TEXT_SIZE_MAX = 512, DATA_SIZE_MAX = 16 << 20 };
+enum { LIMIT_MAX = 1000, TEXT_SIZE_MAX = 512, DATA_SIZE_MAX = 16 << 20 };
 enum parameter { USER, VERB, GROUP, RESOURCE, NAMESPACE, NAME, PARAMETER_COUNT };
 
 struct search {
@@ -22,49 +22,43 @@ struct search {
     struct tt_audit_query query; /* its strings are in `texts` */
     struct tt_audit_epochs epochs;
     bool is_history, is_kubernetes;
-    size_t count;
-    struct tt_audit_page page; /* the last one */
+    bool is_namespaced; /* the caller's permission is limited to query.ns */
+    struct tt_audit_page page;
     uint8_t record[TT_AUDIT_RECORD_SIZE_MAX];
 };
 
 /* ---- on the pool ---- */
 
-static bool is_included(const struct search *self, const struct tt_audit_record *record)
+/* Reports whether the record is that of a cluster-wide list, for a caller of one namespace. */
+static bool is_foreign(const struct search *self, const struct tt_audit_event *event)
 {
+    return self->is_namespaced && audit_key_ref(event->key).ns.len == 0;
+}
+
+static bool is_included(void *ctx, const struct tt_audit_record *record)
+{
+    const struct search *self = ctx;
     const struct tt_audit_event *event = &record->event;
     if (self->is_history) { /* an update without changed fields wrote only the status */
         bool is_update = tt_str_eq_c(event->verb, "update") || tt_str_eq_c(event->verb, "patch");
         return record->revision > 0 && (!is_update || event->diff.len > 0);
     }
-    return true;
+    return event->code < 400 || !is_foreign(self, event); /* a denied list has read nothing */
 }
 
 static void keep(void *ctx, const struct tt_audit_record *record)
 {
     struct search *self = ctx;
-    if (is_included(self, record)) {
-        size_t size = tt_audit_record_encode(record, self->record);
-        tt_buf_append(&self->job.data, &size, sizeof size);
-        tt_buf_append(&self->job.data, self->record, size);
-        self->count++;
-    }
+    size_t size = tt_audit_record_encode(record, self->record);
+    tt_buf_append(&self->job.data, &size, sizeof size);
+    tt_buf_append(&self->job.data, self->record, size);
 }
 
-/* Reads pages until enough records match. The client continues if that takes too long. */
 static int collect(struct audit_job *job, struct tt_audit_log *log, struct tt_err *err)
 {
     struct search *self = (struct search *)job;
-    struct tt_audit_query query = self->query;
-    for (unsigned round = 0; round < ROUNDS_MAX; round++) {
-        query.limit = self->query.limit - self->count;
-        int r = tt_audit_search(log, &query, keep, self, &self->page, err);
-        if (r != TT_OK || !self->page.has_more || self->count >= self->query.limit ||
-            job->data.len > DATA_SIZE_MAX / 16) {
-            return r;
-        }
-        *(query.newest_first ? &query.before_id : &query.after_id) = self->page.next_id;
-    }
-    return TT_OK;
+    self->query.includes = is_included;
+    return tt_audit_search(log, &self->query, keep, self, &self->page, err);
 }
 
 /* ---- the response ---- */
@@ -77,7 +71,8 @@ static void write_item(struct tt_json_writer *w, const struct search *self, stru
     if (event->diff.len > 0 && !audit_allows(rq, "get", &ref)) {
         event->diff = TT_STR("");
     }
-    if (self->is_history) { /* readers of an object need not be auditors */
+    /* Readers of an object need not be auditors. */
+    if (self->is_history || is_foreign(self, event)) {
         event->source = event->binding = event->detail = TT_STR("");
     }
     record->id = tt_audit_public_id(&self->epochs, record->id);
@@ -237,6 +232,7 @@ static int authorize(struct search *self, struct api_request *rq, struct tt_vers
                          : audit_authorize(rq, TT_STR(""), NULL) == TT_OK) {
         return TT_OK;
     }
+    self->is_namespaced = true;
     limit_to_namespace(self, rq, version);
     ref.ns = query->ns;
     if (!self->is_history) {
