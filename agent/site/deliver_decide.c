@@ -203,23 +203,31 @@ static int mark_generation(const struct deliver_input *input, yyjson_mut_doc *do
                       (tt_object_is_stateful(input->kind, input->desired) ||
                        tt_str_eq_c(tt_json_get_str(input->desired, "kind"), "StatefulSet"));
     const char *text =
-        is_tracked ? tt_arena_printf(input->arena, "%.*s/%lld", TT_STR_ARG(input->delivery_uid),
-                                     (long long)input->generation)
-                   : "";
+        is_tracked
+            ? tt_arena_printf(input->arena, "%.*s/%lld/%.*s", TT_STR_ARG(input->delivery_uid),
+                              (long long)input->generation, TT_STR_ARG(input->restored))
+            : "";
     return text != NULL && tt_delivery_annotate(doc, object, TT_APPLIED_GENERATION_ANNOTATION,
                                                 tt_str_c(text))
                ? TT_OK
                : TT_TOO_LARGE(err, "the object");
 }
 
-/* Reports whether the site has applied a later generation of the same Delivery. */
+/* Reports whether the site has applied a generation of this Delivery that a restore of the hub has
+ * lost. That remains so whatever the hub writes afterwards, until the site writes the object. */
 static bool is_outdated(const struct deliver_input *input, yyjson_mut_val *live)
 {
-    struct tt_str rest = applied_generation_of(live), uid;
-    int64_t applied;
-    return input->delivery_uid.len > 0 && tt_str_cut(&rest, '/', &uid) &&
-           tt_str_eq(uid, input->delivery_uid) && tt_str_to_i64(rest, &applied) &&
-           applied > input->generation;
+    struct tt_str seen = applied_generation_of(live), restored = input->restored, uid, number,
+                  epoch;
+    int64_t applied, kept = input->generation;
+    if (input->delivery_uid.len == 0 || !tt_str_cut(&seen, '/', &uid) ||
+        !tt_str_eq(uid, input->delivery_uid) || !tt_str_cut(&seen, '/', &number) ||
+        !tt_str_to_i64(number, &applied)) {
+        return false;
+    }
+    bool is_new_restore = restored.len > 0 && !tt_str_eq(restored, seen) &&
+                          tt_str_cut(&restored, '/', &epoch) && tt_str_to_i64(restored, &kept);
+    return applied > input->generation || (is_new_restore && applied > kept);
 }
 
 static int prepare(const struct deliver_input *input, yyjson_mut_doc **ret_doc, struct tt_err *err)
@@ -586,14 +594,18 @@ static int removal_action(const struct deliver_input *input, yyjson_mut_val *liv
     return TT_OK;
 }
 
-/* Adjusts *action, from update_action, for a Delivery that predates the applied one. If the object
- * is unchanged, its annotation is reset, so that it does not hold the hub's next changes. */
+/* Adjusts *action, from update_action, if is_outdated is true. If the object is unchanged, its
+ * annotation is reset, so that it does not hold the hub's next changes. */
 static int adjust_outdated(const struct deliver_input *input, yyjson_mut_val *live,
                            yyjson_mut_val *merged, enum deliver_action *action, struct tt_err *err)
 {
     if (*action != DELIVER_REPLACE) {
         *action = DELIVER_ANNOTATE;
         return TT_OK;
+    }
+    if (last_applied_of(live).len > 0 &&
+        tt_str_eq(last_applied_of(live), last_applied_of(merged))) {
+        return TT_OK; /* the manifest is the one that the site has applied */
     }
     yyjson_alc alc;
     tt_json_alc(input->arena, &alc);

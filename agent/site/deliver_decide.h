@@ -22,7 +22,7 @@ enum deliver_action {
     DELIVER_ANNOTATE, /* a REPLACE that changes only the agent's annotations */
     DELIVER_DELETE,
     DELIVER_REMOVED,   /* removal: no hub-owned object exists, or it is retained */
-    DELIVER_HOLD,      /* the Delivery predates the applied one, and may delete data */
+    DELIVER_HOLD,      /* a restore has lost the applied generation, and this may delete data */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
 struct deliver_input {
@@ -34,7 +34,8 @@ struct deliver_input {
     yyjson_val *local_fields;     /* paths of site-owned fields; NULL = none */
     struct tt_str live;           /* the local object; empty if absent */
     struct tt_str delivery_uid;   /* empty: no generation is recorded or compared */
-    int64_t generation;           /* tt_delivery_object_generation */
+    int64_t generation;           /* of the Delivery */
+    struct tt_str restored;       /* tt_delivery_restored */
     bool has_tenants;             /* of the namespace on the hub */
     bool is_removal;              /* the object is to be deleted */
 };

@@ -359,18 +359,14 @@ static void restore_object(struct run *run, bool is_new, yyjson_mut_val *object)
 /* Reports a state other than Refused, which would fail over a healthy workload. */
 static void hold(struct run *run)
 {
-    static const char cause[] = "the site has applied a later version than the restored hub has, "
-                                "and this one may delete data";
-    if (yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))) {
-        (void)snprintf(run->message, sizeof run->message, /* fits */
-                       "%s. To confirm the deletion, delete the object at the site", cause);
-    } else {
-        (void)snprintf(run->message, sizeof run->message, /* fits */
-                       "%s. Apply your current manifest to the hub. To accept the hub's version "
-                       "instead, run: tuttictl delete delivery -n %.*s %.*s",
-                       cause, TT_STR_ARG(tt_json_get_str(run->delivery, "metadata.namespace")),
-                       TT_STR_ARG(tt_json_get_str(run->delivery, "metadata.name")));
-    }
+    const char *to_keep = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))
+                              ? "remove its annotation " TT_PLACED_BY " at the site"
+                              : "apply its current manifest to the hub";
+    (void)snprintf(run->message, sizeof run->message, /* fits */
+                   "the site runs a version that a restore of the hub has lost, and the hub's "
+                   "change may delete data. To keep the object as it is, %s. To accept the change, "
+                   "remove its annotation " TT_APPLIED_GENERATION_ANNOTATION " at the site",
+                   to_keep);
     run->is_settled = false;
     run_mark_tenants(run);
     run_report(run, "Held");
@@ -457,7 +453,8 @@ static void decide(struct run *run, struct tt_str live)
         .local_fields = tt_json_get(run->delivery, "spec.local"),
         .live = live,
         .delivery_uid = tt_json_get_str(run->delivery, "metadata.uid"),
-        .generation = tt_delivery_object_generation(run->delivery),
+        .generation = tt_json_get_i64(run->delivery, "metadata.generation", 0),
+        .restored = tt_delivery_restored(run->delivery),
         .has_tenants = tt_delivery_has_tenants(run->delivery),
         .is_removal = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))};
     enum deliver_action action = DELIVER_NOTHING;

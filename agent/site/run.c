@@ -56,9 +56,10 @@ void run_send(struct run *run, struct tt_api_client *client, const struct reques
 
 static enum deliver_result result_of(const struct run *run)
 {
-    return strcmp(run->state, "Refused") == 0 ? DELIVER_REJECTED
-           : run->health[0] != '\0'           ? DELIVER_PROGRESSING
-                                              : DELIVER_DONE;
+    bool is_rejected = strcmp(run->state, "Refused") == 0 || strcmp(run->state, "Held") == 0;
+    return is_rejected              ? DELIVER_REJECTED
+           : run->health[0] != '\0' ? DELIVER_PROGRESSING
+                                    : DELIVER_DONE;
 }
 
 /* Records the report. After a failure the hub's state is unknown, so the next report is always

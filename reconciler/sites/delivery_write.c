@@ -2,6 +2,7 @@
 
 #include "api/admission/delivered/delivered.h"
 #include "lib/json/build.h"
+#include "model/events/offsets.h"
 #include "model/kinds/site/generation.h"
 #include "model/kinds/site/retention.h"
 #include "model/kinds/site/tenants.h"
@@ -77,6 +78,28 @@ static bool annotate(const struct placement_pass *run, const struct placement_bi
            tt_delivery_annotate(doc, root, TT_DELIVERY_SCOPE_ANNOTATION, tt_buf_view(&scope));
 }
 
+int delivery_update(struct tt_pass *pass, const struct tt_view *old, struct tt_object *delivery,
+                    struct tt_err *err)
+{
+    /* Every restore and recovery writes this row. */
+    const struct tt_item *epoch = tt_version_get(pass->version, TT_STR(TT_OFFSET_EPOCHS_KEY));
+    struct tt_str restored = tt_delivery_restored(old->root), marked;
+    uint64_t marked_epoch = 0;
+    bool is_marked = epoch != NULL && tt_str_cut(&restored, '/', &marked) &&
+                     tt_str_to_u64(marked, &marked_epoch) && marked_epoch == epoch->mod_revision;
+    if (epoch != NULL && !is_marked && old->item->create_revision < epoch->mod_revision) {
+        const char *text =
+            tt_arena_printf(delivery->arena, "%llu/%lld", (unsigned long long)epoch->mod_revision,
+                            (long long)tt_view_i64(old, "metadata.generation", 0));
+        if (text == NULL ||
+            !tt_delivery_annotate(delivery->doc, delivery->root, TT_RESTORED_GENERATION_ANNOTATION,
+                                  tt_str_c(text))) {
+            return TT_TOO_LARGE(err, "the Delivery");
+        }
+    }
+    return tt_pass_update(pass, old, delivery, TT_PART_MAIN, err);
+}
+
 static int create(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
@@ -139,28 +162,6 @@ static void record_failover(struct placement_pass *run, const struct placement_b
     }
 }
 
-/* Keeps a generation without a new version from counting as a correction after a restore. */
-static bool keep_object_generation(const struct tt_view *old, struct tt_object *delivery)
-{
-    const char *text = tt_arena_printf(delivery->arena, "%lld",
-                                       (long long)tt_delivery_object_generation(old->root));
-    return text != NULL && tt_delivery_annotate(delivery->doc, delivery->root,
-                                                TT_OBJECT_GENERATION_ANNOTATION, tt_str_c(text));
-}
-
-static bool set_object_generation(const struct placement_binding *binding,
-                                  const struct delivery *delivery, struct tt_object *updated)
-{
-    yyjson_val *old = delivery->view.root;
-    if (!placement_is_same_text(tt_json_get(old, "spec.object"), delivery->object)) {
-        return tt_delivery_annotate(updated->doc, updated->root, TT_OBJECT_GENERATION_ANNOTATION,
-                                    TT_STR(""));
-    }
-    return delivery_is_current(&delivery->view, binding, delivery->object) ||
-           tt_json_get(old, "spec.remove") != NULL ||
-           keep_object_generation(&delivery->view, updated);
-}
-
 static int update(struct placement_pass *run, const struct placement_binding *binding,
                   const struct delivery *delivery, struct tt_err *err)
 {
@@ -179,9 +180,9 @@ static int update(struct placement_pass *run, const struct placement_binding *bi
     (void)tt_json_remove_path(object.root, "spec.local"); /* may be absent */
     ok = ok && (local == NULL ||
                 tt_json_set(doc, object.root, "spec.local", yyjson_val_mut_copy(doc, local)));
-    ok = ok && set_moved(binding, &object) && set_object_generation(binding, delivery, &object) &&
+    ok = ok && set_moved(binding, &object) &&
          waves_annotate(run, binding, delivery->view.root, doc, object.root);
-    return ok ? tt_pass_update(run->pass, &delivery->view, &object, TT_PART_MAIN, err)
+    return ok ? delivery_update(run->pass, &delivery->view, &object, err)
               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 
@@ -251,10 +252,10 @@ int delivery_reschedule(struct placement_pass *run, const struct placement_bindi
     yyjson_mut_doc *doc = object.doc;
     record_failover(run, binding, view);
     bool ok =
-        set_moved(binding, &object) && keep_object_generation(view, &object) &&
+        set_moved(binding, &object) &&
         (!scales || (tt_json_set(doc, object.root, REPLICAS, yyjson_mut_sint(doc, replicas)) &&
                      indirect_set_origin(binding, doc, object.root)));
-    return ok ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
+    return ok ? delivery_update(run->pass, view, &object, err)
               : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 

@@ -40,5 +40,9 @@ int delivery_reschedule(struct placement_pass *run, const struct placement_bindi
  * if it is full. */
 bool delivery_copy(struct placement_pass *run, const struct placement_binding *binding,
                    yyjson_val *other, struct delivery *delivery) TT_MUST_USE;
+/* Adds the update of a Delivery to the pass. Every change of a spec must use it, because it records
+ * the generation that a restore has set the Delivery back to (model/kinds/site/generation.h). */
+int delivery_update(struct tt_pass *pass, const struct tt_view *old, struct tt_object *delivery,
+                    struct tt_err *err) TT_MUST_USE;
 
 #endif

@@ -2,6 +2,7 @@
 #include "model/kinds/site/retention.h"
 #include "model/object/strategy.h"
 #include "model/stack/policy/data_loss.h"
+#include "reconciler/sites/delivery_write.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/pause.h"
 #include "reconciler/sites/placement_pass.h"
@@ -123,7 +124,7 @@ static int withdraw(struct placement_pass *run, const struct tt_view *view, stru
     /* write_changes adds nothing else to this pass. */
     run->pass->is_essential = run->pass->is_bounded = true;
     return tt_json_set(object.doc, object.root, "spec.remove", yyjson_mut_true(object.doc))
-               ? tt_pass_update(run->pass, view, &object, TT_PART_MAIN, err)
+               ? delivery_update(run->pass, view, &object, err)
                : TT_TOO_LARGE(err, "the namespace's placement data");
 }
 

@@ -8,6 +8,7 @@
 #include "model/stack/graph.h"
 #include "reconciler/engine/controller.h"
 #include "reconciler/engine/pass_capacity.h"
+#include "reconciler/sites/delivery_write.h"
 #include "reconciler/sites/expand_stack.h"
 #include "reconciler/sites/indirect.h"
 #include "reconciler/sites/manifest.h"
@@ -116,7 +117,7 @@ static int update_delivery(struct retention *retention, const struct tt_view *vi
     }
     return tt_json_set(delivery.doc, delivery.root, "spec.object",
                        tt_json_copy(delivery.doc, object))
-               ? tt_pass_update(retention->pass, view, &delivery, TT_PART_MAIN, err)
+               ? delivery_update(retention->pass, view, &delivery, err)
                : TT_TOO_LARGE(err, "the Delivery");
 }
 

@@ -151,10 +151,13 @@ class Sites(unittest.TestCase):
             hub.call("PATCH", f"{stacks}/db", {"spec": spec(*names)}, MERGE)
             wait_for(f"the site has {names}", lambda: at_site() == list(names))
 
+        def status():
+            return hub.call("GET", delivery)["status"]
+
         def restore_until_held():
             restore(hub)
             hub.ctl("cluster", "resume", "--yes")
-            wait_for("the hold", lambda: hub.call("GET", delivery)["status"].get("state") == "Held")
+            wait_for("the hold", lambda: status().get("state") == "Held")
 
         create(hub, stacks, "db", spec("a"))
         create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
@@ -168,12 +171,18 @@ class Sites(unittest.TestCase):
         self.assertEqual(at_site(), list("abcd"))
         # A correction has a lower generation than the site knows, but holds no later change.
         hub.call("PATCH", f"{stacks}/db", {"spec": spec(*"abcd")}, MERGE)
-        wait_for("its report", lambda: hub.call("GET", delivery)["status"]["state"] == "Applied")
+        wait_for("its report", lambda: status()["state"] == "Applied")
         deploy(*"abc")
 
         restore_until_held()
-        command = hub.call("GET", delivery)["status"]["message"].split("run: tuttictl ")[1]
-        hub.ctl(*command.split())
+        # Further changes of the outdated version overtake the site's generation.
+        for limit in range(1, 6):
+            hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
+            wait_for("its report", lambda n=limit: status()["observedGeneration"] == 1 + n)
+            self.assertEqual(status()["state"], "Held")
+        self.assertEqual(at_site(), list("abc"))
+        annotations = {"site.tutti.dev/applied-generation": None}
+        shop.call("PATCH", f"{stacks}/db", {"metadata": {"annotations": annotations}}, MERGE)
         wait_for("the rollback", lambda: at_site() == ["a"])
 
     def test_resume_fails_while_a_wave_withholds_a_correction(self):

@@ -8,22 +8,18 @@
 
 #include "lib/json/json.h"
 
-/* The site agent sets it to "UID/GENERATION" of the Delivery when it writes an object that can hold
- * data. */
+/* The site agent sets it to "UID/GENERATION/RESTORED" when it writes an object that can hold data.
+ * RESTORED is the Delivery's TT_RESTORED_GENERATION_ANNOTATION, and may be empty. */
 #define TT_APPLIED_GENERATION_ANNOTATION "site.tutti.dev/applied-generation"
-/* The hub sets it on a Delivery whose later generations only failed over or scaled its object. */
-#define TT_OBJECT_GENERATION_ANNOTATION "site.tutti.dev/object-generation"
+/* The hub sets it to "EPOCH/GENERATION" when it first updates a Delivery after a restore or a
+ * recovery. EPOCH identifies that event, and GENERATION is the one that the Delivery had then. */
+#define TT_RESTORED_GENERATION_ANNOTATION "site.tutti.dev/restored-generation"
 
-/* Returns the generation in which the Delivery received the current version of its object. */
-static inline int64_t tt_delivery_object_generation(yyjson_val *delivery)
+/* Returns the Delivery's TT_RESTORED_GENERATION_ANNOTATION, or "". */
+static inline struct tt_str tt_delivery_restored(yyjson_val *delivery)
 {
     yyjson_val *annotations = tt_json_get(delivery, "metadata.annotations");
-    int64_t generation;
-    return tt_str_to_i64(
-               tt_json_str_of(yyjson_obj_get(annotations, TT_OBJECT_GENERATION_ANNOTATION)),
-               &generation)
-               ? generation
-               : tt_json_get_i64(delivery, "metadata.generation", 0);
+    return tt_json_str_of(yyjson_obj_get(annotations, TT_RESTORED_GENERATION_ANNOTATION));
 }
 
 #endif

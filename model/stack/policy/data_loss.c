@@ -177,6 +177,17 @@ static bool propagate_changes(struct inputs *inputs, yyjson_val *before,
     return has_added;
 }
 
+/* Reports whether a changed item of spec.resources may lose data. `now` is NULL if it is removed.
+ * A replacement follows the deletionPolicy of the new item. */
+static bool may_lose_data(const struct tt_kinds *kinds, yyjson_val *old, yyjson_mut_val *now)
+{
+    bool ends_retention =
+        now != NULL && !tt_str_eq_c(tt_json_mut_get_str(now, "deletionPolicy"), "Retain");
+    return is_stateful_resource(kinds, old) ||
+           (ends_retention && is_stateful(kinds, yyjson_obj_get(old, "object"))) ||
+           deletes_scaled_claims(yyjson_mut_obj_get(now, "object"));
+}
+
 /* Compares two specs of a Stack. If a change still propagates after ROUNDS_MAX rounds, every
  * resource counts as changed, which keeps the time linear. */
 static bool changes_stack_data(const struct tt_kinds *kinds, yyjson_val *before,
@@ -198,10 +209,8 @@ static bool changes_stack_data(const struct tt_kinds *kinds, yyjson_val *before,
     yyjson_arr_foreach(resources, index, count, old)
     {
         struct tt_str name = tt_json_get_str(old, "name");
-        is_changed |=
-            (is_propagating || tt_map_get(inputs.resources, name) != NULL) &&
-            (is_stateful_resource(kinds, old) ||
-             deletes_scaled_claims(yyjson_mut_obj_get(tt_map_get(by_name, name), "object")));
+        is_changed |= (is_propagating || tt_map_get(inputs.resources, name) != NULL) &&
+                      may_lose_data(kinds, old, tt_map_get(by_name, name));
     }
     tt_map_free(by_name);
     tt_map_free(inputs.resources);

@@ -501,26 +501,40 @@ static void node_port_is_omitted_if_the_type_at_the_site_does_not_use_it(void **
         "a", "ConfigMap") more "]}}"
 #define WITH_CLAIM STACK_WITH("," RESOURCE("b", "PersistentVolumeClaim"))
 
-/* The site has applied `applied` from generation 5 of the Delivery "u". */
+#define RETAINED_CLAIM                                                                             \
+    STACK_WITH(",{\"name\":\"b\",\"deletionPolicy\":\"Retain\",\"object\":{\"apiVersion\":\"v1\"," \
+               "\"kind\":\"PersistentVolumeClaim\"}}")
+
+/* The site has applied `applied` from generation 5 of the Delivery "u", which a restore in epoch 1
+ * had set back to generation 2. */
 static const struct {
     const char *what, *applied, *manifest, *uid;
     int64_t generation;
+    const char *restored;
     bool is_removal;
     enum deliver_action expected;
     const char *recorded; /* in the written object; NULL if there is none */
 } generations[] = {
-    {"an earlier version without the claim", WITH_CLAIM, STACK_WITH(""), "u", 4, false,
+    {"an earlier version without the claim", WITH_CLAIM, STACK_WITH(""), "u", 4, "1/2", false,
      DELIVER_HOLD, NULL},
-    {"an earlier removal", WITH_CLAIM, WITH_CLAIM, "u", 4, true, DELIVER_HOLD, NULL},
-    {"a later removal", WITH_CLAIM, WITH_CLAIM, "u", 6, true, DELIVER_DELETE, NULL},
-    {"a correction with the same generation", WITH_CLAIM, STACK_WITH(""), "u", 5, false,
-     DELIVER_REPLACE, "u/5"},
-    {"a recreated Delivery", WITH_CLAIM, STACK_WITH(""), "v", 1, false, DELIVER_REPLACE, "v/1"},
+    {"a later change of such a version", WITH_CLAIM, STACK_WITH(""), "u", 9, "2/4", false,
+     DELIVER_HOLD, NULL},
+    {"a change after a restore that lost nothing", WITH_CLAIM, STACK_WITH(""), "u", 6, "2/5", false,
+     DELIVER_REPLACE, "u/6/2/5"},
+    {"a change after the restore that the site knows", WITH_CLAIM, STACK_WITH(""), "u", 6, "1/2",
+     false, DELIVER_REPLACE, "u/6/1/2"},
+    {"an earlier removal", WITH_CLAIM, WITH_CLAIM, "u", 4, "", true, DELIVER_HOLD, NULL},
+    {"a later removal", WITH_CLAIM, WITH_CLAIM, "u", 6, "1/2", true, DELIVER_DELETE, NULL},
+    {"a recreated Delivery", WITH_CLAIM, STACK_WITH(""), "v", 1, "", false, DELIVER_REPLACE,
+     "v/1/"},
     {"an earlier version that loses no data", STACK_WITH("," RESOURCE("b", "Service")),
-     STACK_WITH(""), "u", 4, false, DELIVER_REPLACE, "u/4"},
-    {"an earlier generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 2, false,
-     DELIVER_ANNOTATE, "u/2"},
-    {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 6, false,
+     STACK_WITH(""), "u", 4, "", false, DELIVER_REPLACE, "u/4/"},
+    {"an earlier version without a retained claim", RETAINED_CLAIM, STACK_WITH(""), "u", 4, "",
+     false, DELIVER_REPLACE, "u/4/"},
+    {"an earlier version that does not retain the claim", RETAINED_CLAIM, WITH_CLAIM, "u", 4, "",
+     false, DELIVER_HOLD, NULL},
+    {"a correction", WITH_CLAIM, WITH_CLAIM, "u", 2, "2/1", false, DELIVER_ANNOTATE, "u/2/2/1"},
+    {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 6, "1/2", false,
      DELIVER_NOTHING, NULL},
 };
 
@@ -547,13 +561,15 @@ static void outdated_delivery_is_held_if_it_may_delete_data(void **state)
             .owner = TT_STR(OWNER),
             .desired = yyjson_doc_get_root(applied),
             .delivery_uid = TT_STR("u"),
-            .generation = 5};
+            .generation = 5,
+            .restored = TT_STR("1/2")};
         assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
         tt_json_mut_write(&live, body);
         input.live = tt_buf_view(&live);
         input.desired = yyjson_doc_get_root(manifest);
         input.delivery_uid = tt_str_c(generations[i].uid);
         input.generation = generations[i].generation;
+        input.restored = tt_str_c(generations[i].restored);
         input.is_removal = generations[i].is_removal;
         assert_int_equal(deliver_decide(&input, &action, &body, NULL), TT_OK);
         yyjson_mut_val *recorded = yyjson_mut_obj_get(tt_json_mut_get(body, "metadata.annotations"),

@@ -1,5 +1,4 @@
 /* Tests failback with simulated sites that limit the replicas of the StatefulSet "db". */
-#include "model/kinds/site/generation.h"
 #include "tests/unit/reconciler/sites/hub.h"
 
 #define ALL      world_ref("site.tutti.dev", "placements", "shop", "all")
@@ -255,28 +254,6 @@ static void rejected_override_fails_over(void **state)
     check(*state, db(EAST), "spec.moved", "true");
 }
 
-static int64_t object_generation(struct world *world, int site)
-{
-    TT_AUTO(tt_pass) pass = world_pass(world);
-    const struct tt_object_ref ref = db(site);
-    struct tt_view view;
-    assert_int_equal(tt_pass_get(pass, &ref, &view, NULL), TT_OK);
-    return tt_delivery_object_generation(view.root);
-}
-
-static void failover_does_not_count_as_a_new_version(void **state)
-{
-    start(*state, 2, "Retain", ONE_SITE);
-    int64_t generation = object_generation(*state, EAST);
-    lose_east(*state);
-    assert_int_equal(object_generation(*state, EAST), generation);
-    reconnect_east(*state);
-    check(*state, db(EAST), "spec.moved", "");
-    assert_int_equal(object_generation(*state, EAST), generation);
-    scale(*state, 6);
-    assert_int_equal(object_generation(*state, EAST), generation + 3);
-}
-
 /* Doubles the total during a failover, beyond the capacity of the lost site. */
 static void scale_during_failover(struct world *world, int substitute, const char *share)
 {
@@ -327,7 +304,6 @@ int main(void)
         TEST(site_that_rejects_everything_does_not_block_failback),
         TEST(recovery_keeps_the_replicas_that_other_sites_cannot_run),
         TEST(rejected_override_fails_over),
-        TEST(failover_does_not_count_as_a_new_version),
         TEST(substitute_stays_until_the_current_size_is_ready),
         TEST(substitute_stays_until_the_current_share_is_ready),
     };
