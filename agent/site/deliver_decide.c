@@ -466,8 +466,8 @@ static int restore_stack_inputs(yyjson_mut_doc *doc, yyjson_mut_val *desired,
     return TT_OK;
 }
 
-/* Sets the agent's own annotations. The generation keeps its value, so that it alone causes no
- * write. */
+/* Sets the agent's own annotations. The generation keeps its value, so that it is not taken for a
+ * change of the object. */
 static int mark_merged(const struct deliver_input *input, yyjson_mut_doc *doc,
                        yyjson_mut_val *merged, yyjson_mut_val *live, struct tt_err *err)
 {
@@ -594,15 +594,18 @@ static int removal_action(const struct deliver_input *input, yyjson_mut_val *liv
     return TT_OK;
 }
 
-/* Adjusts *action, from update_action, if is_outdated is true. If the object is unchanged, its
- * annotation is reset, so that it does not hold the hub's next changes. */
-static int adjust_outdated(const struct deliver_input *input, yyjson_mut_val *live,
-                           yyjson_mut_val *merged, enum deliver_action *action, struct tt_err *err)
+/* Reports whether the object has a generation annotation that mark_generation has changed. */
+static bool has_new_generation(yyjson_mut_val *live, yyjson_mut_val *merged)
 {
-    if (*action != DELIVER_REPLACE) {
-        *action = DELIVER_ANNOTATE;
-        return TT_OK;
-    }
+    struct tt_str applied = applied_generation_of(live);
+    return applied.len > 0 && !tt_str_eq(applied, applied_generation_of(merged));
+}
+
+/* Turns *action, a DELIVER_REPLACE for an outdated Delivery, into DELIVER_HOLD if it may delete
+ * data. */
+static int check_outdated(const struct deliver_input *input, yyjson_mut_val *live,
+                          yyjson_mut_val *merged, enum deliver_action *action, struct tt_err *err)
+{
     if (last_applied_of(live).len > 0 &&
         tt_str_eq(last_applied_of(live), last_applied_of(merged))) {
         return TT_OK; /* the manifest is the one that the site has applied */
@@ -637,11 +640,14 @@ static int decide_update(const struct deliver_input *input, yyjson_mut_doc *live
     }
     *ret_action = update_action(input, live, merged);
     *ret_body = merged;
-    if (is_outdated(input, yyjson_mut_doc_get_root(live))) {
-        r = adjust_outdated(input, yyjson_mut_doc_get_root(live), merged, ret_action, err);
+    r = mark_generation(input, desired, merged, err);
+    if (*ret_action == DELIVER_NOTHING &&
+        has_new_generation(yyjson_mut_doc_get_root(live), merged)) {
+        *ret_action = DELIVER_ANNOTATE; /* a skipped generation may have been destructive */
     }
-    if (r == TT_OK && *ret_action != DELIVER_NOTHING) {
-        r = mark_generation(input, desired, merged, err);
+    if (r == TT_OK && *ret_action == DELIVER_REPLACE &&
+        is_outdated(input, yyjson_mut_doc_get_root(live))) {
+        r = check_outdated(input, yyjson_mut_doc_get_root(live), merged, ret_action, err);
     }
     if (r != TT_OK || *ret_action != DELIVER_REPLACE) {
         return r;

@@ -83,21 +83,24 @@ int delivery_update(struct tt_pass *pass, const struct tt_view *old, struct tt_o
 {
     /* Every restore and recovery writes this row. */
     const struct tt_item *epoch = tt_version_get(pass->version, TT_STR(TT_OFFSET_EPOCHS_KEY));
-    struct tt_str restored = tt_delivery_restored(old->root), marked;
+    struct tt_str rest = tt_delivery_restored(old->root), first;
+    int64_t generation = tt_view_i64(old, "metadata.generation", 0), marked_generation = generation;
     uint64_t marked_epoch = 0;
-    bool is_marked = epoch != NULL && tt_str_cut(&restored, '/', &marked) &&
-                     tt_str_to_u64(marked, &marked_epoch) && marked_epoch == epoch->mod_revision;
-    if (epoch != NULL && !is_marked && old->item->create_revision < epoch->mod_revision) {
-        const char *text =
-            tt_arena_printf(delivery->arena, "%llu/%lld", (unsigned long long)epoch->mod_revision,
-                            (long long)tt_view_i64(old, "metadata.generation", 0));
-        if (text == NULL ||
-            !tt_delivery_annotate(delivery->doc, delivery->root, TT_RESTORED_GENERATION_ANNOTATION,
-                                  tt_str_c(text))) {
-            return TT_TOO_LARGE(err, "the Delivery");
-        }
+    bool is_marked = tt_str_cut(&rest, '/', &first) && tt_str_to_u64(first, &marked_epoch) &&
+                     tt_str_to_i64(rest, &marked_generation);
+    if (epoch == NULL || old->item->create_revision > epoch->mod_revision ||
+        (is_marked && marked_epoch == epoch->mod_revision)) {
+        return tt_pass_update(pass, old, delivery, TT_PART_MAIN, err);
     }
-    return tt_pass_update(pass, old, delivery, TT_PART_MAIN, err);
+    /* The hold from an earlier restore continues. */
+    bool is_held = tt_str_eq_c(tt_view_str(old, "status.state"), "Held");
+    const char *text =
+        tt_arena_printf(delivery->arena, "%llu/%lld", (unsigned long long)epoch->mod_revision,
+                        (long long)(is_held ? marked_generation : generation));
+    return text != NULL && tt_delivery_annotate(delivery->doc, delivery->root,
+                                                TT_RESTORED_GENERATION_ANNOTATION, tt_str_c(text))
+               ? tt_pass_update(pass, old, delivery, TT_PART_MAIN, err)
+               : TT_TOO_LARGE(err, "the Delivery");
 }
 
 static int create(struct placement_pass *run, const struct placement_binding *binding,

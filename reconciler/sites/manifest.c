@@ -9,6 +9,7 @@
 
 #include "model/kinds/core/secret_versions.h"
 #include "model/kinds/secrets/credential.h"
+#include "model/kinds/site/generation.h"
 #include "model/kinds/site/placed.h"
 #include "model/object/autoscaled.h"
 #include "model/object/repair.h"
@@ -25,7 +26,8 @@ static bool is_hub_annotation(struct tt_str name)
         }
     }
     return tt_str_eq_c(name, TT_LAST_APPLIED) || tt_str_eq_c(name, TT_STACK_ANNOTATION) ||
-           tt_str_eq_c(name, TT_AUTOSCALER_ANNOTATION) || tt_str_eq_c(name, TT_REPAIR_ANNOTATION);
+           tt_str_eq_c(name, TT_AUTOSCALER_ANNOTATION) || tt_str_eq_c(name, TT_REPAIR_ANNOTATION) ||
+           tt_str_eq_c(name, TT_APPLIED_GENERATION_ANNOTATION);
 }
 
 static bool copy_annotations(yyjson_mut_doc *doc, yyjson_mut_val *metadata, yyjson_val *annotations)

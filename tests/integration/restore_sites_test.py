@@ -180,6 +180,11 @@ class Sites(unittest.TestCase):
             hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
             wait_for("its report", lambda n=limit: status()["observedGeneration"] == 1 + n)
             self.assertEqual(status()["state"], "Held")
+        os.remove(f"{hub.dir}/backup")
+        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+        restore_until_held()  # loses nothing
+        hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": 6}}, MERGE)
+        wait_for("its report", lambda: status()["observedGeneration"] == 7)
         self.assertEqual(at_site(), list("abc"))
         annotations = {"site.tutti.dev/applied-generation": None}
         shop.call("PATCH", f"{stacks}/db", {"metadata": {"annotations": annotations}}, MERGE)

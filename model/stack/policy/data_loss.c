@@ -177,6 +177,25 @@ static bool propagate_changes(struct inputs *inputs, yyjson_val *before,
     return has_added;
 }
 
+/* Reports whether the manifest is a Stack with a stateful resource or a StatefulSet, whatever their
+ * policies are, which an update can also change. The document's depth bounds the recursion. */
+static bool nests_data(const struct tt_kinds *kinds, yyjson_val *manifest)
+{
+    yyjson_val *resource;
+    size_t index, count;
+    bool has_data = false;
+    if (!tt_str_eq_c(tt_json_get_str(manifest, "kind"), "Stack")) {
+        return false;
+    }
+    yyjson_arr_foreach(tt_json_get(manifest, "spec.resources"), index, count, resource)
+    {
+        yyjson_val *object = yyjson_obj_get(resource, "object");
+        has_data = has_data || tt_str_eq_c(tt_json_get_str(object, "kind"), "StatefulSet") ||
+                   nests_data(kinds, object) || is_stateful(kinds, object);
+    }
+    return has_data;
+}
+
 /* Reports whether a changed item of spec.resources may lose data. `now` is NULL if it is removed.
  * A replacement follows the deletionPolicy of the new item. */
 static bool may_lose_data(const struct tt_kinds *kinds, yyjson_val *old, yyjson_mut_val *now)
@@ -184,6 +203,7 @@ static bool may_lose_data(const struct tt_kinds *kinds, yyjson_val *old, yyjson_
     bool ends_retention =
         now != NULL && !tt_str_eq_c(tt_json_mut_get_str(now, "deletionPolicy"), "Retain");
     return is_stateful_resource(kinds, old) ||
+           (now != NULL && nests_data(kinds, yyjson_obj_get(old, "object"))) ||
            (ends_retention && is_stateful(kinds, yyjson_obj_get(old, "object"))) ||
            deletes_scaled_claims(yyjson_mut_obj_get(now, "object"));
 }

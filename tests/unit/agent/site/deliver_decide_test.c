@@ -504,6 +504,8 @@ static void node_port_is_omitted_if_the_type_at_the_site_does_not_use_it(void **
 #define RETAINED_CLAIM                                                                             \
     STACK_WITH(",{\"name\":\"b\",\"deletionPolicy\":\"Retain\",\"object\":{\"apiVersion\":\"v1\"," \
                "\"kind\":\"PersistentVolumeClaim\"}}")
+#define NESTED(stack)                                                                              \
+    STACK_WITH(",{\"name\":\"n\",\"deletionPolicy\":\"Retain\",\"object\":" stack "}")
 
 /* The site has applied `applied` from generation 5 of the Delivery "u", which a restore in epoch 1
  * had set back to generation 2. */
@@ -534,8 +536,11 @@ static const struct {
     {"an earlier version that does not retain the claim", RETAINED_CLAIM, WITH_CLAIM, "u", 4, "",
      false, DELIVER_HOLD, NULL},
     {"a correction", WITH_CLAIM, WITH_CLAIM, "u", 2, "2/1", false, DELIVER_ANNOTATE, "u/2/2/1"},
-    {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 6, "1/2", false,
-     DELIVER_NOTHING, NULL},
+    {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 7, "1/2", false,
+     DELIVER_ANNOTATE, "u/7/1/2"},
+    {"the same generation", WITH_CLAIM, WITH_CLAIM, "u", 5, "1/2", false, DELIVER_NOTHING, NULL},
+    {"an earlier version of a retained nested Stack", NESTED(WITH_CLAIM), NESTED(STACK_WITH("")),
+     "u", 4, "", false, DELIVER_HOLD, NULL},
 };
 
 static void outdated_delivery_is_held_if_it_may_delete_data(void **state)
