@@ -1,11 +1,15 @@
 /* A label selector is a list of requirements that must all match. The parser reads each requirement
  * as an optional '!', a key, an operator and values. Invalid syntax, keys or values, and exceeded
- * size or term limits, return TT_EBADREQUEST. Matching does not allocate. */
+ * size or term limits, return TT_EBADREQUEST. Matching does not allocate.
+ *
+ * Requirements with the same key and operator are merged, so that the time to match an object
+ * follows the number of its labels. */
 #include "model/object/selector.h"
 
 #include <stdlib.h>
 
 #include "base/intmath.h"
+#include "base/siphash.h"
 #include "model/object/selector_terms.h"
 #include "model/schema/format.h"
 
@@ -15,11 +19,13 @@ enum op { OP_IN, OP_NOT_IN, OP_EXISTS, OP_NOT_EXISTS };
 struct requirement {
     struct tt_str key;           /* in the arena, or borrowed from the source value */
     enum op op;                  /* = and == are OP_IN; != is OP_NOT_IN */
-    const struct tt_str *values; /* sorted if there are more than LINEAR_VALUES_MAX */
+    struct tt_str *values;       /* sorted if there are more than LINEAR_VALUES_MAX */
     size_t value_count;          /* 0 for OP_EXISTS and OP_NOT_EXISTS */
+    const struct tt_str **slots; /* replaces `values` of a merged OP_NOT_IN; open addressing */
+    size_t slot_mask;
 };
 struct tt_label_selector {
-    struct requirement *items; /* in the arena, sorted by key; all must match */
+    struct requirement *items; /* in the arena, sorted by key and operator; all must match */
     size_t count;              /* 0: matches everything, unless `nothing` */
     bool nothing;              /* from a null selector; matches no object */
 };
@@ -79,6 +85,12 @@ static int compare_values(const void *a, const void *b)
     return tt_str_cmp(*(const struct tt_str *)a, *(const struct tt_str *)b);
 }
 
+static bool follows(const struct requirement *item, struct tt_str key, enum op op)
+{
+    int order = tt_str_cmp(item->key, key);
+    return order > 0 || (order == 0 && item->op > op);
+}
+
 static int add_requirement(struct parser *p, struct tt_str key, enum op op, size_t value_count)
 {
     const char *why = format_qualified_name(key);
@@ -110,10 +122,98 @@ static int add_requirement(struct parser *p, struct tt_str key, enum op op, size
         }
     }
     size_t at = p->out->count++;
-    for (; at > 0 && tt_str_cmp(p->out->items[at - 1].key, key) > 0; at--) {
+    for (; at > 0 && follows(&p->out->items[at - 1], key, op); at--) {
         p->out->items[at] = p->out->items[at - 1];
     }
-    p->out->items[at] = (struct requirement){key, op, values, value_count};
+    p->out->items[at] =
+        (struct requirement){.key = key, .op = op, .values = values, .value_count = value_count};
+    return TT_OK;
+}
+
+/* Returns the slot that holds `value`, or else the empty one for it. */
+static const struct tt_str **find_slot(const struct requirement *item, struct tt_str value)
+{
+    size_t at = (size_t)tt_keyed_hash(value) & item->slot_mask;
+    while (item->slots[at] != NULL && !tt_str_eq(*item->slots[at], value)) {
+        at = (at + 1) & item->slot_mask;
+    }
+    return &item->slots[at];
+}
+
+static bool lists_value(const struct requirement *item, struct tt_str value)
+{
+    if (item->slots != NULL) {
+        return *find_slot(item, value) != NULL;
+    }
+    if (item->value_count > LINEAR_VALUES_MAX) {
+        return bsearch(&value, item->values, item->value_count, sizeof value, compare_values) !=
+               NULL;
+    }
+    bool found = false;
+    for (size_t i = 0; !found && i < item->value_count; i++) {
+        found = tt_str_eq(item->values[i], value);
+    }
+    return found;
+}
+
+/* Gives run[0] the values of all `count` requirements. Returns false if the arena is full. */
+static bool unite(struct tt_arena *arena, struct requirement *run, size_t count)
+{
+    size_t total = 0, slot_count = 4;
+    for (size_t i = 0; i < count; i++) {
+        total += run[i].value_count;
+    }
+    while (slot_count < 2 * total) {
+        slot_count *= 2;
+    }
+    run->slots = tt_arena_alloc(arena, slot_count * sizeof *run->slots);
+    if (run->slots == NULL) {
+        return false;
+    }
+    memset(run->slots, 0, slot_count * sizeof *run->slots);
+    run->slot_mask = slot_count - 1;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t n = 0; n < run[i].value_count; n++) {
+            *find_slot(run, run[i].values[n]) = &run[i].values[n];
+        }
+    }
+    return true;
+}
+
+/* Keeps the values of run[0] that all `count` requirements list, in their order. */
+static void intersect(struct requirement *run, size_t count)
+{
+    size_t kept = 0;
+    for (size_t n = 0; n < run->value_count; n++) {
+        size_t i = 1;
+        while (i < count && lists_value(&run[i], run->values[n])) {
+            i++;
+        }
+        if (i == count) {
+            run->values[kept++] = run->values[n];
+        }
+    }
+    run->value_count = kept;
+}
+
+static int merge_requirements(struct parser *p, const struct tt_label_selector **ret_selector)
+{
+    struct requirement *items = p->out->items;
+    size_t kept = 0;
+    for (size_t at = 0, count; at < p->out->count; at += count) {
+        struct requirement *run = &items[at];
+        for (count = 1; at + count < p->out->count && !follows(&run[count], run->key, run->op);) {
+            count++;
+        }
+        if (count > 1 && run->op == OP_IN) {
+            intersect(run, count);
+        } else if (count > 1 && run->op == OP_NOT_IN && !unite(p->arena, run, count)) {
+            return no_memory(p->err);
+        }
+        items[kept++] = *run;
+    }
+    p->out->count = kept;
+    *ret_selector = p->out;
     return TT_OK;
 }
 
@@ -206,8 +306,7 @@ int tt_label_selector_parse(struct tt_arena *arena, struct tt_str text,
     if (p.text.len > 0) {
         return syntax_error(&p, "',' or end of string");
     }
-    *ret_selector = p.out;
-    return TT_OK;
+    return merge_requirements(&p, ret_selector);
 }
 
 static bool add_label(yyjson_mut_doc *doc, yyjson_mut_val *labels, struct tt_str pair)
@@ -317,8 +416,7 @@ int tt_label_selector_from(struct tt_arena *arena, yyjson_mut_val *value,
             return r;
         }
     }
-    *ret_selector = p.out;
-    return TT_OK;
+    return merge_requirements(&p, ret_selector);
 }
 
 int tt_label_selector_ifrom(struct tt_arena *arena, yyjson_val *value,
@@ -356,7 +454,6 @@ bool tt_label_selector_next_term(const struct tt_label_selector *selector, size_
  * absent. */
 static bool is_satisfied(const struct requirement *requirement, struct tt_str value)
 {
-    bool found = false;
     switch (requirement->op) {
     case OP_EXISTS:
         return value.ptr != NULL;
@@ -366,25 +463,7 @@ static bool is_satisfied(const struct requirement *requirement, struct tt_str va
     case OP_NOT_IN:
         break;
     }
-    if (value.ptr != NULL && requirement->value_count > LINEAR_VALUES_MAX) {
-        found = bsearch(&value, requirement->values, requirement->value_count, sizeof value,
-                        compare_values) != NULL;
-    } else if (value.ptr != NULL) {
-        for (size_t i = 0; !found && i < requirement->value_count; i++) {
-            found = tt_str_eq(requirement->values[i], value);
-        }
-    }
-    return found == (requirement->op == OP_IN);
-}
-
-bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mut_val *labels)
-{
-    bool match = !selector->nothing;
-    for (size_t i = 0; match && i < selector->count; i++) {
-        const struct requirement *item = &selector->items[i];
-        match = is_satisfied(item, tt_json_mut_str_of(tt_json_member(labels, item->key)));
-    }
-    return match;
+    return (value.ptr != NULL && lists_value(requirement, value)) == (requirement->op == OP_IN);
 }
 
 /* Returns the index of the first requirement whose key is not less than `key`. */
@@ -402,24 +481,61 @@ static size_t lower_bound(const struct tt_label_selector *selector, struct tt_st
     return low;
 }
 
+/* Stores a label's value in found[i] for each requirement i with its key. A series can repeat a
+ * label. Only the first counts, so each requirement is visited once. */
+static void record_label(const struct tt_label_selector *selector, struct tt_str name,
+                         struct tt_str value, struct tt_str *found)
+{
+    for (size_t at = lower_bound(selector, name);
+         at < selector->count && found[at].ptr == NULL && tt_str_eq(selector->items[at].key, name);
+         at++) {
+        found[at] = value;
+    }
+}
+
+static bool are_satisfied(const struct tt_label_selector *selector, const struct tt_str *found)
+{
+    bool match = true;
+    for (size_t i = 0; match && i < selector->count; i++) {
+        match = is_satisfied(&selector->items[i], found[i]);
+    }
+    return match;
+}
+
 /* Matches a long selector with one pass over the labels, because every watch repeats the work. */
 static bool match_long(const struct tt_label_selector *selector, yyjson_val *labels)
 {
-    yyjson_val *found[TT_SELECTOR_TERMS_MAX] = {NULL}, *key, *value;
+    struct tt_str found[TT_SELECTOR_TERMS_MAX] = {{0}};
+    yyjson_val *key, *value;
     size_t i, n;
     yyjson_obj_foreach(labels, i, n, key, value)
     {
-        struct tt_str name = tt_json_str_of(key);
-        /* A series can repeat a label. Only the first counts, so each term is visited once. */
-        for (size_t at = lower_bound(selector, name);
-             at < selector->count && found[at] == NULL && tt_str_eq(selector->items[at].key, name);
-             at++) {
-            found[at] = value;
-        }
+        record_label(selector, tt_json_str_of(key), tt_json_str_of(value), found);
     }
-    bool match = true;
-    for (i = 0; match && i < selector->count; i++) {
-        match = is_satisfied(&selector->items[i], tt_json_str_of(found[i]));
+    return are_satisfied(selector, found);
+}
+
+static bool match_long_mutable(const struct tt_label_selector *selector, yyjson_mut_val *labels)
+{
+    struct tt_str found[TT_SELECTOR_TERMS_MAX] = {{0}};
+    yyjson_mut_val *key, *value;
+    size_t i, n;
+    yyjson_mut_obj_foreach(labels, i, n, key, value)
+    {
+        record_label(selector, tt_json_mut_str_of(key), tt_json_mut_str_of(value), found);
+    }
+    return are_satisfied(selector, found);
+}
+
+bool tt_label_selector_match(const struct tt_label_selector *selector, yyjson_mut_val *labels)
+{
+    if (selector->count > LINEAR_TERMS_MAX) {
+        return match_long_mutable(selector, labels);
+    }
+    bool match = !selector->nothing;
+    for (size_t i = 0; match && i < selector->count; i++) {
+        const struct requirement *item = &selector->items[i];
+        match = is_satisfied(item, tt_json_mut_str_of(tt_json_member(labels, item->key)));
     }
     return match;
 }

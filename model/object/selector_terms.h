@@ -14,7 +14,7 @@ struct tt_label_selector;
 struct tt_label_term {
     struct tt_str key;
     const struct tt_str *values; /* the label has one of them */
-    size_t value_count;          /* 0: any value */
+    size_t value_count; /* 0: any value, or none if the requirements contradict each other */
 };
 /* Stores the next requirement with the operator In or Exists in *ret_term, or returns false at the
  * end. Start with *cursor set to 0. */

@@ -52,7 +52,41 @@ static void the_first_of_repeated_labels_counts(void **state)
 {
     const char *labels = "{\"a\":\"1\",\"a\":\"2\"}";
     assert_true(labels_match(*state, "a=1", labels));
-    assert_true(labels_match(*state, "a=1,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a,a", labels));
+    assert_true(
+        labels_match(*state, "a=1,!b,!c,!d,!e,!f,!g,!h,!i,!j,!k,!l,!m,!n,!o,!p,!q,!r", labels));
+}
+
+/* Compares every three requirements of one key with their separate results, in a short and in a
+ * long selector. */
+static void requirements_of_one_key_are_merged(void **state)
+{
+    static const char *const terms[] = {"a",
+                                        "!a",
+                                        "a=1",
+                                        "a!=1",
+                                        "a!=",
+                                        "a in (2,1)",
+                                        "a notin (2,3)",
+                                        "a in (6,5,4,3,2,)",
+                                        "a notin (9,8,7,6,5,4)"};
+    static const char *const objects[] = {"{}", "{\"a\":\"\"}", "{\"a\":\"1\"}", "{\"a\":\"2\"}",
+                                          "{\"a\":\"4\"}"};
+    static const char *const rests[] = {"", ",!b,!c,!d,!e,!f,!g,!h,!i,!j,!k,!l,!m,!n,!o,!p,!q,!r"};
+    enum { TERMS = sizeof terms / sizeof terms[0] };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < (size_t)TERMS * TERMS * TERMS * 2; i++) {
+        const char *a = terms[i % TERMS], *b = terms[i / TERMS % TERMS],
+                   *c = terms[i / TERMS / TERMS % TERMS];
+        TT_AUTO_FREE char *text =
+            tt_xasprintf("%s,%s,%s%s", a, b, c, rests[i / TERMS / TERMS / TERMS]);
+        for (size_t n = 0; n < sizeof objects / sizeof objects[0]; n++) {
+            const char *labels = objects[n];
+            assert_int_equal(labels_match(f, text, labels), labels_match(f, a, labels) &&
+                                                                labels_match(f, b, labels) &&
+                                                                labels_match(f, c, labels));
+            tt_arena_reset(f->arena);
+        }
+    }
 }
 
 static void bad_label_selectors_are_rejected(void **state)
@@ -169,10 +203,15 @@ int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        T(label_selectors_match),          T(bad_label_selectors_are_rejected),
-        T(selectors_of_objects_match),     T(field_selectors_match),
-        T(a_single_name_is_recognised),    T(unknown_fields_and_bad_syntax_are_rejected),
-        T(requirement_extends_a_selector), T(the_first_of_repeated_labels_counts),
+        T(label_selectors_match),
+        T(bad_label_selectors_are_rejected),
+        T(selectors_of_objects_match),
+        T(field_selectors_match),
+        T(a_single_name_is_recognised),
+        T(unknown_fields_and_bad_syntax_are_rejected),
+        T(requirement_extends_a_selector),
+        T(the_first_of_repeated_labels_counts),
+        T(requirements_of_one_key_are_merged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
