@@ -49,7 +49,7 @@ struct task {
     struct tt_buf live;              /* owned; see deliver_order.live */
     uint64_t reported;               /* see deliver_order.reported */
     struct tt_contention contention; /* see deliver_order.contention */
-    char *annotation_rejection;      /* owned; why the site rejects the tenants annotation */
+    char *annotation_rejection;      /* owned; why the site rejects the agent's annotations */
     bool is_config;                  /* it delivers a Secret, ConfigMap or Role */
     bool is_running;
     bool is_updating; /* the current run applies a new desired state */
@@ -451,7 +451,7 @@ static void describe_annotation_rejection(const struct deliver *deliver, struct 
             /* The reason may end in the middle of a character. */
             struct tt_str why =
                 tt_utf8_head(tt_str_c(task->annotation_rejection), TT_ERR_MSG_SIZE - 5);
-            tt_buf_printf(text, "%sthe site rejects the tenants annotation of %s: %.*s",
+            tt_buf_printf(text, "%sthe site rejects the agent's annotations of %s: %.*s",
                           text->len > 0 ? "; " : "", task->name, TT_STR_ARG(why));
             return;
         }

@@ -28,7 +28,7 @@ struct deliver *deliver_new(const struct deliver_config *config);
 /* Starts applying the hub's Delivery objects for this site to the local cluster. */
 int deliver_start(struct deliver *deliver, struct tt_err *err) TT_MUST_USE;
 /* Writes a message to the empty `text` if a pause of the site blocks Deliveries, if the site
- * rejects a tenants annotation, or if placed objects have no Delivery. Finds such objects only in
+ * rejects an annotation, or if placed objects have no Delivery. Finds such objects only in
  * the kinds and namespaces of the delivered workloads. Accepts NULL. */
 void deliver_describe_problems(const struct deliver *deliver, struct tt_buf *text);
 /* Stops applying the hub's Deliveries and returns without waiting. Once its watches have closed and

@@ -157,7 +157,7 @@ void run_reject(struct run *run, const char *why)
     }
     if (run->is_annotating) {
         run_set_annotation_rejection(run, why);
-        TT_LOG(TT_LOG_WARN, "site", "failed to update the tenants annotation",
+        TT_LOG(TT_LOG_WARN, "site", "failed to update the agent's annotations",
                TT_F_STR("namespace", run->ns), TT_F_STR("name", run->name),
                TT_F_STR("reason", tt_str_c(why)));
         run_report(run, "Applied");

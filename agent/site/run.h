@@ -34,7 +34,7 @@ struct run {
     int64_t replicas, ready;        /* pod counts, for workloads */
     bool is_autoscaled;             /* an autoscaler at the site owns the count */
     bool is_new;                    /* the object is being created */
-    bool is_annotating;             /* the write changes only the tenants annotation */
+    bool is_annotating;             /* the write changes only the agent's annotations */
     bool has_new_namespace;         /* the run has created the namespace */
     bool is_cached;                 /* using the cached object */
     bool is_paused;                 /* the last response had the cause ClusterPaused */
@@ -47,11 +47,11 @@ void run_end(struct run *run, enum deliver_result result);
 void run_send(struct run *run, struct tt_api_client *client, const struct request *request);
 /* Reports `state`, which is static, to the hub if the status has changed, and ends the run. */
 void run_report(struct run *run, const char *state);
-/* Records why the site rejects the tenants annotation; NULL clears the reason. */
+/* Records why the site rejects the agent's annotations; NULL clears the reason. */
 void run_set_annotation_rejection(const struct run *run, const char *why);
 /* Marks the namespace of an existing object that the run has not written. */
 void run_mark_tenants(const struct run *run);
-/* Reports a rejection. If only the tenants annotation was rejected, the object remains Applied,
+/* Reports a rejection. If only the annotations were rejected, the object remains Applied,
  * because Refused would start a failover. */
 void run_reject(struct run *run, const char *why);
 /* Reports whether the object is of this resource. */

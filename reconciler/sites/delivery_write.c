@@ -92,8 +92,9 @@ int delivery_update(struct tt_pass *pass, const struct tt_view *old, struct tt_o
         (is_marked && marked_epoch == epoch->mod_revision)) {
         return tt_pass_update(pass, old, delivery, TT_PART_MAIN, err);
     }
-    /* The hold from an earlier restore continues. */
-    bool is_held = tt_str_eq_c(tt_view_str(old, "status.state"), "Held");
+    /* The hold from an earlier restore continues, also if the site has not reported it yet. */
+    bool is_held = tt_str_eq_c(tt_view_str(old, "status.state"), "Held") ||
+                   tt_view_i64(old, "status.observedGeneration", 0) <= marked_generation;
     const char *text =
         tt_arena_printf(delivery->arena, "%llu/%lld", (unsigned long long)epoch->mod_revision,
                         (long long)(is_held ? marked_generation : generation));

@@ -14,7 +14,7 @@ enum {
     COUNTERS_PER_NS = COUNTERS_MAX / 8, /* per namespace */
     LINKS_PER_NS = 1 << 20,             /* 28 bytes each */
     TEXT_SIZE_PER_COST = 512,
-    ITEMS_PER_COST = 32,  /* a compiled value or requirement takes 16 to 56 bytes */
+    ITEMS_PER_COST = 32,  /* a compiled value or requirement takes 16 to 72 bytes */
     MATCH_OVERHEAD = 128, /* of one match, in bytes of labels */
     SCRATCH_SIZE_MAX = 16 << 20,
 };
