@@ -285,7 +285,7 @@ class TuttiSite(SiteCase):
         self.assertEqual(self.hub.call("GET", path)["status"]["state"], "Applied")
         wait_for("the namespace is marked despite the policy", lambda: self.tenants_at_site("own"))
         wait_for("the rejection", lambda: self.agent.send_signal(signal.SIGHUP) or re.search(
-            "annotation of own.deployments.web: .*deny", self.status().get("message", "")))
+            "annotations of own.deployments.web: .*deny", self.status().get("message", "")))
         self.stop_agent(self.agent, self.log_path)
         self.site.call("DELETE", f"{policy}ybindings/deny")
         self.start_with(user)
