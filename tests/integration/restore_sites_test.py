@@ -154,6 +154,13 @@ class Sites(unittest.TestCase):
         def status():
             return hub.call("GET", delivery)["status"]
 
+        def generation():
+            return hub.call("GET", delivery)["metadata"]["generation"]
+
+        def back_up():
+            os.remove(f"{hub.dir}/backup")
+            hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+
         def restore_until_held():
             restore(hub)
             hub.ctl("cluster", "resume", "--yes")
@@ -180,8 +187,7 @@ class Sites(unittest.TestCase):
             hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
             wait_for("its report", lambda n=limit: status()["observedGeneration"] == 1 + n)
             self.assertEqual(status()["state"], "Held")
-        os.remove(f"{hub.dir}/backup")
-        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
+        back_up()
         restore_until_held()  # loses nothing
         hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": 6}}, MERGE)
         wait_for("its report", lambda: status()["observedGeneration"] == 7)
@@ -189,6 +195,21 @@ class Sites(unittest.TestCase):
         annotations = {"site.tutti.dev/applied-generation": None}
         shop.call("PATCH", f"{stacks}/db", {"metadata": {"annotations": annotations}}, MERGE)
         wait_for("the rollback", lambda: at_site() == ["a"])
+
+        # The site is offline, so it reports no hold between the next two restores.
+        wait_for("its report", lambda: status()["state"] == "Applied")
+        back_up()
+        deploy(*"ab")
+        link.stop()
+        for limit in 7, 8:
+            restore(hub)
+            hub.ctl("cluster", "resume", "--yes")
+            hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
+            wait_for("the update", lambda n=limit: generation() == 1 + n)
+            back_up()
+        link.start()
+        wait_for("its report", lambda: status()["observedGeneration"] == generation())
+        self.assertEqual((status()["state"], at_site()), ("Held", list("ab")))
 
     def test_resume_fails_while_a_wave_withholds_a_correction(self):
         hub = self.enterContext(Cluster(count=1))
