@@ -213,17 +213,20 @@ static int mark_generation(const struct deliver_input *input, yyjson_mut_doc *do
                : TT_TOO_LARGE(err, "the object");
 }
 
-/* Reports whether the site has applied a generation of this Delivery that a restore of the hub has
- * lost. That remains so whatever the hub writes afterwards, until the site writes the object. */
+/* Reports whether the hub has no record of the version that the site has applied: a restore has
+ * lost that generation, or it came from an earlier Delivery. That remains so whatever the hub writes
+ * afterwards, until the site writes the object. */
 static bool is_outdated(const struct deliver_input *input, yyjson_mut_val *live)
 {
     struct tt_str seen = applied_generation_of(live), restored = input->restored, uid, number,
                   epoch;
     int64_t applied, kept = input->generation;
     if (input->delivery_uid.len == 0 || !tt_str_cut(&seen, '/', &uid) ||
-        !tt_str_eq(uid, input->delivery_uid) || !tt_str_cut(&seen, '/', &number) ||
-        !tt_str_to_i64(number, &applied)) {
+        !tt_str_cut(&seen, '/', &number) || !tt_str_to_i64(number, &applied)) {
         return false;
+    }
+    if (!tt_str_eq(uid, input->delivery_uid)) {
+        return true;
     }
     bool is_new_restore = restored.len > 0 && !tt_str_eq(restored, seen) &&
                           tt_str_cut(&restored, '/', &epoch) && tt_str_to_i64(restored, &kept);

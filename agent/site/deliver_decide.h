@@ -22,7 +22,7 @@ enum deliver_action {
     DELIVER_ANNOTATE, /* a REPLACE that changes only the agent's annotations */
     DELIVER_DELETE,
     DELIVER_REMOVED,   /* removal: no hub-owned object exists, or it is retained */
-    DELIVER_HOLD,      /* a restore has lost the applied generation, and this may delete data */
+    DELIVER_HOLD,      /* the hub has lost the applied version, and this may delete data */
     DELIVER_NOT_OWNED, /* the name is taken by an object the hub does not own */
 };
 struct deliver_input {

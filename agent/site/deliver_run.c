@@ -363,7 +363,7 @@ static void hold(struct run *run)
                               ? "remove its annotation " TT_PLACED_BY " at the site"
                               : "apply its current manifest to the hub";
     (void)snprintf(run->message, sizeof run->message, /* fits */
-                   "the site runs a version that a restore of the hub has lost, and the hub's "
+                   "the hub has no record of the version that the site runs, and the hub's "
                    "change may delete data. To keep the object as it is, %s. To accept the change, "
                    "remove its annotation " TT_APPLIED_GENERATION_ANNOTATION " at the site",
                    to_keep);

@@ -3,6 +3,7 @@
 
 Usage: restore_sites_test.py [unittest arguments]
 """
+import contextlib
 import os
 import re
 import unittest
@@ -13,6 +14,15 @@ from restore_test import MERGE, create, is_paused, restore
 
 DELIVERIES = "/apis/site.tutti.dev/v1/namespaces/site-shop/deliveries"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+STACKS = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
+
+
+def stack_of_claims(names):
+    """Returns the spec of a suspended Stack with one claim for each letter."""
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    body = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": claim}
+    resources = [{"name": name, "object": body} for name in names]
+    return {"suspend": True, "failurePolicy": "Keep", "resources": resources}
 
 
 def rejected_reads(cluster):
@@ -127,90 +137,6 @@ class Sites(unittest.TestCase):
         wait_for("the site changes", lambda: images() != ["v2"])
         self.assertEqual(images(), ["v3"])
 
-    def test_site_holds_an_outdated_stack_that_would_delete_a_claim(self):
-        hub = self.enterContext(Cluster(count=1))
-        shop = self.enterContext(Cluster(count=1))
-        link = Link("shop", hub, shop)
-        link.join()
-        link.start()
-        self.addCleanup(link.stop)
-        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
-        delivery = f"{DELIVERIES}/default.stacks.db"
-        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-
-        def spec(*names):
-            body = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": claim}
-            resources = [{"name": name, "object": body} for name in names]
-            return {"suspend": True, "failurePolicy": "Keep", "resources": resources}
-
-        def at_site():
-            items = shop.call("GET", stacks)["items"]
-            return [resource["name"] for item in items for resource in item["spec"]["resources"]]
-
-        def deploy(*names):
-            hub.call("PATCH", f"{stacks}/db", {"spec": spec(*names)}, MERGE)
-            wait_for(f"the site has {names}", lambda: at_site() == list(names))
-
-        def status():
-            return hub.call("GET", delivery)["status"]
-
-        def generation():
-            return hub.call("GET", delivery)["metadata"]["generation"]
-
-        def back_up():
-            os.remove(f"{hub.dir}/backup")
-            hub.ctl("cluster", "backup", f"{hub.dir}/backup")
-
-        def restore_until_held():
-            restore(hub)
-            hub.ctl("cluster", "resume", "--yes")
-            wait_for("the hold", lambda: status().get("state") == "Held")
-
-        create(hub, stacks, "db", spec("a"))
-        create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
-               {"selector": {}, "sites": {}, "kinds": ["Stack"]})  # fmt: skip
-        wait_for("the Stack", lambda: at_site() == ["a"])
-        hub.ctl("cluster", "backup", f"{hub.dir}/backup")
-        for names in "ab", "abc", "abcd":
-            deploy(*names)
-
-        restore_until_held()
-        self.assertEqual(at_site(), list("abcd"))
-        # A correction has a lower generation than the site knows, but holds no later change.
-        hub.call("PATCH", f"{stacks}/db", {"spec": spec(*"abcd")}, MERGE)
-        wait_for("its report", lambda: status()["state"] == "Applied")
-        deploy(*"abc")
-
-        restore_until_held()
-        # Further changes of the outdated version overtake the site's generation.
-        for limit in range(1, 6):
-            hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
-            wait_for("its report", lambda n=limit: status()["observedGeneration"] == 1 + n)
-            self.assertEqual(status()["state"], "Held")
-        back_up()
-        restore_until_held()  # loses nothing
-        hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": 6}}, MERGE)
-        wait_for("its report", lambda: status()["observedGeneration"] == 7)
-        self.assertEqual(at_site(), list("abc"))
-        annotations = {"site.tutti.dev/applied-generation": None}
-        shop.call("PATCH", f"{stacks}/db", {"metadata": {"annotations": annotations}}, MERGE)
-        wait_for("the rollback", lambda: at_site() == ["a"])
-
-        # The site is offline, so it reports no hold between the next two restores.
-        wait_for("its report", lambda: status()["state"] == "Applied")
-        back_up()
-        deploy(*"ab")
-        link.stop()
-        for limit in 7, 8:
-            restore(hub)
-            hub.ctl("cluster", "resume", "--yes")
-            hub.call("PATCH", f"{stacks}/db", {"spec": {"driftLimit": limit}}, MERGE)
-            wait_for("the update", lambda n=limit: generation() == 1 + n)
-            back_up()
-        link.start()
-        wait_for("its report", lambda: status()["observedGeneration"] == generation())
-        self.assertEqual((status()["state"], at_site()), ("Held", list("ab")))
-
     def test_resume_fails_while_a_wave_withholds_a_correction(self):
         hub = self.enterContext(Cluster(count=1))
         api = "/apis/site.tutti.dev/v1"
@@ -249,7 +175,6 @@ class Sites(unittest.TestCase):
 
     def test_resume_fails_while_a_stack_withholds_a_correction(self):
         hub = self.enterContext(Cluster(count=1))
-        stacks = "/apis/infra.tutti.dev/v1/namespaces/default/stacks"
 
         def resource(name, image, replicas, **more):
             template = {"metadata": {"labels": {"a": name}},
@@ -260,10 +185,10 @@ class Sites(unittest.TestCase):
             return {"name": name, "object": body, **more}
 
         def status():
-            return hub.call("GET", f"{stacks}/s")["status"]
+            return hub.call("GET", f"{STACKS}/s")["status"]
 
         hub.ctl("site", "invite", "shop")
-        create(hub, stacks, "s", {"resources": [resource("web", "v1", 0)]})
+        create(hub, STACKS, "s", {"resources": [resource("web", "v1", 0)]})
         create(hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
                {"selector": {}, "sites": {}})  # fmt: skip
         wait_for("the Delivery", lambda: hub.call("GET", DELIVERIES)["items"])
@@ -271,12 +196,121 @@ class Sites(unittest.TestCase):
 
         restore(hub)
         resources = [resource("gate", "v1", 1), resource("web", "v2", 0, dependsOn=["gate"])]
-        hub.call("PATCH", f"{stacks}/s", {"spec": {"resources": resources}}, MERGE)
+        hub.call("PATCH", f"{STACKS}/s", {"spec": {"resources": resources}}, MERGE)
         wait_for("the Stack waits", lambda: "for gate" in str(status()))
         plan = hub.ctl("cluster", "resume", "--yes", code=2)
         self.assertRegex(plan, r"deployment/web +the Stack \S+ has not changed it yet")
         hub.ctl("cluster", "resume", "--yes", "--allow-withheld")
         self.assertFalse(is_paused(hub))
+
+
+class Holds(unittest.TestCase):
+    """Tests the site's hold of a Stack that would lose a claim (ADR 0916)."""
+
+    def setUp(self):
+        self.hub = self.enterContext(Cluster(count=1))
+        self.shop = self.enterContext(Cluster(count=1))
+        self.link = Link("shop", self.hub, self.shop)
+        self.link.join()
+        self.link.start()
+        self.addCleanup(self.link.stop)
+        create(self.hub, STACKS, "db", stack_of_claims("a"))
+
+    def place(self):
+        create(self.hub, "/apis/site.tutti.dev/v1/namespaces/default/placements", "all",
+               {"selector": {}, "sites": {}, "kinds": ["Stack"]})  # fmt: skip
+        wait_for("the site's report", self.state)
+
+    def at_site(self):
+        items = self.shop.call("GET", STACKS)["items"]
+        return "".join(resource["name"] for item in items for resource in item["spec"]["resources"])
+
+    def edit(self, spec):
+        self.hub.call("PATCH", f"{STACKS}/db", {"spec": spec}, MERGE)
+
+    def deploy(self, names):
+        self.edit(stack_of_claims(names))
+        wait_for(f"the site has {names}", lambda: self.at_site() == names)
+
+    def delivery(self):
+        items = self.hub.call("GET", DELIVERIES)["items"]
+        return items[0] if items else {}
+
+    def state(self):
+        """Returns the state that the site has reported for the current generation, or None."""
+        delivery = self.delivery()
+        status = delivery.get("status", {})
+        is_current = status and status.get("observedGeneration") == delivery["metadata"]["generation"]
+        return status.get("state") if is_current else None
+
+    def edit_harmlessly(self, limit):
+        generation = self.delivery()["metadata"]["generation"]
+        self.edit({"driftLimit": limit})
+        wait_for("the update", lambda: self.delivery()["metadata"]["generation"] > generation)
+
+    def back_up(self):
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(f"{self.hub.dir}/backup")
+        self.hub.ctl("cluster", "backup", f"{self.hub.dir}/backup")
+
+    def restore_and_resume(self):
+        restore(self.hub)
+        self.hub.ctl("cluster", "resume", "--yes")
+
+    def assert_held(self, names):
+        wait_for("the hold", lambda: self.state() == "Held")
+        self.assertEqual(self.at_site(), names)
+
+    def test_hold_ends_with_a_correction_or_the_removal_of_the_annotation(self):
+        self.place()
+        self.back_up()
+        for names in "ab", "abc", "abcd":
+            self.deploy(names)
+
+        self.restore_and_resume()
+        self.assert_held("abcd")
+        # A correction has a lower generation than the site knows, but holds no later change.
+        self.edit(stack_of_claims("abcd"))
+        wait_for("its report", lambda: self.state() == "Applied")
+        self.deploy("abc")
+
+        self.restore_and_resume()
+        self.assert_held("abc")
+        # Further changes of the outdated version overtake the site's generation.
+        for limit in range(1, 6):
+            self.edit_harmlessly(limit)
+            self.assert_held("abc")
+        self.back_up()
+        self.restore_and_resume()  # loses nothing
+        self.edit_harmlessly(6)
+        self.assert_held("abc")
+        annotations = {"site.tutti.dev/applied-generation": None}
+        self.shop.call("PATCH", f"{STACKS}/db", {"metadata": {"annotations": annotations}}, MERGE)
+        wait_for("the rollback", lambda: self.at_site() == "a")
+
+    def test_site_that_was_offline_during_two_restores_holds_the_stack(self):
+        self.place()
+        self.back_up()
+        self.deploy("ab")
+        self.link.stop()
+        for limit in 1, 2:
+            self.restore_and_resume()
+            self.edit_harmlessly(limit)
+            self.back_up()
+        self.link.start()
+        self.assert_held("ab")
+
+    def test_site_holds_a_stack_whose_delivery_the_backup_lacks(self):
+        self.back_up()
+        self.place()
+        self.deploy("ab")
+
+        self.restore_and_resume()
+        self.place()
+        self.assert_held("ab")
+        self.edit(stack_of_claims("ab"))
+        wait_for("its report", lambda: self.state() == "Applied")
+        self.deploy("a")
 
 
 if __name__ == "__main__":
