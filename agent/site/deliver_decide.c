@@ -214,8 +214,8 @@ static int mark_generation(const struct deliver_input *input, yyjson_mut_doc *do
 }
 
 /* Reports whether the hub has no record of the version that the site has applied: a restore has
- * lost that generation, or it came from an earlier Delivery. That remains so whatever the hub writes
- * afterwards, until the site writes the object. */
+ * lost that generation, or it came from an earlier Delivery. That remains so whatever the hub
+ * writes afterwards, until the site writes the object. */
 static bool is_outdated(const struct deliver_input *input, yyjson_mut_val *live)
 {
     struct tt_str seen = applied_generation_of(live), restored = input->restored, uid, number,

@@ -240,8 +240,8 @@ class Holds(unittest.TestCase):
         """Returns the state that the site has reported for the current generation, or None."""
         delivery = self.delivery()
         status = delivery.get("status", {})
-        is_current = status and status.get("observedGeneration") == delivery["metadata"]["generation"]
-        return status.get("state") if is_current else None
+        generation = delivery.get("metadata", {}).get("generation")
+        return status.get("state") if status.get("observedGeneration") == generation else None
 
     def edit_harmlessly(self, limit):
         generation = self.delivery()["metadata"]["generation"]

@@ -196,15 +196,30 @@ static bool nests_data(const struct tt_kinds *kinds, yyjson_val *manifest)
     return has_data;
 }
 
+/* Reports whether the manifest is of a kind that deletes no data when it is updated in place. A
+ * StatefulSet's scaling is checked separately. */
+static bool updates_safely(const struct tt_kinds *kinds, yyjson_val *manifest)
+{
+    const struct tt_kind *kind = tt_kinds_kind(kinds, tt_json_get_str(manifest, "apiVersion"),
+                                               tt_json_get_str(manifest, "kind"));
+    return kind != NULL && kind->defined_at == 0 &&
+           (tt_str_eq_c(kind->kind, "PersistentVolumeClaim") ||
+            tt_str_eq_c(kind->kind, "StateMachine") || tt_str_eq_c(kind->kind, "StatefulSet"));
+}
+
 /* Reports whether a changed item of spec.resources may lose data. `now` is NULL if it is removed.
- * A replacement follows the deletionPolicy of the new item. */
+ * A replacement follows the deletionPolicy of the new item. No policy prevents an update in place,
+ * such as a Topic's shorter retention or a ServerPool's lower replicas. */
 static bool may_lose_data(const struct tt_kinds *kinds, yyjson_val *old, yyjson_mut_val *now)
 {
-    bool ends_retention =
-        now != NULL && !tt_str_eq_c(tt_json_mut_get_str(now, "deletionPolicy"), "Retain");
-    return is_stateful_resource(kinds, old) ||
-           (now != NULL && nests_data(kinds, yyjson_obj_get(old, "object"))) ||
-           (ends_retention && is_stateful(kinds, yyjson_obj_get(old, "object"))) ||
+    yyjson_val *object = yyjson_obj_get(old, "object");
+    if (now == NULL) {
+        return is_stateful_resource(kinds, old);
+    }
+    bool is_safe = tt_str_eq_c(tt_json_get_str(old, "deletionPolicy"), "Retain") &&
+                   tt_str_eq_c(tt_json_mut_get_str(now, "deletionPolicy"), "Retain") &&
+                   updates_safely(kinds, object);
+    return (!is_safe && is_stateful(kinds, object)) || nests_data(kinds, object) ||
            deletes_scaled_claims(yyjson_mut_obj_get(now, "object"));
 }
 
@@ -253,8 +268,6 @@ bool tt_manifest_changes_data(const struct tt_kinds *kinds, yyjson_val *before, 
                (tt_json_mut_get_i64(spec, "replicas", 1) < tt_json_get_i64(old, "replicas", 1) ||
                 !is_same_member(old, spec, "ordinals"));
     }
-    bool updates_in_place =
-        tt_str_eq_c(built_in, "PersistentVolumeClaim") || tt_str_eq_c(built_in, "StateMachine");
-    return !updates_in_place && tt_object_is_stateful(kind, before) &&
+    return !updates_safely(kinds, before) && tt_object_is_stateful(kind, before) &&
            !is_same_member(before, now, "spec");
 }

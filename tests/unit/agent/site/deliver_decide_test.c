@@ -504,6 +504,10 @@ static void node_port_is_omitted_if_the_type_at_the_site_does_not_use_it(void **
 #define RETAINED_CLAIM                                                                             \
     STACK_WITH(",{\"name\":\"b\",\"deletionPolicy\":\"Retain\",\"object\":{\"apiVersion\":\"v1\"," \
                "\"kind\":\"PersistentVolumeClaim\"}}")
+#define RETAINED(group, kind, spec)                                                                \
+    STACK_WITH(                                                                                    \
+        ",{\"name\":\"b\",\"deletionPolicy\":\"Retain\",\"object\":{\"apiVersion\":\"" group       \
+        "v1\",\"kind\":\"" kind "\",\"spec\":{" spec "}}}")
 #define NESTED(stack)                                                                              \
     STACK_WITH(",{\"name\":\"n\",\"deletionPolicy\":\"Retain\",\"object\":" stack "}")
 
@@ -541,6 +545,11 @@ static const struct {
      false, DELIVER_REPLACE, "u/4/"},
     {"an earlier version that does not retain the claim", RETAINED_CLAIM, WITH_CLAIM, "u", 4, "",
      false, DELIVER_HOLD, NULL},
+    {"a smaller retained pool", RETAINED("infra.tutti.dev/", "ServerPool", "\"replicas\":3"),
+     RETAINED("infra.tutti.dev/", "ServerPool", "\"replicas\":1"), "u", 4, "", false, DELIVER_HOLD,
+     NULL},
+    {"another retained claim", RETAINED("", "PersistentVolumeClaim", "\"volumeName\":\"a\""),
+     RETAINED("", "PersistentVolumeClaim", ""), "u", 4, "", false, DELIVER_REPLACE, "u/4/"},
     {"a correction", WITH_CLAIM, WITH_CLAIM, "u", 2, "2/1", false, DELIVER_ANNOTATE, "u/2/2/1"},
     {"a later generation of the same object", WITH_CLAIM, WITH_CLAIM, "u", 7, "1/2", false,
      DELIVER_ANNOTATE, "u/7/1/2"},
