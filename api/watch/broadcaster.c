@@ -18,6 +18,7 @@
 #include "base/intmath.h"
 #include "base/map.h"
 #include "model/object/keys.h"
+#include "model/object/object.h"
 #include "store/cache/watch_cache.h"
 #include "store/scan.h"
 
@@ -293,9 +294,25 @@ static int send_charged(struct tt_watch *watch, struct watch_context *context)
     return r;
 }
 
+/* Reports whether a watch that lists or catches up may continue in this turn. */
 static bool admit(const struct tt_watch *watch)
 {
-    return watch_shares_admit(watch->broadcaster->shares, &watch->member);
+    return watch_shares_admit(watch->broadcaster->shares, &watch->member, true);
+}
+
+static bool needs_defaults(const struct tt_watch *watch, const struct tt_item *item)
+{
+    return item != NULL && tt_object_may_lack_defaults(watch->kind, item->mod_revision);
+}
+
+/* Reports whether a live watch may receive the current change. Applying the defaults of a CRD can
+ * cost far more than the write did, such as a deletion. */
+static bool admit_live(const struct tt_watch *watch)
+{
+    const struct watch_context *change = &watch->broadcaster->shared;
+    return watch_shares_admit(watch->broadcaster->shares, &watch->member,
+                              needs_defaults(watch, change->now.item) ||
+                                  needs_defaults(watch, change->before.item));
 }
 
 static void make_runnable(struct tt_watch *watch)
@@ -326,7 +343,7 @@ static void feed_bucket(struct tt_broadcaster *broadcaster, struct tt_str scope)
         if (watch->state != STATE_LIVE || revision <= watch->sent) {
             continue;
         }
-        bool is_admitted = admit(watch);
+        bool is_admitted = admit_live(watch);
         if (is_admitted && send_charged(watch, &broadcaster->shared) == TT_OK) {
             watch->sent = revision;
             continue;

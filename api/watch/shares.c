@@ -1,5 +1,6 @@
 /* An event takes far less time than the shortest step that a CPU share charges, so an account
- * accumulates its time and records it in portions. The exempt account is never measured. */
+ * accumulates its time and records it in portions. The exempt account is never paused, and only its
+ * costly work is measured. */
 #include "api/watch/shares.h"
 
 #include "base/cpu_meter.h"
@@ -11,7 +12,8 @@
 enum {
     CLIENTS_MAX = 1 << 20,
     NS_PER_MS = 1000000,
-    NS_PER_BYTE = 1, /* estimated cost of encrypting and sending an event */
+    NS_PER_BYTE = 1,      /* estimated cost of encrypting and sending an event */
+    EXEMPT_SLICE_MS = 20, /* at least, because all agents share that account */
     WARNING_INTERVAL_MS = 60000,
 };
 
@@ -173,8 +175,9 @@ void watch_shares_enqueue(struct watch_shares *shares, struct watch_member *memb
 
 static bool has_time(const struct watch_shares *shares, const struct watch_account *account)
 {
-    return !account->is_paused &&
-           (account->turn != shares->turn || account->turn_ns < shares->slice_ns);
+    uint64_t least_ns = account->id == TT_CPU_EXEMPT ? (uint64_t)EXEMPT_SLICE_MS * NS_PER_MS : 0;
+    return !account->is_paused && (account->turn != shares->turn ||
+                                   account->turn_ns < tt_u64_max(shares->slice_ns, least_ns));
 }
 
 struct watch_member *watch_shares_next(struct watch_shares *shares)
@@ -230,9 +233,10 @@ void watch_shares_skip(struct watch_shares *shares)
     shares->is_measuring = false;
 }
 
-bool watch_shares_admit(struct watch_shares *shares, const struct watch_member *member)
+bool watch_shares_admit(struct watch_shares *shares, const struct watch_member *member,
+                        bool is_costly)
 {
-    if (member->account->id == TT_CPU_EXEMPT) {
+    if (member->account->id == TT_CPU_EXEMPT && !is_costly) {
         shares->is_measuring = false;
         return true;
     }
@@ -262,12 +266,15 @@ void watch_shares_charge(struct watch_shares *shares, const struct watch_member 
                          size_t size)
 {
     struct watch_account *account = member->account;
-    if (account->id == TT_CPU_EXEMPT) {
+    if (account->id == TT_CPU_EXEMPT && !shares->is_measuring) {
         return;
     }
     uint64_t used_ns = tt_cpu_meter_lap(&shares->meter) + size * NS_PER_BYTE;
     account->turn_ns = (account->turn == shares->turn ? account->turn_ns : 0) + used_ns;
     account->turn = shares->turn;
+    if (account->id == TT_CPU_EXEMPT) {
+        return;
+    }
     account->unrecorded_ns += used_ns;
     account->stalled_ns += shares->meter.stalled_ns;
     if (account->unrecorded_ns >= (uint64_t)TT_CPU_SLOW_MS * NS_PER_MS) {

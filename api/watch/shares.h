@@ -51,12 +51,14 @@ void watch_shares_turn(struct watch_shares *shares, uint64_t slice_ms);
 /* Makes the next watch_shares_admit restart the measurement, so that no account is charged for the
  * time since the last watch_shares_charge. */
 void watch_shares_skip(struct watch_shares *shares);
-/* Reports whether the member may work now: its account is TT_CPU_EXEMPT, or is not paused and has
- * time left in this turn. If so, the caller calls watch_shares_charge after the work. */
-bool watch_shares_admit(struct watch_shares *shares, const struct watch_member *member);
+/* Reports whether the member may work now: its account is not paused and has time left in this
+ * turn. TT_CPU_EXEMPT needs time only for work that is_costly, because tenants choose the objects
+ * that it watches. If the member may work, the caller calls watch_shares_charge afterwards. */
+bool watch_shares_admit(struct watch_shares *shares, const struct watch_member *member,
+                        bool is_costly);
 /* Charges the member's account for the CPU time since the last charge, or since watch_shares_admit
  * restarted the measurement, plus an estimate for sending `size` bytes. Pauses the account if it
- * has exceeded its CPU share. Does nothing for TT_CPU_EXEMPT. */
+ * has exceeded its CPU share. For TT_CPU_EXEMPT, only counts costly work toward its time slice. */
 void watch_shares_charge(struct watch_shares *shares, const struct watch_member *member,
                          size_t size);
 
