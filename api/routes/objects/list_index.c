@@ -2,7 +2,7 @@
  * of the objects that have had that term. Entries are only added, so an index is valid for every
  * revision from its completion to its last update.
  *
- * Happy path: the first lists of a collection build its index, API_INDEX_STEP_MAX objects each.
+ * Happy path: the first lists of a collection build its index, each a limited part of it.
  * Later lists add the changes in the history, and then read the shortest posting list.
  *
  * Failure: an index is rebuilt if the history is gone, if reading it would cost more than a scan,
@@ -215,12 +215,17 @@ static bool is_indexed(const struct index *index, const struct api_index_query *
            (index->unread.len == 0 || tt_str_cmp(key, tt_buf_view(&index->unread)) < 0);
 }
 
+static size_t size_of(const struct tt_item *item)
+{
+    return item != NULL ? item->value.bytes.len : 0;
+}
+
 /* Adds the changes up to the query's version. Returns false if the index must be rebuilt instead.
  * The collection has `count` objects. */
 static bool index_update(struct api_indexes *indexes, struct index *index,
                          const struct api_index_query *query, uint64_t count)
 {
-    uint64_t revision = tt_version_revision(query->version), pending = 0;
+    uint64_t revision = tt_version_revision(query->version), pending = 0, pending_size = 0;
     struct tt_history_cursor cursor;
     struct tt_change change;
     if (revision <= index->revision) {
@@ -232,9 +237,13 @@ static bool index_update(struct api_indexes *indexes, struct index *index,
     }
     for (struct tt_history_cursor ahead = cursor;
          tt_history_next(query->version, &ahead, &change);) {
-        pending += is_indexed(index, query, &change);
+        if (is_indexed(index, query, &change)) {
+            pending++;
+            pending_size += change.item != NULL ? size_of(change.item) + size_of(change.prev) : 0;
+        }
     }
-    if (pending > tt_u64_min(count / 2, API_INDEX_STEP_MAX)) {
+    if (pending > tt_u64_min(count / 2, API_INDEX_STEP_MAX) ||
+        pending_size > API_INDEX_STEP_SIZE_MAX) {
         return false;
     }
     while (index->size <= indexes->size_max && tt_history_next(query->version, &cursor, &change)) {
@@ -257,8 +266,10 @@ static void index_build(struct api_indexes *indexes, struct index *index,
         return;
     }
     const struct tt_item *item = tt_scan_next(scan);
-    for (size_t i = 0; item != NULL && i < API_INDEX_STEP_MAX && index->size <= indexes->size_max;
+    for (size_t i = 0, size = 0; item != NULL && i < API_INDEX_STEP_MAX &&
+                                 size < API_INDEX_STEP_SIZE_MAX && index->size <= indexes->size_max;
          i++) {
+        size += size_of(item);
         index_add(indexes, index, NULL, item);
         item = tt_scan_next(scan);
     }

@@ -151,10 +151,13 @@ static int search_overrides(void *ctx, const struct tt_item *item, struct tt_err
     r = tt_renames_read(scratch, item->value.bytes, &doc, err);
     yyjson_val *placement = yyjson_doc_get_root(doc);
     if (r != TT_OK ||
-        !tt_placement_lists_kind(placement, search.software->group, search.software->kind) ||
-        tt_label_selector_ifrom(scratch, tt_json_get(placement, "spec.selector"), &search.selector,
-                                NULL) != TT_OK) {
-        return r; /* an invalid selector selects nothing */
+        !tt_placement_lists_kind(placement, search.software->group, search.software->kind)) {
+        return r;
+    }
+    r = tt_label_selector_ifrom(scratch, tt_json_get(placement, "spec.selector"), &search.selector,
+                                NULL);
+    if (r != TT_OK) { /* an invalid selector selects nothing */
+        return r == TT_EBADREQUEST ? TT_OK : TT_TOO_LARGE(err, "the Placement");
     }
     yyjson_arr_iter all = yyjson_arr_iter_with(tt_json_get(placement, "spec.overrides"));
     for (yyjson_val *one; r == TT_OK && (one = yyjson_arr_iter_next(&all)) != NULL;) {

@@ -198,6 +198,19 @@ static void large_collections_are_indexed_in_steps(void **state)
     assert_int_equal(list(w, "g=3"), 12);
 }
 
+static void large_objects_are_indexed_in_steps(void **state)
+{
+    enum { SIZE = 1 << 20 };
+    struct world *w = *state;
+    TT_AUTO_FREE char *json = tt_xasprintf("{\"metadata\":{\"name\":\"%*s\"}}", SIZE, "");
+    for (unsigned i = 0; i <= API_INDEX_STEP_SIZE_MAX / SIZE; i++) {
+        TT_AUTO_FREE char *key = tt_xasprintf(PODS "a/large%u", i);
+        (void)store_fixture_put(&w->store, key, json);
+    }
+    assert_int_equal(list(w, "g=3"), SCANNED);
+    assert_int_not_equal(list(w, "g=3"), SCANNED);
+}
+
 static void memory_is_limited_and_released(void **state)
 {
     struct world *w = *state;
@@ -228,6 +241,7 @@ int main(void)
         TEST(unreadable_objects_are_always_candidates),
         TEST(compaction_and_churn_rebuild_the_index),
         TEST(large_collections_are_indexed_in_steps),
+        TEST(large_objects_are_indexed_in_steps),
         TEST(memory_is_limited_and_released),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
