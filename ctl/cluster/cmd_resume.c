@@ -31,6 +31,7 @@ enum section {
     CHANGES,
     REPAIRS,
     EXECUTIONS,
+    TASKS,
     DELIVERIES,
     WITHHELD,
     ORPHANS,
@@ -55,6 +56,8 @@ static const struct {
                  "drift checks"},
     [EXECUTIONS] = {"Executions that repeat their steps since the backup, or handle a timeout",
                     "executions"},
+    [TASKS] = {"Tasks that were claimed at the backup, and wait until their worker reports again",
+               "claimed tasks"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version", "deliveries"},
     [WITHHELD] = {"Changes that are withheld from sites, which first apply an earlier version",
                   "withheld from sites"},
@@ -67,11 +70,11 @@ static const struct {
     [OTHERS] = {"Other objects that act again", "other objects"},
     [STACK_CHANGES] = {"Objects that Stacks create, update or release", "changes by Stacks"},
     [ROLLBACKS] = {"Stacks whose update has failed", "rollbacks"},
-    [UNPLANNED] = {"WARNING: changes of Stacks that cannot be planned, and may include deletions",
+    [UNPLANNED] = {"WARNING: changes that cannot be planned, and may include deletions",
                    "not planned"},
 };
 
-/* The kinds in the section OTHERS. The pause suspends their controllers or their external calls. */
+/* The kinds in the section OTHERS, which act again on the state of the backup. */
 static const struct {
     const char *group, *kind, *action;
 } others[] = {
@@ -82,9 +85,12 @@ static const struct {
     {"cost.tutti.dev", "IdlePolicy", "stops or deletes idle resources, if configured to"},
     {"cost.tutti.dev", "Schedule", "stops and starts its external targets, if it has any"},
     {"delivery.tutti.dev", "GitRepository", "applies the newest commit"},
+    {"events.tutti.dev", "ObjectSource", "publishes the changes made during the pause"},
     {"events.tutti.dev", "Subscription", "delivers events"},
     {"events.tutti.dev", "Topic", "deletes the events that are past their retention"},
     {"events.tutti.dev", "WorkflowSchedule", "starts the ticks that are due or missed"},
+    {"infra.tutti.dev", "TerraformState",
+     "lacks the runs since the backup; the next run creates their resources again"},
     {"secrets.tutti.dev", "CredentialClaim", "rotates its credential when due"},
     {"secrets.tutti.dev", "CredentialLease", "issues, renews or revokes its credential"},
 };
@@ -118,6 +124,11 @@ static bool is_kind(const struct ctl_resource *resource, const char *group, cons
 static bool is_execution(const struct ctl_resource *resource)
 {
     return is_kind(resource, "workflow.tutti.dev", "Execution");
+}
+
+static bool is_task(const struct ctl_resource *resource)
+{
+    return is_kind(resource, "workflow.tutti.dev", "Task");
 }
 
 static bool is_running(yyjson_val *execution)
@@ -161,6 +172,20 @@ static const char *other_action(const struct ctl_resource *resource)
     return NULL;
 }
 
+/* Returns what the update of an unready infrastructure object can delete, or NULL. Only its
+ * controller or provider can decide whether it does. */
+static const char *possible_deletion(const struct ctl_resource *resource, yyjson_val *object)
+{
+    if (is_kind(resource, "infra.tutti.dev", "ServerPool")) {
+        return yyjson_arr_size(tt_json_get(object, "status.members")) > 0
+                   ? "deletes its surplus Servers and replaces the outdated ones"
+                   : NULL;
+    }
+    return tt_str_eq_c(tt_json_get_str(object, "spec.replace"), "WhenNeeded")
+               ? "is replaced if it cannot be updated in place"
+               : NULL;
+}
+
 /* Returns the section of an infrastructure object, or SECTION_COUNT if nothing waits for it. */
 static enum section classify_external(const struct ctl_resource *resource, yyjson_val *object,
                                       char missing[TT_MISSING_SIZE])
@@ -171,7 +196,7 @@ static enum section classify_external(const struct ctl_resource *resource, yyjso
         return SECTION_COUNT; /* a Provider does nothing itself; for Stacks, see add_stacks */
     }
     if (!tt_object_is_ready(resource->group, resource->kind, object, missing)) {
-        return CHANGES;
+        return possible_deletion(resource, object) != NULL ? UNPLANNED : CHANGES;
     }
     return tt_str_eq_c(policy, "Report") || tt_str_eq_c(policy, "Ignore") ? SECTION_COUNT : REPAIRS;
 }
@@ -293,7 +318,7 @@ static void add_object(struct plan *plan, yyjson_val *object)
     } else {
         section = classify_external(resource, object, missing);
         whole = describe_external(object, missing);
-        detail = tt_str_c(whole);
+        detail = tt_str_c(section == UNPLANNED ? possible_deletion(resource, object) : whole);
     }
     if (section != SECTION_COUNT) {
         TT_AUTO_BUF struct tt_buf label;
@@ -338,6 +363,17 @@ static void add_node(struct plan *plan, yyjson_val *node)
     }
 }
 
+/* Lists a Task whose result the cluster may have lost. No worker receives it a second time. */
+static void add_task(struct plan *plan, yyjson_val *task)
+{
+    if (tt_str_eq_c(tt_json_get_str(task, "status.phase"), "Running")) {
+        TT_AUTO_FREE char *label =
+            tt_xasprintf("task/%.*s", TT_STR_ARG(tt_json_get_str(task, "metadata.name")));
+        add_row(plan->tables[TASKS], tt_json_get_str(task, "metadata.namespace"), tt_str_c(label),
+                tt_json_get_str(task, "status.worker"));
+    }
+}
+
 static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
 {
     struct plan *plan = ctx;
@@ -348,6 +384,8 @@ static int add_page(void *ctx, yyjson_val *root, struct tt_err *err)
     {
         if (is_kind(plan->resource, "", "Node")) {
             add_node(plan, object);
+        } else if (is_task(plan->resource)) {
+            add_task(plan, object);
         } else {
             add_object(plan, object);
         }
@@ -366,7 +404,7 @@ static int add_objects(struct plan *plan, struct ctl_session *session, struct tt
         const struct ctl_resource *resource = ctl_resources_at(resources, i);
         if (!resource->has_drift && !is_execution(resource) && !is_delivery(resource) &&
             !is_placement(resource) && !is_storage(resource) && !is_kind(resource, "", "Node") &&
-            other_action(resource) == NULL) {
+            !is_task(resource) && other_action(resource) == NULL) {
             continue;
         }
         TT_AUTO_BUF struct tt_buf path;

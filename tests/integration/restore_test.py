@@ -362,6 +362,8 @@ class Restore(unittest.TestCase):
             self.assertNotIn("nodeAutoscaling", status(f"{pools}/nodes"))
             self.assertRegex(plan, r"default +server/late +had not joined")
             self.assertNotIn("server/early", plan)
+        with self.subTest("ServerPool"):
+            self.assertRegex(plan, r"include deletions:\n +default +serverpool\S*/nodes +deletes")
 
         cluster.ctl("cluster", "resume", "--yes")
         wait_for("the volume is deleted",
@@ -371,6 +373,19 @@ class Restore(unittest.TestCase):
         wait_for("the pool is autoscaled", lambda: "nodeAutoscaling" in status(f"{pools}/nodes"))
         wait_for("the Schedule calls AWS",
                  lambda: "InstancesReady" in str(status(f"{schedules}/office")))  # fmt: skip
+
+    def test_plan_lists_only_claimed_tasks(self):
+        cluster = self.enterContext(Cluster(count=1))
+        tasks = "/apis/workflow.tutti.dev/v1/namespaces/default/tasks"
+        for name in "claimed", "waiting":
+            create(cluster, tasks, name, {"execution": "e", "state": "s", "resource": "r"})
+        claim = {"status": {"phase": "Running", "worker": "w7"}}
+        cluster.call("PATCH", f"{tasks}/claimed/status", claim, MERGE)
+        cluster.ctl("cluster", "backup", f"{cluster.dir}/backup")
+        restore(cluster)
+        plan = cluster.ctl("cluster", "plan", code=2)
+        self.assertRegex(plan, r"default +task/claimed +w7")
+        self.assertNotIn("task/waiting", plan)
 
     def test_node_that_joined_after_the_backup_stays_dedicated(self):
         cluster = self.enterContext(Cluster(count=1))
