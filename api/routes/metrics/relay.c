@@ -22,11 +22,13 @@ enum {
     IDLE_MS = 90000,
     TIMEOUT_MS = 10000,
     AGENT_RESPONSE_MAX = 16 << 20,
+    /* The leader sees all callers as one client, so they wait for each other's calls. */
+    ACCOUNT_CALLS_MAX = 4,
 };
 
 struct relay {
     struct tt_api_worker *worker;
-    struct tt_map *peers; /* "identity host port" -> struct peer */
+    struct tt_map *peers; /* "identity host port method" -> struct peer */
     uint64_t swept_ms;
 };
 struct peer {
@@ -102,8 +104,9 @@ static int open_peer(struct api_request *rq, const struct destination *to, struc
                      struct tt_err *err)
 {
     struct relay *relay = api_state(rq->worker, &api_metrics_feature);
-    struct tt_str key =
-        tt_str_c(tt_arena_printf(rq->arena, "%s %s %u", to->identity, to->host, to->port));
+    /* The reports of nodes have their own connection, so that no user's read delays them. */
+    struct tt_str key = tt_str_c(tt_arena_printf(rq->arena, "%s %s %u %d", to->identity, to->host,
+                                                 to->port, (int)rq->http->method));
     *ret_peer = tt_map_get(relay->peers, key);
     if (*ret_peer != NULL) {
         return TT_OK;
@@ -233,6 +236,25 @@ static int relay_to(struct api_request *rq, const struct destination *to, struct
     return TT_OK;
 }
 
+/* Reserves a slot for a user's read, whose response can be large. */
+static int admit_read(struct api_request *rq, struct tt_err *err)
+{
+    const struct tt_list *all = &rq->worker->tunnels.requests;
+    size_t count = 0;
+    for (struct tt_list *at = all->next; at != all; at = at->next) {
+        const struct api_request *other = TT_CONTAINER_OF(at, struct api_request, tunnel);
+        const struct relayed *relayed = other->cleanup == relayed_cleanup ? other->op : NULL;
+        count += relayed != NULL && !relayed->is_agent && other->account == rq->account;
+    }
+    if (rq->account != TT_CPU_EXEMPT && count >= ACCOUNT_CALLS_MAX) {
+        return TT_FAIL(err, TT_EBUSY,
+                       "Too many requests: %d of your requests for metrics are waiting for the "
+                       "leader; send fewer at a time",
+                       ACCOUNT_CALLS_MAX);
+    }
+    return api_tunnel_acquire(rq, err);
+}
+
 static int relay_to_member(struct api_request *rq, const struct tt_member *member,
                            struct tt_err *err)
 {
@@ -257,8 +279,7 @@ static int relay_to_member(struct api_request *rq, const struct tt_member *membe
         tt_buf_str(path, rq->http->query);
     }
     to.path = tt_buf_ok(path) ? tt_arena_strndup(rq->arena, path->ptr, path->len) : NULL;
-    /* Users' responses can be large, so each takes one of their slots; agents send one report. */
-    r = rq->http->method == TT_HTTP_GET ? api_tunnel_acquire(rq, err) : TT_OK;
+    r = rq->http->method == TT_HTTP_GET ? admit_read(rq, err) : TT_OK; /* agents send one report */
     return r != TT_OK ? r : relay_to(rq, &to, err);
 }
 

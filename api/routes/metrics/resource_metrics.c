@@ -70,7 +70,10 @@ static bool render(struct api_request *rq, const struct tt_item *item, struct tt
     struct tt_metrics metrics;
     yyjson_doc *doc = NULL;
     tt_arena_reset(rq->worker->scratch);
+    /* The lookup by name alone avoids parsing pods that do not run, of which there can be many. */
     if (store == NULL || item == NULL || !tt_key_parse(item->key, &ref) ||
+        !tt_metric_store_get(store, &(struct tt_metrics_target){ref.ns, ref.name, TT_STR("")}, 0,
+                             &metrics) ||
         tt_json_read(rq->worker->scratch, item->value.bytes, &doc, NULL) != TT_OK) {
         return false;
     }
