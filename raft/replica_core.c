@@ -154,10 +154,36 @@ static void io_fault(void *ctx, const struct tt_err *err)
     core->env.fault(core->env.ctx, err);
 }
 
+/* Returns how long entries have waited without any becoming durable, and logs a stall. A sync that
+ * never returns has no other symptom, because the member applies what the others have stored. */
+static uint64_t measure_sync_wait(struct replica_core *core, uint64_t now_ms)
+{
+    struct tt_node_view view;
+    tt_node_view(core->node, &view);
+    bool is_running = view.state == TT_STATE_FOLLOWER || view.state == TT_STATE_CANDIDATE ||
+                      view.state == TT_STATE_LEADER;
+    if (!is_running || core->synced_ms == 0 || view.stored_index >= view.last_index ||
+        view.stored_index != core->stored_index) {
+        core->stored_index = view.stored_index;
+        core->synced_ms = now_ms;
+    }
+    uint64_t wait_ms = now_ms - core->synced_ms;
+    if (wait_ms >= TT_STALL_MS && !core->is_log_stalled) {
+        TT_LOG(TT_LOG_WARN, "raft",
+               "a sync of the log does not complete, so this server does not count toward the "
+               "quorum: check the disk of the data directory",
+               TT_F_U64("dur_ms", wait_ms));
+    }
+    core->is_log_stalled = wait_ms >= TT_STALL_MS;
+    return wait_ms;
+}
+
 static void write_status(struct replica_core *core)
 {
     struct tt_cluster_status status;
     tt_node_status(core->node, &status);
+    status.updated_ms = tt_clock_ms(core->config.clock);
+    status.sync_wait_ms = measure_sync_wait(core, status.updated_ms);
     struct tt_version *version = tt_store_version(core->store);
     status.revision = tt_version_revision(version);
     status.feature_level = tt_store_feature_level(core->store);

@@ -120,6 +120,9 @@ struct replica_core {
     uint64_t leading_term;     /* as reported to the listeners; 0 = not the leader */
     uint64_t leader_ms;        /* monotonic; when a leader was last known, or waiting began */
     bool is_leaderless;        /* the missing leader was logged */
+    uint64_t stored_index;     /* last durable entry at the last status update */
+    uint64_t synced_ms;        /* monotonic; when it last changed, or no entry was waiting */
+    bool is_log_stalled;       /* the stall was logged */
     uint64_t revision_floor;   /* highest revision ever published, kept during an install */
     bool stopping;             /* completed jobs are only freed */
     struct tt_histogram commit_duration; /* any thread may read it */

@@ -86,6 +86,8 @@ enum tt_server_state {
 /* Returns the display name of a state ("leader", "follower", ...). The string is static and never
  * NULL. */
 const char *tt_server_state_name(enum tt_server_state state);
+/* A server is stalled if its status is this old, or if its sync_wait_ms is this long. */
+enum { TT_STALL_MS = 10000 };
 struct tt_cluster_status {
     char cluster_id[40];        /* UUID format; changes on restore or recovery */
     uint64_t self_id;           /* member ID of the responding server */
@@ -100,6 +102,8 @@ struct tt_cluster_status {
     uint64_t revision;          /* newest locally published revision */
     uint64_t state_hash;        /* tt_store_hash; equal at equal applied_index */
     uint64_t disk_free;         /* free bytes on its data disk; 0 = unknown */
+    uint64_t updated_ms;        /* monotonic; the core thread updates this status every second */
+    uint64_t sync_wait_ms;      /* how long its log has had unsynced entries and synced none */
     uint32_t feature_level;     /* highest level that commands may use */
     uint32_t member_count;
     /* Voters, standbys and spares, including this server. */

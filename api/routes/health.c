@@ -1,6 +1,6 @@
 /* Serves health checks and metrics. /healthz and /livez succeed if this thread responds. /readyz
- * succeeds if the member is healthy and knows a leader. /metrics sums the counters of all workers,
- * using one message that visits each in turn.
+ * succeeds if the member makes progress and knows a leader. /metrics sums the counters of all
+ * workers, using one message that visits each in turn.
  *
  * Failure: if the client disconnects, the collection still completes and frees itself. */
 #include <inttypes.h>
@@ -8,11 +8,26 @@
 #include <unistd.h>
 
 #include "api/serve/worker.h"
+#include "base/metrics.h"
 
 static bool is_ready(const struct tt_cluster_status *status)
 {
     return (status->state == TT_STATE_LEADER || status->state == TT_STATE_FOLLOWER) &&
            status->leader_id != 0;
+}
+
+/* Returns how long the core thread has not updated `status`, which is normally up to a second. */
+static uint64_t status_age_ms(const struct api_request *rq, const struct tt_cluster_status *status)
+{
+    return tt_metric_age_ms(status->updated_ms, tt_clock_ms(rq->worker->api->config.clock));
+}
+
+/* Returns why the server cannot take part in commits although it runs, or NULL. */
+static const char *find_stall(const struct api_request *rq, const struct tt_cluster_status *status)
+{
+    return status_age_ms(rq, status) >= TT_STALL_MS ? "the core thread does not respond"
+           : status->sync_wait_ms >= TT_STALL_MS    ? "a sync of the log does not complete"
+                                                    : NULL;
 }
 
 /* Returns this server's member entry, or NULL if it is not a member. */
@@ -59,13 +74,17 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
     tt_buf_reset(buf);
     bool has_rbac = api_rbac_is_current(rq->worker->api);
     bool has_leader = is_ready(status);
-    bool ready = has_leader && has_rbac;
+    const char *stall = find_stall(rq, status);
+    bool ready = has_leader && has_rbac && stall == NULL;
     if (status->removed_index != 0) {
         tt_buf_printf(buf, "[-]membership: " API_REMOVED "\n", status->removed_index);
     }
     if (rq->query.verbose || !has_leader) {
         tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", has_leader ? "+" : "-",
                       tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
+    }
+    if (stall != NULL) {
+        tt_buf_printf(buf, "[-]progress: %s\n", stall);
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
         tt_buf_printf(buf, "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
@@ -91,9 +110,11 @@ static int handle_slis(struct api_request *rq, struct tt_err *err)
     tt_buf_printf(buf,
                   "# HELP kubernetes_healthcheck 1 if the check of /readyz passes.\n"
                   "# TYPE kubernetes_healthcheck gauge\n"
+                  "kubernetes_healthcheck{name=\"progress\",type=\"readyz\"} %d\n"
                   "kubernetes_healthcheck{name=\"raft\",type=\"readyz\"} %d\n"
                   "kubernetes_healthcheck{name=\"rules\",type=\"readyz\"} %d\n",
-                  is_ready(status), api_rbac_is_current(rq->worker->api));
+                  find_stall(rq, status) == NULL, is_ready(status),
+                  api_rbac_is_current(rq->worker->api));
     api_respond_typed(rq, 200, "text/plain; version=0.0.4", tt_buf_view(buf));
     return TT_OK;
 }
@@ -141,10 +162,17 @@ static void write_store(struct tt_buf *buf, struct tt_store *store)
     tt_version_unref(version);
 }
 
-static void write_raft(struct tt_buf *buf, struct tt_cluster *cluster)
+static void write_raft(const struct api_request *rq, struct tt_buf *buf)
 {
+    static const struct tt_metric stall = {"tutti_raft_stall_seconds", "gauge",
+                                           "Time for which a Raft thread has made no progress.",
+                                           "thread"};
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
     struct tt_cluster_status status;
     cluster->status(cluster, &status);
+    tt_metric_begin(buf, &stall);
+    tt_metric_write(buf, &stall, "core", status_age_ms(rq, &status));
+    tt_metric_write(buf, &stall, "log", status.sync_wait_ms);
     write_gauge(buf, "tutti_raft_term", "Current term.", status.term);
     write_gauge(buf, "tutti_raft_is_leader", "1 on the leader.", status.state == TT_STATE_LEADER);
     write_gauge(buf, "tutti_raft_has_leader", "1 when a leader is known.", status.leader_id != 0);
@@ -178,7 +206,7 @@ static void respond_metrics(struct collector *collector)
                   config->version);
     api_metrics_write(buf, &collector->sum);
     write_store(buf, config->store);
-    write_raft(buf, config->cluster);
+    write_raft(rq, buf);
     if (config->write_metrics != NULL) {
         config->write_metrics(config->metrics_ctx, buf);
     }
@@ -186,6 +214,8 @@ static void respond_metrics(struct collector *collector)
     write_gauge(buf, "process_start_time_seconds",
                 "Start time of the API server since the Unix epoch.",
                 rq->worker->api->started_ms / 1000);
+    write_gauge(buf, "tutti_time_seconds", "This server's time since the Unix epoch.",
+                tt_clock_wall_ms(config->clock) / 1000);
     rq->op = NULL;
     rq->cleanup = NULL;
     api_respond_typed(rq, 200, "text/plain; version=0.0.4; charset=utf-8", tt_buf_view(buf));

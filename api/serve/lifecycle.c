@@ -80,6 +80,23 @@ struct api_request *api_request_begin(struct tt_api_worker *worker, struct tt_ht
     return rq;
 }
 
+/* Returns the request's row in the metrics. A tenant controls the status and the duration of a
+ * request to its pods, so such requests must not affect the alerts on the servers. */
+static unsigned metric_verb(const struct api_request *rq)
+{
+    static const char *const connections[] = {"attach", "exec", "log", "portforward", "proxy"};
+    if (!api_path_is_resource(&rq->path)) {
+        return API_METRIC_OTHER;
+    }
+    for (size_t i = 0; rq->path.subresource.len > 0 && i < sizeof connections / sizeof *connections;
+         i++) {
+        if (tt_str_eq_c(rq->path.subresource, connections[i])) {
+            return API_METRIC_CONNECT;
+        }
+    }
+    return (unsigned)rq->verb;
+}
+
 void api_request_end(struct api_request *rq, int http_status)
 {
     TT_ASSERT(tt_sm_state(&rq->sm) != API_DONE);
@@ -87,8 +104,8 @@ void api_request_end(struct api_request *rq, int http_status)
     TT_ASSERT(worker->requests_open > 0);
     worker->requests_open--;
     uint64_t now_ns = tt_clock_ns(worker->api->config.clock);
-    unsigned verb = api_path_is_resource(&rq->path) ? (unsigned)rq->verb : (unsigned)TT_VERB_COUNT;
-    api_metrics_count(&worker->metrics, verb, http_status, (now_ns - rq->start_ns) / 1000);
+    api_metrics_count(&worker->metrics, metric_verb(rq), http_status,
+                      (now_ns - rq->start_ns) / 1000);
     if (rq->cleanup) {
         rq->cleanup(rq);
     }

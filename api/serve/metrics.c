@@ -13,7 +13,7 @@ static const char *const bucket_text[API_METRIC_BUCKETS] = {"0.00025", "0.0005",
                                                             "0.1",     "0.5",    "2.5",   "10"};
 
 enum { SERVER_ERROR = 5 }; /* the class of 5xx */
-_Static_assert(API_METRIC_VERBS == TT_VERB_COUNT + 1, "a row per verb and one for other routes");
+_Static_assert((int)API_METRIC_OTHER == (int)TT_VERB_COUNT, "each verb has a row");
 
 void api_metrics_count(struct api_metrics *metrics, unsigned verb, int http_status,
                        uint64_t duration_us)
@@ -50,7 +50,9 @@ void api_metrics_add(struct api_metrics *sum, const struct api_metrics *other)
 
 static const char *verb_text(unsigned verb)
 {
-    return verb < TT_VERB_COUNT ? tt_verb_name((enum tt_verb)verb) : "other";
+    return verb < TT_VERB_COUNT         ? tt_verb_name((enum tt_verb)verb)
+           : verb == API_METRIC_CONNECT ? "connect"
+                                        : "other";
 }
 
 /* Always writes the 5xx series, because a series that first appears with a nonzero value has no

@@ -9,7 +9,9 @@
 #include "base/buf.h"
 
 enum {
-    API_METRIC_VERBS = 9,   /* enum tt_verb, then "other" */
+    API_METRIC_OTHER = 8, /* follows enum tt_verb */
+    API_METRIC_CONNECT,   /* the response comes from a pod, a node or a site */
+    API_METRIC_VERBS,
     API_METRIC_CLASSES = 6, /* 1xx to 5xx; 0 = the client disconnected */
     API_METRIC_BUCKETS = 12,
 };

@@ -39,6 +39,53 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: tutti-prod}
             exp_annotations: {summary: tutti-prod loses quorum if one more server fails.}
+  - name: a stalled voter does not count toward the quorum
+    interval: 1m
+    input_series:
+      - {series: 'tutti_raft_voters{job="tutti", instance="s1"}', values: 3x20}
+      - {series: 'tutti_raft_has_leader{job="tutti", instance="s1"}', values: 1x20}
+      - {series: 'tutti_raft_has_leader{job="tutti", instance="s2"}', values: 1x20}
+      - {series: 'tutti_raft_has_leader{job="tutti", instance="s3"}', values: 1x20}
+      - {series: 'tutti_raft_is_voter{job="tutti", instance="s1"}', values: 1x20}
+      - {series: 'tutti_raft_is_voter{job="tutti", instance="s2"}', values: 1x20}
+      - {series: 'tutti_raft_is_voter{job="tutti", instance="s3"}', values: 1x20}
+      - {series: 'tutti_raft_stall_seconds{job="tutti", instance="s3", thread="core"}', values: 1x20}
+      - {series: 'tutti_raft_stall_seconds{job="tutti", instance="s3", thread="log"}', values: 0x9 60+60x10}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="TuttiQuorumAtRisk"}', value: 1}
+          - {labels: '{alertname="TuttiServerStalled"}', value: 1}
+  - name: only the affected servers and verbs fire alerts
+    interval: 1m
+    input_series:
+      - {series: 'tutti_time_seconds{job="tutti", instance="s1"}', values: 9+60x20}
+      - {series: 'tutti_time_seconds{job="tutti", instance="s2"}', values: 900+60x20}
+      - {series: 'tutti_encryption_key_missing{job="tutti", instance="s1"}', values: 0x20}
+      - {series: 'tutti_encryption_key_missing{job="tutti", instance="s3"}', values: 1x20}
+      - {series: 'tutti_encryption_key_missing{job="tutti-keyless", instance="s4"}', values: 1x20}
+      - {series: 'tutti_api_requests_total{job="tutti", verb="connect", code="5xx"}', values: 0+60x20}
+      - {series: 'tutti_api_requests_total{job="tutti", verb="create", code="5xx"}', values: 0+60x20}
+      - {series: 'tutti_api_requests_total{job="tutti", verb="create", code="4xx"}', values: 0+60000x20}
+      - {series: 'tutti_api_requests_total{job="tutti", verb="other", code="2xx"}', values: 0+60000x20}
+    promql_expr_test:
+      - expr: count by (alertname, instance, verb) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TuttiClockOffset", instance="s2"}', value: 1}
+          - {labels: '{alertname="TuttiEncryptionKeyMismatch", instance="s3"}', value: 1}
+          - {labels: '{alertname="TuttiRequestsFail", verb="create"}', value: 1}
+  - name: a change of leader does not restart the wait of an alert on objects
+    interval: 30s
+    input_series:
+      - {series: 'tutti_unschedulable_pods{job="tutti", instance="s1"}', values: 1x19 stale}
+      - {series: 'tutti_unschedulable_pods{job="tutti", instance="s2"}', values: _x21 1x30}
+    promql_expr_test:
+      - expr: count(ALERTS{alertstate="firing"})
+        eval_time: 21m
+        exp_samples: [{value: 1}]
   - name: a certificate ends three hours after the beginning of time
     interval: 1m
     input_series:

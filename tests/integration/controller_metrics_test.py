@@ -3,6 +3,8 @@
 
 Usage: controller_metrics_test.py [unittest arguments]
 """
+import concurrent.futures
+import contextlib
 import ctypes
 import itertools
 import os
@@ -32,6 +34,66 @@ def deployment(name):
     pod = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
     spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": pod}
     return {"metadata": {"name": name}, "spec": spec}
+
+
+@contextlib.contextmanager
+def stopped_thread(server, prefix):
+    """Stops the thread whose name has the prefix, as a system call that never returns would."""
+    seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), wait(2)
+    tasks = pathlib.Path(f"/proc/{server.pid}/task").iterdir()
+    tid = next(int(task.name) for task in tasks if (task / "comm").read_text().startswith(prefix))
+    ptrace = ctypes.CDLL(None).ptrace
+    if ptrace(seize, tid, None, None) != 0:
+        raise unittest.SkipTest("stopping a thread requires ptrace")
+    ptrace(interrupt, tid, None, None)
+    os.waitpid(tid, all_threads)
+    try:
+        yield
+    finally:
+        ptrace(detach, tid, None, None)
+
+
+class Stalls(unittest.TestCase):
+    @staticmethod
+    def readiness(server):
+        with server.client() as client:
+            return client.call("GET", "/readyz").text
+
+    def test_hung_disk_and_hung_core_thread_fail_the_checks(self):
+        cluster = self.enterContext(Cluster(3))
+        hung, other = (server for server in cluster.first if server is not cluster.leader())
+        single = self.enterContext(Cluster(1)).first[0]
+        with stopped_thread(hung, "tt-log"), stopped_thread(single, "core"):
+            cluster.call("POST", f"{CORE}/configmaps", {"metadata": {"name": "a"}}, codes=(201,))
+            wait_for("the disk's stall", lambda: "sync of the log" in self.readiness(hung))
+            wait_for("the thread's stall", lambda: "core thread" in self.readiness(single))
+            cluster.ctl("cluster", "check", "--without", other.name, code=7)
+            cluster.ctl("cluster", "check", "--without", hung.name, "--wait", str(HANG_S))
+            self.assertIn(f"the log thread of {hung.name}", cluster.ctl("doctor", code=2))
+        cluster.ctl("cluster", "check", "--wait", str(HANG_S))
+        wait_for("the recovery", lambda: self.readiness(single) == "ok")
+
+    def test_follower_relays_few_requests_of_an_account_to_a_busy_leader(self):
+        cluster = self.enterContext(Cluster(3, options=["--api-threads", "1"]))
+        cluster.issue("user", "eve")
+        binding = {"metadata": {"name": "eve"}, "subjects": [{"kind": "User", "name": "eve"}],
+                   "roleRef": {"kind": "ClusterRole", "name": "view"}}  # fmt: skip
+        cluster.call("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings",
+                     binding, codes=(201,))  # fmt: skip
+        leader = cluster.leader()
+        follower = next(server for server in cluster.first if server is not leader)
+
+        def get():
+            with follower.client("eve") as client:
+                path = "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods"
+                return client.try_call("GET", path).code
+
+        wait_for("the permission", lambda: get() == 200)
+        with concurrent.futures.ThreadPoolExecutor(5) as pool:
+            with stopped_thread(leader, "api-"):
+                calls = [pool.submit(get) for _ in range(5)]
+                self.assertEqual(next(concurrent.futures.as_completed(calls)).result(), 429)
+            self.assertEqual(sorted(call.result() for call in calls), [200] * 4 + [429])
 
 
 class Controllers(unittest.TestCase):
@@ -73,6 +135,13 @@ class Controllers(unittest.TestCase):
         self.wait_metric('tutti_effect_oldest_wait_seconds{class="program"}', lambda s: s == 0)
         self.wait_metric('tutti_objects_not_ready{kind="Server"}', lambda n: n < 40)
         self.wait_metric('tutti_effect_consecutive_failures{class="program"}', lambda n: n < 5)
+
+    def test_failed_proxy_requests_have_their_own_verb(self):
+        service = {"metadata": {"name": "empty"}, "spec": {"ports": [{"port": 80}]}}
+        self.cluster.call("POST", f"{CORE}/services", service, codes=(201,))
+        with self.cluster.client() as client:
+            self.assertEqual(client.call("GET", f"{CORE}/services/empty/proxy/").code, 503)
+        self.wait_metric('tutti_api_requests_total{verb="connect",code="5xx"}', lambda n: n == 1)
 
     def test_free_inodes_are_measured(self):
         if os.statvfs(self.cluster.dir).f_files == 0:
@@ -126,22 +195,12 @@ class Controllers(unittest.TestCase):
             self.wait_metric(f'tutti_objects_longest_not_ready_seconds{{kind="{kind}"}}', bool)
 
     def test_blocked_effects_thread_and_its_objects_are_reported(self):
-        seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), wait(2)
-        tasks = pathlib.Path(f"/proc/{self.cluster.first[0].pid}/task").iterdir()
-        tid = next(int(task.name) for task in tasks if (task / "comm").read_text() == "effects\n")
-        ptrace = ctypes.CDLL(None).ptrace
         lag = 'tutti_reconcile_lag_seconds{thread="effects"}'
-        if ptrace(seize, tid, None, None) != 0:
-            self.skipTest("stopping a thread requires ptrace")
-        ptrace(interrupt, tid, None, None)
-        os.waitpid(tid, all_threads)
-        try:
+        with stopped_thread(self.cluster.first[0], "effects"):
             server = {"metadata": {"name": "blocked"}, "spec": {"provider": "hangs"}}
             self.cluster.call("POST", f"{INFRA}/servers", server, codes=(201,))
             self.wait_metric(lag, bool)
             self.wait_metric('tutti_objects_longest_not_ready_seconds{kind="Server"}', bool)
-        finally:
-            ptrace(detach, tid, None, None)
         self.wait_metric(lag, lambda seconds: seconds == 0)
         self.cluster.call("DELETE", f"{INFRA}/servers/blocked", codes=(200, 202))
 

@@ -15,11 +15,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable."
       - alert: TuttiQuorumAtRisk
-        expr: count by (job) (tutti_raft_has_leader == 1 and tutti_raft_is_voter == 1) <= floor(max by (job) (tutti_raft_voters) / 2) + 1 and max by (job) (tutti_raft_voters) > 1
+        expr: count by (job) (tutti_raft_has_leader == 1 and tutti_raft_is_voter == 1 unless ignoring (thread) tutti_raft_stall_seconds >= 10) <= floor(max by (job) (tutti_raft_voters) / 2) + 1 and max by (job) (tutti_raft_voters) > 1
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} loses quorum if one more server fails."
+      - alert: TuttiServerStalled
+        expr: tutti_raft_stall_seconds >= 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.thread }} thread of {{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}."
       - alert: TuttiServerBehind
         expr: max by (job) (tutti_raft_commit_index) - on (job) group_right () tutti_raft_applied_index > 10000
         for: 5m
@@ -39,7 +45,7 @@ groups:
         annotations:
           summary: "A server has run with disabled controllers for an hour."
       - alert: TuttiEncryptionKeyMismatch
-        expr: tutti_encryption_key_mismatch > 0
+        expr: tutti_encryption_key_mismatch > 0 or (tutti_encryption_key_missing > 0 and on (job) tutti_encryption_key_missing == 0)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -129,13 +135,13 @@ groups:
         annotations:
           summary: "The compliance scan of {{ $labels.instance }} hangs or fails."
       - alert: TuttiObjectsNotReady
-        expr: max by (job, kind) (tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}) > 0
+        expr: max by (job, kind) (max_over_time(tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}[1m])) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} objects of kind {{ $labels.kind }} are not ready."
       - alert: TuttiSiteUnreachable
-        expr: max by (job) (tutti_sites{status="Unreachable"}) > 0
+        expr: max by (job) (max_over_time(tutti_sites{status="Unreachable"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -147,19 +153,19 @@ groups:
         annotations:
           summary: "{{ $value }} CredentialSources of {{ $labels.job }} cannot issue, renew or revoke credentials."
       - alert: TuttiAutoscalerFailing
-        expr: max by (job) (tutti_horizontalpodautoscalers{state="Failing"}) > 0
+        expr: max by (job) (max_over_time(tutti_horizontalpodautoscalers{state="Failing"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} cannot scale."
       - alert: TuttiAutoscalerAtMaximum
-        expr: max by (job) (tutti_horizontalpodautoscalers{state="AtMaximum"}) > 0
+        expr: max by (job) (max_over_time(tutti_horizontalpodautoscalers{state="AtMaximum"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} need more than maxReplicas."
       - alert: TuttiPodsUnschedulable
-        expr: max by (job) (tutti_unschedulable_pods) > 0
+        expr: max by (job) (max_over_time(tutti_unschedulable_pods[1m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
@@ -252,11 +258,11 @@ groups:
         annotations:
           summary: The leader changed {{ $value }} times in 15 minutes, as {{ $labels.instance }} saw it.
       - alert: TuttiRequestsFail
-        expr: sum by (job) (rate(tutti_api_requests_total{code="5xx"}[5m])) > 0.01 * sum by (job) (rate(tutti_api_requests_total[5m]))
+        expr: sum by (job, verb) (rate(tutti_api_requests_total{code="5xx", verb!="connect"}[5m])) > 0.01 * (1 + sum by (job, verb) (rate(tutti_api_requests_total{code=~"[235]xx"}[5m])))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} requests a second of {{ $labels.job }} end with an error of the servers."
+          summary: "{{ $value | humanize }} {{ $labels.verb }} requests per second to {{ $labels.job }} fail with a server error."
       - alert: TuttiSlowWrites
         expr: histogram_quantile(0.99, sum by (job, le) (rate(tutti_api_request_duration_seconds_bucket{verb=~"create|update|patch"}[5m]))) > 0.5
         for: 10m
@@ -293,6 +299,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}.
+      - alert: TuttiClockOffset
+        expr: abs(tutti_time_seconds - timestamp(tutti_time_seconds)) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The clocks of {{ $labels.instance }} and Prometheus differ by {{ $value | humanizeDuration }}.
       - alert: TuttiVersionsDiffer
         expr: count by (job) (count by (job, version) (tutti_build_info)) > 1
         for: 1h

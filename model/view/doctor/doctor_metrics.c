@@ -18,6 +18,10 @@ struct check {
 };
 
 static const struct check checks[] = {
+    {"tutti_raft_stall_seconds", 10,
+     .finding = "the $l thread of $s has made no progress for $v seconds, so $s does not count "
+                "toward the quorum",
+     .hint = "check the disk of $s, then restart it; do not restart any other server"},
     {"tutti_reconcile_lag_seconds", 30,
      .finding = "the $l thread of $s has not observed changes for $v seconds",
      .hint = "restart $s, so that another server leads: docs/ops/controllers.md"},
