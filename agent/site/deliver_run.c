@@ -361,7 +361,7 @@ static void hold(struct run *run)
 {
     const char *to_keep = yyjson_is_true(tt_json_get(run->delivery, "spec.remove"))
                               ? "remove its annotation " TT_PLACED_BY " at the site"
-                              : "apply its current manifest to the hub";
+                              : "apply the site's version to the hub";
     (void)snprintf(run->message, sizeof run->message, /* fits */
                    "the hub has no record of the version that the site runs, and the hub's "
                    "change may delete data. To keep the object as it is, %s. To accept the change, "

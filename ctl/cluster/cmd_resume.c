@@ -56,7 +56,7 @@ static const struct {
                  "drift checks"},
     [EXECUTIONS] = {"Executions that repeat their steps since the backup, or handle a timeout",
                     "executions"},
-    [TASKS] = {"Tasks that were claimed at the backup, and wait until their worker reports again",
+    [TASKS] = {"Tasks that were claimed at the backup, which run again or wait for their worker",
                "claimed tasks"},
     [DELIVERIES] = {"Objects that sites overwrite with the hub's version", "deliveries"},
     [WITHHELD] = {"Changes that are withheld from sites, which first apply an earlier version",
@@ -172,6 +172,11 @@ static const char *other_action(const struct ctl_resource *resource)
     return NULL;
 }
 
+static bool may_replace(yyjson_val *object)
+{
+    return tt_str_eq_c(tt_json_get_str(object, "spec.replace"), "WhenNeeded");
+}
+
 /* Returns what the update of an unready infrastructure object can delete, or NULL. Only its
  * controller or provider can decide whether it does. */
 static const char *possible_deletion(const struct ctl_resource *resource, yyjson_val *object)
@@ -181,9 +186,7 @@ static const char *possible_deletion(const struct ctl_resource *resource, yyjson
                    ? "deletes its surplus Servers and replaces the outdated ones"
                    : NULL;
     }
-    return tt_str_eq_c(tt_json_get_str(object, "spec.replace"), "WhenNeeded")
-               ? "is replaced if it cannot be updated in place"
-               : NULL;
+    return may_replace(object) ? "is replaced if it cannot be updated in place" : NULL;
 }
 
 /* Returns the section of an infrastructure object, or SECTION_COUNT if nothing waits for it. */
@@ -274,7 +277,8 @@ static char *describe_external(yyjson_val *object, const char missing[TT_MISSING
     struct tt_str stack = tt_stack_mark(object);
     policy = policy.len > 0 ? policy : tt_json_get_str(object, "spec.server.driftPolicy");
     policy = policy.len > 0 ? policy : TT_STR("Repair");
-    return tt_xasprintf("driftPolicy %.*s%s%.*s%s%s%.*s", TT_STR_ARG(policy),
+    return tt_xasprintf("driftPolicy %.*s%s%s%.*s%s%s%.*s", TT_STR_ARG(policy),
+                        may_replace(object) ? ", may be replaced" : "",
                         stack.len > 0 ? ", managed by Stack " : "", TT_STR_ARG(stack),
                         missing[0] != 0 ? "; " : "", missing,
                         TT_STR_ARG(tt_missing_rest(object, missing)));
@@ -363,7 +367,7 @@ static void add_node(struct plan *plan, yyjson_val *node)
     }
 }
 
-/* Lists a Task whose result the cluster may have lost. No worker receives it a second time. */
+/* Lists a Task whose result the cluster may have lost. Only the same worker can resume it. */
 static void add_task(struct plan *plan, yyjson_val *task)
 {
     if (tt_str_eq_c(tt_json_get_str(task, "status.phase"), "Running")) {

@@ -58,6 +58,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="TuttiQuorumAtRisk"}', value: 1}
           - {labels: '{alertname="TuttiServerStalled"}', value: 1}
+  - name: one server is down and the others stall
+    interval: 1m
+    input_series:
+      - {series: 'tutti_raft_voters{job="tutti", instance="s1"}', values: 3x20}
+      - {series: 'tutti_raft_has_leader{job="tutti", instance="s1"}', values: 1x20}
+      - {series: 'tutti_raft_has_leader{job="tutti", instance="s2"}', values: 1x20}
+      - {series: 'tutti_raft_is_voter{job="tutti", instance="s1"}', values: 1x20}
+      - {series: 'tutti_raft_is_voter{job="tutti", instance="s2"}', values: 1x20}
+      - {series: 'tutti_raft_stall_seconds{job="tutti", instance="s1", thread="log"}', values: 60x20}
+      - {series: 'tutti_raft_stall_seconds{job="tutti", instance="s2", thread="log"}', values: 60x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TuttiQuorumAtRisk"}', value: 1}
+          - {labels: '{alertname="TuttiQuorumStalled"}', value: 1}
   - name: only the affected servers and verbs fire alerts
     interval: 1m
     input_series:

@@ -215,17 +215,12 @@ static bool is_indexed(const struct index *index, const struct api_index_query *
            (index->unread.len == 0 || tt_str_cmp(key, tt_buf_view(&index->unread)) < 0);
 }
 
-static size_t size_of(const struct tt_item *item)
-{
-    return item != NULL ? item->value.bytes.len : 0;
-}
-
 /* Adds the changes up to the query's version. Returns false if the index must be rebuilt instead.
  * The collection has `count` objects. */
 static bool index_update(struct api_indexes *indexes, struct index *index,
                          const struct api_index_query *query, uint64_t count)
 {
-    uint64_t revision = tt_version_revision(query->version), pending = 0, pending_size = 0;
+    uint64_t revision = tt_version_revision(query->version), pending = 0;
     struct tt_history_cursor cursor;
     struct tt_change change;
     if (revision <= index->revision) {
@@ -237,13 +232,9 @@ static bool index_update(struct api_indexes *indexes, struct index *index,
     }
     for (struct tt_history_cursor ahead = cursor;
          tt_history_next(query->version, &ahead, &change);) {
-        if (is_indexed(index, query, &change)) {
-            pending++;
-            pending_size += change.item != NULL ? size_of(change.item) + size_of(change.prev) : 0;
-        }
+        pending += is_indexed(index, query, &change);
     }
-    if (pending > tt_u64_min(count / 2, API_INDEX_STEP_MAX) ||
-        pending_size > API_INDEX_STEP_SIZE_MAX) {
+    if (pending > tt_u64_min(count / 2, API_INDEX_STEP_MAX)) {
         return false;
     }
     while (index->size <= indexes->size_max && tt_history_next(query->version, &cursor, &change)) {
@@ -269,7 +260,7 @@ static void index_build(struct api_indexes *indexes, struct index *index,
     for (size_t i = 0, size = 0; item != NULL && i < API_INDEX_STEP_MAX &&
                                  size < API_INDEX_STEP_SIZE_MAX && index->size <= indexes->size_max;
          i++) {
-        size += size_of(item);
+        size += item->value.bytes.len;
         index_add(indexes, index, NULL, item);
         item = tt_scan_next(scan);
     }

@@ -15,7 +15,7 @@
 enum {
     API_INDEX_OBJECTS_MIN = 64,         /* a smaller collection is scanned */
     API_INDEX_STEP_MAX = 16384,         /* objects that one list adds to an index */
-    API_INDEX_STEP_SIZE_MAX = 32 << 20, /* bytes of those objects */
+    API_INDEX_STEP_SIZE_MAX = 32 << 20, /* bytes that one list reads to build an index */
     API_INDEX_IDLE_MS = 300000,         /* as long as the history that an update needs */
     API_INDEX_SIZE_MAX = 32 << 20,      /* all indexes of one worker */
 };

@@ -1,4 +1,5 @@
 # Prometheus alerts for a tutti cluster. docs/ops/monitoring.md has a runbook for each.
+# Only the leader exports the counts of objects, so "or max_over_time" bridges a change of leader.
 groups:
   - name: tutti
     rules:
@@ -15,11 +16,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable."
       - alert: TuttiQuorumAtRisk
-        expr: count by (job) (tutti_raft_has_leader == 1 and tutti_raft_is_voter == 1 unless ignoring (thread) tutti_raft_stall_seconds >= 10) <= floor(max by (job) (tutti_raft_voters) / 2) + 1 and max by (job) (tutti_raft_voters) > 1
+        expr: (count by (job) (tutti_raft_has_leader == 1 and tutti_raft_is_voter == 1 unless ignoring (thread) tutti_raft_stall_seconds >= 10) or 0 * max by (job) (tutti_raft_voters)) <= floor(max by (job) (tutti_raft_voters) / 2) + 1 and max by (job) (tutti_raft_voters) > 1
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} loses quorum if one more server fails."
+      - alert: TuttiQuorumStalled
+        expr: count by (job) (tutti_raft_is_voter == 1 and ignoring (thread) tutti_raft_stall_seconds >= 10) >= max by (job) (tutti_raft_voters) / 2
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} servers of {{ $labels.job }} are stalled; writes are unavailable."
       - alert: TuttiServerStalled
         expr: tutti_raft_stall_seconds >= 10
         for: 1m
@@ -135,13 +142,13 @@ groups:
         annotations:
           summary: "The compliance scan of {{ $labels.instance }} hangs or fails."
       - alert: TuttiObjectsNotReady
-        expr: max by (job, kind) (max_over_time(tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}[1m])) > 0
+        expr: max by (job, kind) (tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"} or max_over_time(tutti_objects_not_ready{kind!~"CustomResource|Job|Pod|ReplicaSet|Site"}[1m])) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} objects of kind {{ $labels.kind }} are not ready."
       - alert: TuttiSiteUnreachable
-        expr: max by (job) (max_over_time(tutti_sites{status="Unreachable"}[1m])) > 0
+        expr: max by (job) (tutti_sites{status="Unreachable"} or max_over_time(tutti_sites{status="Unreachable"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -153,19 +160,19 @@ groups:
         annotations:
           summary: "{{ $value }} CredentialSources of {{ $labels.job }} cannot issue, renew or revoke credentials."
       - alert: TuttiAutoscalerFailing
-        expr: max by (job) (max_over_time(tutti_horizontalpodautoscalers{state="Failing"}[1m])) > 0
+        expr: max by (job) (tutti_horizontalpodautoscalers{state="Failing"} or max_over_time(tutti_horizontalpodautoscalers{state="Failing"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} cannot scale."
       - alert: TuttiAutoscalerAtMaximum
-        expr: max by (job) (max_over_time(tutti_horizontalpodautoscalers{state="AtMaximum"}[1m])) > 0
+        expr: max by (job) (tutti_horizontalpodautoscalers{state="AtMaximum"} or max_over_time(tutti_horizontalpodautoscalers{state="AtMaximum"}[1m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} HorizontalPodAutoscalers of {{ $labels.job }} need more than maxReplicas."
       - alert: TuttiPodsUnschedulable
-        expr: max by (job) (max_over_time(tutti_unschedulable_pods[1m])) > 0
+        expr: max by (job) (tutti_unschedulable_pods or max_over_time(tutti_unschedulable_pods[1m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
