@@ -528,7 +528,9 @@ class Tenants(PlacementTest):
                  lambda: POLICY in self.placed("Stack", "shop")["metadata"]["annotations"])
         self.hub.call("DELETE", path, codes=(200, 202))
         wait_for("the withdrawal", lambda: not self.deliveries())
-        self.site.call("PATCH", path, {"metadata": {"annotations": {POLICY: None}}}, MERGE)
+        # With its applied generation, the site would hold the removal before it checks the scope.
+        annotations = {POLICY: None, "site.tutti.dev/applied-generation": None}
+        self.site.call("PATCH", path, {"metadata": {"annotations": annotations}}, MERGE)
         for spec in ({}, {"serviceAccountName": "default"}):
             wait_for("the Stack is gone", lambda: call("GET", path).code == 404)
             empty = stack("shop", suspend=True, **spec)
