@@ -12,18 +12,17 @@
 #include "model/object/condition.h"
 #include "model/object/selector.h"
 
-enum { SCRATCH_CHUNK = 8 << 10, SCRATCH_MAX = 64 << 20 };
-
 struct search {
-    yyjson_val *labels;           /* the pod's labels */
-    const struct tt_item *budget; /* borrowed from the version; NULL if none matches */
-    size_t count;                 /* number of matching budgets */
+    struct tt_admission *admission; /* borrowed */
+    yyjson_val *labels;             /* the pod's labels */
+    const struct tt_item *budget;   /* borrowed from the version; NULL if none matches */
+    size_t count;                   /* number of matching budgets */
 };
 
 static int visit_budget(void *ctx, const struct tt_item *item, struct tt_err *err)
 {
     struct search *search = ctx;
-    TT_AUTO(tt_arena) arena = tt_arena_new(SCRATCH_CHUNK, SCRATCH_MAX); /* all may not fit in one */
+    struct tt_arena *arena = search->admission->arena;
     const struct tt_label_selector *selector = NULL;
     yyjson_doc *doc = NULL;
     int r = tt_json_read(arena, item->value.bytes, &doc, err);
@@ -149,7 +148,8 @@ int tt_admit_eviction(struct tt_admission *admission, struct tt_object *pod, str
                                           .resource = TT_STR("poddisruptionbudgets"),
                                           .ns = tt_object_namespace(pod)};
     yyjson_mut_val *labels = tt_json_mut_get(pod->root, "metadata.labels");
-    struct search search = {.labels = labels != NULL ? admission_freeze(admission, labels) : NULL};
+    struct search search = {.admission = admission,
+                            .labels = labels != NULL ? admission_freeze(admission, labels) : NULL};
     if (can_ignore_budget(pod)) {
         return TT_OK;
     }

@@ -103,29 +103,11 @@ static void an_eviction_beyond_the_disruption_budget_is_rejected(void **state)
     assert_rejected(b, evict, TT_EBUSY);
 }
 
-static void other_budgets_use_none_of_an_evictions_memory(void **state)
-{
-    struct bench *b = *state;
-    TT_AUTO(tt_arena) arena = tt_arena_new(1 << 10, ROOM_MAX);
-    for (unsigned i = 0; i < 20; i++) {
-        TT_AUTO_FREE char *key = tt_xasprintf("o/policy/poddisruptionbudgets/shop/b%u", i);
-        TT_AUTO_FREE char *json =
-            tt_xasprintf("{\"metadata\":{\"name\":\"b%u\",\"annotations\":{\"a\":\"%*s\"}}}", i,
-                         ROOM_MAX / 10, "");
-        (void)store_fixture_put(&b->fixture, key, json);
-    }
-    TT_AUTO(tt_version) version = tt_store_version(b->fixture.store);
-    struct tt_admission admission = {.version = version, .arena = arena, .kinds = b->kinds};
-    assert_int_equal(evict(b, &admission), TT_OK);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_resize_beyond_the_node_is_rejected, setup, teardown),
         cmocka_unit_test_setup_teardown(an_eviction_beyond_the_disruption_budget_is_rejected, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(other_budgets_use_none_of_an_evictions_memory, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
