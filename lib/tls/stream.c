@@ -151,7 +151,7 @@ void tt_stream_finish(struct tt_tls_stream *stream)
     }
     bool resolving = state_of(stream) == STREAM_RESOLVING;
     tt_sm_move(&stream->sm, STREAM_CLOSED);
-    if (resolving && stream->pending > 1) {
+    if (resolving && stream->pending > 1 && stream->resolve.data != NULL) {
         /* May be too late; the callback checks the state. */
         (void)uv_cancel((uv_req_t *)&stream->resolve);
     }
@@ -652,7 +652,7 @@ static void on_timer(struct tt_timer *timer)
     case STREAM_HANDSHAKING:
         if (!stream->failed) {
             (void)TT_FAIL(&stream->err, TT_ETIMEOUT, "TLS connection with %s timed out",
-                          stream->remote);
+                          stream->remote[0] != '\0' ? stream->remote : "an unresolved host");
         }
         fail(stream, false);
         break;

@@ -38,7 +38,9 @@ struct tt_tls_stream_config {
     struct tt_unauth_conn *unauth; /* servers: limits its work; borrowed until `closed`, or NULL */
     /* Returns false to defer a read to a later iteration of the loop; may be NULL. */
     bool (*may_read)(void *ctx);
-    uint64_t handshake_timeout_ms;      /* 0 = 10 s */
+    /* Clients: resolves the name on its own thread, so that other lookups cannot delay it. */
+    bool has_resolver;
+    uint64_t handshake_timeout_ms;      /* without the lookup of a name; 0 = 10 s */
     uint32_t user_timeout_ms;           /* TCP_USER_TIMEOUT; 0 = kernel default */
     bool limits_socket;                 /* clients: apply tt_socket_limit_relay and _orphan */
     struct tt_tls_stream_events events; /* copied */

@@ -3,16 +3,31 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/work.h"
 #include "lib/tls/internal.h"
 #include "lib/tls/openssl_err.h"
 #include "lib/tls/stream_internal.h"
 
-/* Happy path: a numeric host is connected immediately. A name is resolved on libuv's thread pool,
+/* Happy path: a numeric host is connected immediately. A name is resolved on another thread,
  * and its addresses are tried in order until one connects. The handshake follows.
  *   RESOLVING → CONNECTING ⇄ (next address) → HANDSHAKING
  * A failed attempt first closes its poll handle. Only the handle's close callback may start the
- * next attempt, because the handle's memory is reused. The handshake timeout covers all of these
- * steps. With a proxy, CONNECTING goes to the proxy and includes the negotiation of the tunnel. */
+ * next attempt, because the handle's memory is reused. The handshake timeout starts after the
+ * lookup, which takes 5 s for each name server that does not respond (resolv.conf(5)).
+ * With a proxy, CONNECTING goes to the proxy and includes the negotiation of the tunnel. */
+
+enum { RESOLVE_MS = 30000 };
+
+/* A lookup on its own thread. */
+struct lookup {
+    struct tt_work work;
+    struct tt_pool *pool;         /* owned */
+    uv_async_t anchor;            /* never sent; keeps the loop alive for the response */
+    struct tt_tls_stream *stream; /* counts the lookup in `pending` */
+    char *host;                   /* owned */
+    int status;                   /* of getaddrinfo */
+    struct addrinfo *found;
+};
 
 static void connect_next(struct tt_tls_stream *stream);
 
@@ -166,12 +181,13 @@ static void connect_next(struct tt_tls_stream *stream)
     tt_stream_finish(stream);
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *addresses)
+/* Continues after a lookup, and takes `addresses`. `status` is a libuv error code or 0. */
+static void resolved(struct tt_tls_stream *stream, int status, struct addrinfo *addresses)
 {
-    struct tt_tls_stream *stream = request->data;
     stream->addresses = addresses;
     if (tt_sm_state(&stream->sm) == STREAM_RESOLVING) {
         tt_sm_move(&stream->sm, STREAM_CONNECTING);
+        tt_timer_start(&stream->timer, stream->handshake_timeout_ms, 0);
         if (status != 0 || addresses == NULL) {
             tt_err_init(&stream->err);
             (void)TT_FAIL_UV(&stream->err, status != 0 ? status : UV_EAI_NODATA,
@@ -182,6 +198,60 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         connect_next(stream);
     }
     tt_stream_release(stream);
+}
+
+static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *addresses)
+{
+    resolved(request->data, status, addresses);
+}
+
+static void run_lookup(struct tt_work *work)
+{
+    struct lookup *lookup = TT_CONTAINER_OF(work, struct lookup, work);
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    int r = getaddrinfo(lookup->host, NULL, &hints, &lookup->found);
+    lookup->status = r == 0 ? 0 : r == EAI_NONAME ? UV_EAI_NONAME : UV_EAI_AGAIN;
+}
+
+static void lookup_free(uv_handle_t *anchor)
+{
+    struct lookup *lookup = anchor->data;
+    tt_pool_free(lookup->pool); /* its thread is idle */
+    tt_free(lookup->host);
+    tt_free(lookup);
+}
+
+static void lookup_done(struct tt_work *work)
+{
+    struct lookup *lookup = TT_CONTAINER_OF(work, struct lookup, work);
+    uv_close((uv_handle_t *)&lookup->anchor, lookup_free);
+    resolved(lookup->stream, lookup->status, lookup->found);
+}
+
+/* Starts to resolve `host`. Returns a libuv error code or 0. */
+static int start_lookup(struct tt_tls_stream *stream, const char *host, bool has_resolver)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    uv_loop_t *uv = tt_loop_uv(stream->loop);
+    tt_timer_start(&stream->timer, RESOLVE_MS, 0);
+    if (!has_resolver) {
+        stream->resolve.data = stream;
+        return uv_getaddrinfo(uv, &stream->resolve, on_resolved, host, NULL, &hints);
+    }
+    struct lookup *lookup = TT_NEW(struct lookup);
+    *lookup = (struct lookup){
+        .work = {.work = run_lookup, .done = lookup_done, .reply = tt_loop_mailbox(stream->loop)},
+        .pool = tt_pool_new(1, 0, 1),
+        .stream = stream,
+        .host = tt_xstrdup(host)};
+    int r = uv_async_init(uv, &lookup->anchor, NULL);
+    TT_ASSERT(r == 0); /* the loop already has the descriptor that async handles share */
+    lookup->anchor.data = lookup;
+    if (tt_pool_submit(lookup->pool, &lookup->work) != TT_OK) {
+        uv_close((uv_handle_t *)&lookup->anchor, lookup_free);
+        return UV_EAGAIN;
+    }
+    return 0;
 }
 
 /* Sets the host name or IP address that OpenSSL verifies during the handshake. A SPIFFE ID is
@@ -250,10 +320,7 @@ int tt_tls_stream_connect(const struct tt_tls_stream_config *config, const char 
         *ret_stream = stream;
         return 0;
     }
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
-    stream->resolve.data = stream;
-    int r =
-        uv_getaddrinfo(tt_loop_uv(stream->loop), &stream->resolve, on_resolved, host, NULL, &hints);
+    int r = start_lookup(stream, host, config->has_resolver);
     if (r != 0) {
         stream->events.closed = NULL; /* the error is returned directly */
         tt_stream_finish(stream);

@@ -60,7 +60,7 @@ struct tt_tls_stream {
     uint32_t eof_timeout_ms;       /* 0: not set; see tt_tls_stream_set_eof_timeout */
     struct tt_peer_identity peer;  /* valid when has_peer */
     char remote[TT_REMOTE_SIZE];   /* "" before an address is known */
-    uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING */
+    uv_getaddrinfo_t resolve;      /* running in STREAM_RESOLVING, unless has_resolver is set */
     struct addrinfo *addresses;    /* owned, allocated by libuv; NULL for numeric hosts */
     struct addrinfo *address_next; /* next address to try; points into `addresses` */
     struct tls_dial *dial;         /* owned; NULL without a proxy */

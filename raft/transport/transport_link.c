@@ -326,6 +326,7 @@ static void link_dial(struct link *link)
         .loop = transport->loop,
         .tls = transport->config.client_tls,
         .server_name = expected,
+        .has_resolver = true, /* one thread at most, because the link waits for on_closed */
         .write_queue_max = STREAM_QUEUE_SIZE,
         .handshake_timeout_ms = transport->config.user_timeout_ms,
         .user_timeout_ms = transport->config.user_timeout_ms,

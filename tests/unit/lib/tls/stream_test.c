@@ -1,5 +1,8 @@
 /* Tests the guarantees of the TLS stream over real sockets. */
 #include <arpa/inet.h>
+#include <dlfcn.h>
+#include <netdb.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include "lib/tls/seal.h"
@@ -228,6 +231,58 @@ static void connecting_by_name_tries_every_address(void **state)
     pair_close(&pair);
 }
 
+static pthread_rwlock_t gate = PTHREAD_RWLOCK_INITIALIZER;
+
+/* Replaces the resolver: slow.test is the loopback address, but blocks while the gate is locked. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    __typeof__(getaddrinfo) *real;
+    void *symbol = dlsym(RTLD_NEXT, "getaddrinfo");
+    memcpy(&real, &symbol, sizeof real);
+    if (strcmp(name, "slow.test") == 0) {
+        (void)pthread_rwlock_rdlock(&gate);
+        (void)pthread_rwlock_unlock(&gate);
+        name = "127.0.0.1";
+    }
+    return real(name, service, req, pai);
+}
+
+static bool has_passed(void *time_ms)
+{
+    return tt_clock_ms(tt_clock_real()) > *(uint64_t *)time_ms;
+}
+
+/* Each connection is refused, and its error shows whether the address was reached. */
+static void slow_lookups_neither_time_out_nor_delay_a_stream_with_a_resolver(void **state)
+{
+    enum { SLOW_COUNT = 8, TIMEOUT_MS = 10 };
+    struct world *world = *state;
+    struct pair pairs[SLOW_COUNT + 1];
+    struct tt_err err;
+    tt_err_init(&err);
+    assert_int_equal(pthread_rwlock_wrlock(&gate), 0);
+    for (size_t i = 0; i <= SLOW_COUNT; i++) {
+        pairs[i] = (struct pair){.client = {.fixture = &world->fixture}};
+        struct tt_tls_stream_config config = end_config(&pairs[i].client, world->client_tls);
+        config.handshake_timeout_ms = TIMEOUT_MS;
+        config.has_resolver = i == 0 || i == SLOW_COUNT;
+        fixture_must(tt_tls_stream_connect(&config, i < SLOW_COUNT ? "slow.test" : "localhost", 1,
+                                           &pairs[i].client.stream, &err),
+                     &err);
+    }
+    uint64_t late_ms = tt_clock_ms(tt_clock_real()) + (uint64_t)2 * TIMEOUT_MS;
+    bool is_independent =
+        fixture_turn_until(&world->fixture, client_has_closed, &pairs[SLOW_COUNT]);
+    assert_true(fixture_turn_until(&world->fixture, has_passed, &late_ms));
+    assert_int_equal(pthread_rwlock_unlock(&gate), 0);
+    assert_true(is_independent);
+    for (size_t i = 0; i < SLOW_COUNT; i++) {
+        assert_true(fixture_turn_until(&world->fixture, client_has_closed, &pairs[i]));
+        assert_non_null(strstr(pairs[i].client.error, "127.0.0.1:1"));
+    }
+}
+
 static void refused_connection_is_reported_once(void **state)
 {
     struct world *world = *state;
@@ -328,6 +383,7 @@ int main(void)
         cmocka_unit_test(port_sharing_requires_opt_in),
         cmocka_unit_test(a_server_is_found_by_name_and_by_identity),
         cmocka_unit_test(connecting_by_name_tries_every_address),
+        cmocka_unit_test(slow_lookups_neither_time_out_nor_delay_a_stream_with_a_resolver),
         cmocka_unit_test(refused_connection_is_reported_once),
         cmocka_unit_test(unresponsive_peer_times_out),
         cmocka_unit_test(close_before_open_reports_no_error),
