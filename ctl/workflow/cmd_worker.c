@@ -39,6 +39,7 @@ enum {
 
 struct worker {
     struct ctl_call call; /* call.name is the current task */
+    struct tt_str uid;    /* of the current task */
     const char *resource; /* the resource whose tasks are run */
     char *const *program; /* NULL-terminated argv */
     const char *name;     /* worker name */
@@ -64,6 +65,26 @@ static int retry_if_transient(int r, const struct tt_err *err)
     }
     sleep_ms(RETRY_MS);
     return TT_OK;
+}
+
+/* Applies a nonempty merge patch or JSON patch to the status of the claimed task. Returns
+ * TT_ENOTFOUND also if another task has its name, which is possible after a restore. */
+static int patch_task(struct worker *worker, struct tt_str patch, struct tt_err *err)
+{
+    bool is_merge = !tt_str_starts(patch, TT_STR("["));
+    struct tt_json_writer w;
+    TT_AUTO_BUF struct tt_buf body;
+    tt_buf_init(&body, patch.len + BODY_SIZE_MAX);
+    tt_buf_c(&body, is_merge ? "{\"metadata\":{\"uid\":"
+                             : "[{\"op\":\"add\",\"path\":\"/metadata/uid\",\"value\":");
+    tt_json_begin(&w, &body);
+    tt_json_str(&w, NULL, worker->uid);
+    tt_buf_c(&body, "},");
+    tt_buf_str(&body, tt_str_skip(patch, 1));
+    int r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
+    return r == TT_ECONFLICT && strstr(tt_err_cause(err), "UID in precondition") != NULL
+               ? TT_ENOTFOUND
+               : r;
 }
 
 /* ---- running the command ---- */
@@ -121,7 +142,7 @@ static bool send_heartbeat(struct worker *worker)
     tt_err_init(&err);
     (void)tt_time_format(tt_clock_wall_ms(tt_clock_real()), now);
     (void)snprintf(body, sizeof body, "{\"status\":{\"heartbeatTime\":\"%s\"}}", now);
-    return ctl_call_patch(&worker->call, "tasks", "/status", tt_str_c(body), &err) != TT_ENOTFOUND;
+    return patch_task(worker, tt_str_c(body), &err) != TT_ENOTFOUND;
 }
 
 /* Waits for the command to exit while sending heartbeats. SIGCHLD is blocked, so that sigtimedwait
@@ -225,7 +246,7 @@ static int report_result(struct worker *worker, bool is_success, struct tt_str t
                              : TT_FAIL(err, TT_ETOOLARGE, "the command's output is too large");
     while (tt_err_retryable(r)) { /* the result must not be lost */
         tt_err_init(err);
-        r = ctl_call_patch(&worker->call, "tasks", "/status", tt_buf_view(&body), err);
+        r = patch_task(worker, tt_buf_view(&body), err);
         if (tt_err_retryable(r)) {
             sleep_ms(RETRY_MS);
         }
@@ -251,6 +272,7 @@ static int claim_task(struct worker *worker, yyjson_val *task, struct tt_err *er
     tt_json_begin(&w, &body);
     tt_json_object(&w, NULL);
     tt_json_object(&w, "metadata");
+    tt_json_str(&w, "uid", worker->uid);
     tt_json_str(&w, "resourceVersion", tt_json_get_str(task, "metadata.resourceVersion"));
     tt_json_object_end(&w);
     tt_json_object(&w, "status");
@@ -268,8 +290,7 @@ static int release_task(struct worker *worker, int r)
     struct tt_err other;
     tt_err_init(&other);
     /* The first error is the one to report. */
-    TT_IGNORE(ctl_call_patch(&worker->call, "tasks", "/status",
-                             TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"), &other));
+    TT_IGNORE(patch_task(worker, TT_STR("{\"status\":{\"phase\":null,\"worker\":null}}"), &other));
     return r;
 }
 
@@ -283,6 +304,7 @@ static int run_task(struct worker *worker, yyjson_val *task, struct tt_err *err)
     tt_buf_init(&output, OUTPUT_SIZE_MAX);
     tt_buf_c(&output, "");
     worker->call.name = tt_json_get_str(task, "metadata.name").ptr; /* NUL-terminated */
+    worker->uid = tt_json_get_str(task, "metadata.uid");
     int r = claim_task(worker, task, err);
     if (r == TT_ECONFLICT || r == TT_ENOTFOUND) {
         return TT_OK; /* claimed by another worker, or deleted */

@@ -3,6 +3,7 @@
 
 Usage: restore_test.py [unittest arguments]
 """
+import concurrent.futures
 import http.server
 import json
 import os
@@ -386,6 +387,23 @@ class Restore(unittest.TestCase):
         plan = cluster.ctl("cluster", "plan", code=2)
         self.assertRegex(plan, r"default +task/claimed +w7")
         self.assertNotIn("task/waiting", plan)
+
+    def test_worker_does_not_complete_another_task_of_the_same_name(self):
+        """A restore can give the name of a claimed Task to another branch's Task."""
+        cluster = self.enterContext(Cluster(count=1))
+        path, gate = f"{FLOW}/tasks/t", f"{cluster.dir}/gate"
+        spec = {"execution": "e", "state": "s", "resource": "r"}
+        os.mkfifo(gate)
+        for command in "cat $0", "cat $0; false":  # a JSON patch and a merge patch
+            with self.subTest(command), concurrent.futures.ThreadPoolExecutor() as pool:
+                create(cluster, f"{FLOW}/tasks", "t", spec)
+                worker = pool.submit(cluster.ctl, "workflow", "worker", "r", "--count", "1", "--",
+                                     "sh", "-c", command, gate)  # fmt: skip
+                with open(gate, "w", encoding="ascii"):  # opens once the command runs
+                    cluster.call("DELETE", path)
+                    create(cluster, f"{FLOW}/tasks", "t", spec)
+                self.assertIn("no longer exists", worker.result())
+                self.assertNotIn("phase", cluster.call("GET", path).get("status", {}))
 
     def test_node_that_joined_after_the_backup_stays_dedicated(self):
         cluster = self.enterContext(Cluster(count=1))
