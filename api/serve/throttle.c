@@ -346,13 +346,22 @@ struct tt_str api_throttle_relayed_name(const struct api_request *rq)
 int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step, struct tt_err *err)
 {
     struct tt_str name = hub_user_account(rq);
-    if (name.len == 0 || rq->account == TT_CPU_EXEMPT) {
+    if (name.len == 0) {
         return TT_OK;
     }
     TT_AUTO(tt_version) version = tt_store_version(rq->worker->api->config.store);
     const struct tt_auth_basis basis = {version, api_rbac_index(rq->worker)};
     if (api_claims_authorize(rq->claims, &basis, NULL) != TT_OK) {
         return TT_OK; /* the request's authorization reports it */
+    }
+    if (rq->ex != NULL) { /* a slow hub user must not stop the deliveries */
+        tt_http_relay_for(rq->ex, tt_cpu_account(name));
+        if (tt_http_is_backlogged(rq->ex)) {
+            return TT_FAIL(err, TT_EBUSY, TT_HTTP_BACKLOGGED);
+        }
+    }
+    if (rq->account == TT_CPU_EXEMPT) {
+        return TT_OK;
     }
     tt_cpu_share_end(rq->worker->cpu, *step);
     rq->account = tt_cpu_account(name);

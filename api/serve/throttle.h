@@ -68,9 +68,9 @@ struct tt_str api_throttle_relayed_name(const struct api_request *rq);
  * ServiceAccounts of a namespace count as one, because a tenant can create any number of them. */
 struct tt_str api_throttle_client(const struct api_request *rq);
 /* Moves a request that a site agent relays for a user of its hub, "site:HUB/NAME", to that user's
- * own account, so that the user cannot exhaust the agent's share. Replaces *step with a step of
- * that account, and returns TT_EBUSY if it has exceeded its share. Does nothing for other requests,
- * or if the caller may not impersonate the user. Call it after api_impersonate. */
+ * own account and backlog, so that the user cannot exhaust the agent's. Replaces *step with a step
+ * of that account, and returns TT_EBUSY if it has exceeded a limit. Does nothing for other
+ * requests, or if the caller may not impersonate the user. Call it after api_impersonate. */
 int api_throttle_hub_user(struct api_request *rq, struct tt_cpu_step *step,
                           struct tt_err *err) TT_MUST_USE;
 

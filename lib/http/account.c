@@ -13,6 +13,8 @@
 #include "lib/http/retained.h"
 #include "lib/tls/address.h"
 
+enum { RELAYED_DIVISOR = 4 };
+
 static struct http_account *find_or_add(struct tt_http_server *server, struct http_share *share,
                                         const char *name)
 {
@@ -90,6 +92,45 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
     release(server, account);
 }
 
+static void charge_out(struct http_account *account, const struct tt_http_exchange *ex,
+                       size_t added, size_t removed)
+{
+    account->share->out_bytes += added - removed;
+    if (ex->relayed_for != 0) {
+        return;
+    }
+    account->out_bytes += added - removed;
+    if (account->tenant) {
+        account->tenant->out_bytes += added - removed;
+    }
+}
+
+void http_exchange_out(struct tt_http_exchange *ex, size_t added, size_t removed)
+{
+    charge_out(ex->conn->account, ex, added, removed);
+}
+
+bool http_exchange_has_room(const struct tt_http_exchange *ex, size_t size)
+{
+    size_t size_max = ex->server->limits.response_bytes_per_client_max;
+    if (ex->relayed_for == 0) {
+        return ex->conn->account->out_bytes + size <= size_max;
+    }
+    const struct tt_list *all = &ex->conn->exchanges;
+    for (const struct tt_list *n = all->next; n != all; n = n->next) {
+        const struct tt_http_exchange *other = TT_CONTAINER_OF(n, struct tt_http_exchange, link);
+        size += other->relayed_for == ex->relayed_for ? other->out_bytes + other->held_bytes : 0;
+    }
+    return size <= size_max / RELAYED_DIVISOR;
+}
+
+void tt_http_relay_for(struct tt_http_exchange *ex, uint64_t user)
+{
+    http_exchange_out(ex, 0, ex->out_bytes + ex->held_bytes);
+    ex->relayed_for = user;
+    http_exchange_out(ex, ex->out_bytes + ex->held_bytes, 0);
+}
+
 void http_account_move(struct http_conn *conn, struct tt_str uri)
 {
     struct http_account *old = conn->account;
@@ -98,8 +139,8 @@ void http_account_move(struct http_conn *conn, struct tt_str uri)
         struct tt_http_exchange *ex = TT_CONTAINER_OF(n, struct tt_http_exchange, link);
         http_account_body(old, 0, ex->body_len);
         http_account_body(new, ex->body_len, 0);
-        http_account_out(old, 0, ex->out_bytes + ex->held_bytes);
-        http_account_out(new, ex->out_bytes + ex->held_bytes, 0);
+        charge_out(old, ex, 0, ex->out_bytes + ex->held_bytes);
+        charge_out(new, ex, ex->out_bytes + ex->held_bytes, 0);
         http_account_owner(old)->retained_bytes -= ex->retained_bytes;
         http_account_owner(new)->retained_bytes += ex->retained_bytes;
         if (ex->account) {
@@ -117,6 +158,6 @@ bool tt_http_is_backlogged(const struct tt_http_exchange *ex)
     const struct http_account *account = ex->conn->account;
     size_t client_max = ex->server->limits.response_bytes_per_client_max;
     size_t tenant_max = tt_size_max(2 * client_max, account->share->out_bytes_max / 4 * 3);
-    return account->out_bytes >= client_max ||
+    return !http_exchange_has_room(ex, 1) ||
            (account->tenant && account->tenant->out_bytes >= tenant_max);
 }

@@ -88,6 +88,12 @@ void http_account_unref(struct tt_http_server *server, struct http_account *acco
  * the authenticated identity `uri`, creating that account if needed. Checks no limits. */
 void http_account_move(struct http_conn *conn, struct tt_str uri);
 
+/* Charges the exchange's queued response bytes to its client and the client's share, or only to the
+ * share if the exchange is relayed. */
+void http_exchange_out(struct tt_http_exchange *ex, size_t added, size_t removed);
+/* Reports whether `size` more response bytes fit the limit of the client or the relayed user. */
+bool http_exchange_has_room(const struct tt_http_exchange *ex, size_t size);
+
 /* Recomputes the memory that the exchange retains (arena, buffers and queued output), and updates
  * retained_bytes in its tenant's account by the difference. Checks no limit. */
 void http_exchange_charge(struct tt_http_exchange *ex);
@@ -99,6 +105,9 @@ bool http_conn_may_retain(const struct http_conn *conn, size_t extra_bytes);
  * what every connection may. Returns false if the connection must be closed for them. */
 bool http_conn_charge(struct http_conn *conn, size_t size);
 
+/* Increments `counter`, which must be conn->budget_resets or conn->budget_frames; both reset every
+ * second. Returns false if the count exceeds `max`, and leaves the reaction to the caller. */
+bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);
 /* Reports whether the connection's tenant has time left for flushes in this iteration. */
 bool http_conn_may_flush(const struct http_conn *conn);
 
@@ -124,15 +133,6 @@ static inline void http_account_requests(struct http_account *account, uint32_t 
     account->requests += added - removed;
     if (account->tenant) {
         account->tenant->requests += added - removed;
-    }
-}
-
-static inline void http_account_out(struct http_account *account, size_t added, size_t removed)
-{
-    account->out_bytes += added - removed;
-    account->share->out_bytes += added - removed;
-    if (account->tenant) {
-        account->tenant->out_bytes += added - removed;
     }
 }
 

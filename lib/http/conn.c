@@ -171,6 +171,7 @@ static void conn_data(void *ctx, struct tt_tls_stream *stream, struct tt_str byt
         return;
     }
     uint64_t began_ns = tt_clock_ns(tt_clock_real());
+    conn->received_size += bytes.len;
     if (conn->protocol->receive(conn, bytes) < 0) {
         http_conn_abort(conn);
     }

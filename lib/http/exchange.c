@@ -107,6 +107,7 @@ static void exchange_reset(struct tt_http_exchange *ex)
     ex->is_paused = false;
     ex->wants_drain = false;
     ex->retained_bytes = ex->buffer_size = ex->part_size = 0;
+    ex->relayed_for = 0;
     ex->on_closed = NULL;
     ex->user = NULL;
 }
@@ -189,7 +190,7 @@ void http_exchange_consume(struct tt_http_exchange *ex, size_t size)
     if (ex->is_held) {
         ex->held_bytes += size;
     } else {
-        http_account_out(ex->conn->account, 0, size);
+        http_exchange_out(ex, 0, size);
     }
     ex->progress_ms = http_now(ex->server);
     while (size > 0) {
@@ -213,7 +214,7 @@ void http_exchange_drop_output(struct tt_http_exchange *ex)
     while (ex->parts_count > 0) {
         pop_part(ex);
     }
-    http_account_out(ex->conn->account, 0, ex->out_bytes + ex->held_bytes);
+    http_exchange_out(ex, 0, ex->out_bytes + ex->held_bytes);
     ex->out_bytes = ex->held_bytes = 0;
     ex->is_held = false;
 }
@@ -263,7 +264,7 @@ static void push_part(struct tt_http_exchange *ex, struct http_out_part part)
     ex->parts[tail < ex->parts_cap ? tail : tail - ex->parts_cap] = part;
     ex->parts_count++;
     ex->out_bytes += part.bytes.len;
-    http_account_out(ex->conn->account, part.bytes.len, 0);
+    http_exchange_out(ex, part.bytes.len, 0);
 }
 
 static void release_part(const struct tt_http_part *part)
@@ -329,7 +330,7 @@ static void hold_buffers(struct tt_http_exchange *ex)
     if (size > HELD_SIZE_MIN) {
         ex->is_held = true;
         ex->held_bytes = size - tt_size_min(size, ex->out_bytes);
-        http_account_out(ex->conn->account, ex->held_bytes, 0);
+        http_exchange_out(ex, ex->held_bytes, 0);
     }
 }
 
@@ -466,7 +467,7 @@ static bool may_queue(struct tt_http_exchange *ex, size_t size)
     }
     return ex->out_bytes == 0 ||
            (may_retain && ex->out_bytes + size <= limits->response_backlog_max &&
-            account->out_bytes + size <= limits->response_bytes_per_client_max &&
+            http_exchange_has_room(ex, size) &&
             account->share->out_bytes + size <= account->share->out_bytes_max);
 }
 
@@ -535,6 +536,11 @@ void tt_http_stream_abort(struct tt_http_exchange *ex)
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex)
 {
     return &ex->request;
+}
+
+uint64_t tt_http_received_size(const struct tt_http_exchange *ex)
+{
+    return ex->conn->received_size;
 }
 
 const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex)

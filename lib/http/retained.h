@@ -18,6 +18,10 @@
  * for a ServiceAccount, those of its namespace have reached a higher limit. The server checks this
  * when a request arrives; a handler that responds later checks it again. */
 bool tt_http_is_backlogged(const struct tt_http_exchange *ex);
+/* Declares that the client relays this request for `user`, which is any ID but 0. The response then
+ * counts toward a backlog of that user on this connection, with a quarter of a client's limit. It
+ * still counts toward the memory that the client retains. */
+void tt_http_relay_for(struct tt_http_exchange *ex, uint64_t user);
 /* Reports whether the tenant's other exchanges retain less than retained_max. Always returns
  * true for a client with a server, agent or site certificate. Call it before each step that
  * allocates in the exchange's arena; the next call, for any exchange, charges that step. */

@@ -171,6 +171,8 @@ void tt_http_upgrade_pause(struct tt_http_exchange *ex, bool paused);
 const struct tt_http_request *tt_http_request(const struct tt_http_exchange *ex);
 /* Returns the identity in the client's certificate, or NULL if the client presented none. */
 const struct tt_peer_identity *tt_http_peer(const struct tt_http_exchange *ex);
+/* Returns the number of bytes that the exchange's connection has received. */
+uint64_t tt_http_received_size(const struct tt_http_exchange *ex);
 /* Returns the client's address and port, borrowed from the connection. */
 const char *tt_http_remote(const struct tt_http_exchange *ex);
 /* Records that the request was authenticated without a certificate, for example by a token. The

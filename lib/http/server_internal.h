@@ -96,6 +96,7 @@ struct tt_http_exchange {
     void (*on_data)(void *ctx, struct tt_http_exchange *ex, struct tt_str bytes);
     bool is_paused;        /* the handler has paused input */
     bool wants_drain;      /* a write was rejected */
+    uint64_t relayed_for;  /* see tt_http_relay_for; 0: none */
     size_t retained_bytes; /* last charged */
     size_t buffer_size;    /* held by the handler: the largest copied write, or tt_http_retain */
     size_t part_size;      /* largest write in the queue, which is freed only once it is sent */
@@ -141,6 +142,7 @@ struct http_conn {
     struct tt_unauth_conn unauth;         /* in server->unauth_conns until authenticated */
     struct tt_list exchanges;             /* owned; by ex.link */
     uint32_t exchange_count;
+    uint64_t received_size;   /* bytes */
     size_t codec_bytes;       /* last charged by http_conn_charge */
     bool wants_drain;         /* an exchange may be waiting for on_drain */
     bool is_component;        /* the peer is a server, an agent or a site, and thus no tenant */
@@ -201,9 +203,6 @@ void http_conn_write(struct http_conn *conn, struct tt_str bytes);
 /* Reports whether the TLS write queue is below HTTP_FILL_MAX and the connection is not aborting. */
 bool http_conn_may_fill(const struct http_conn *conn);
 void http_conn_sweep(struct http_conn *conn, uint64_t now_ms);
-/* Increments `counter`, which must be conn->budget_resets or conn->budget_frames; both reset every
- * second. Returns false if the count exceeds `max`, and leaves the reaction to the caller. */
-bool http_conn_spend(struct http_conn *conn, uint32_t *counter, uint32_t max);
 /* Keeps the event loop from blocking until the connections with pending output are flushed. */
 void http_server_has_dirty(struct tt_http_server *server);
 /* Closes the handles of a stopping server once it has no listener and no connections. */

@@ -83,6 +83,7 @@ struct proxy_request {
     struct tt_list node;          /* in links.pending; otherwise self-linked */
     struct link *link;            /* valid while in links.pending */
     uint64_t id, deadline_ms;     /* valid while pending; the deadline is monotonic */
+    uint64_t received_size;       /* by the link's connection, when the request was sent */
     int status;                   /* HTTP status of the response */
     char type[SITE_TYPE_SIZE];    /* content type of the response */
     struct tt_buf response;       /* owned; response body */
@@ -297,6 +298,7 @@ static void send_request(struct link *link, struct proxy_request *req)
         (void)TT_FAIL(&req->failure, TT_EBUSY, "site %s is not reading from its link", req->site);
     } else {
         req->link = link;
+        req->received_size = tt_http_received_size(link->rq->ex);
         req->deadline_ms = api_now_ms(links->worker) + (req->is_stream ? WAIT_STREAM_MS : WAIT_MS);
         tt_list_push_back(&links->pending, &req->node);
         links->body_size += req->body.len;
@@ -753,7 +755,8 @@ static void tick_links(void *state, struct tt_version *version)
     while ((req = find_expired(links, now_ms)) != NULL) {
         struct link *link = req->link;
         uint64_t id = req->is_stream ? req->id : 0;
-        bool is_slow = req->is_stream || req->is_fetched; /* not a sign of a dead link */
+        bool is_slow = req->is_stream || req->is_fetched || /* not signs of a dead link */
+                       req->received_size != tt_http_received_size(link->rq->ex);
         remove_pending(req);
         (void)fail_expired(req);
         send_back(req);

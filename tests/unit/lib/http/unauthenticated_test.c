@@ -246,6 +246,36 @@ static bool holds_all(void *ctx)
     return ((const struct web *)ctx)->held_count == 4;
 }
 
+static void relayed_responses_have_their_own_limit(void **state)
+{
+    (void)state;
+    struct harness harness;
+    struct raw raws[4];
+    struct tt_http_limits limits = {.response_bytes_per_client_max = 8};
+    harness_up(&harness, &limits);
+    harness.web.route = route_by_token;
+    for (size_t i = 0; i < 4; i++) {
+        raw_connect(&harness.web, &raws[i], harness.anonymous);
+        raw_text(&raws[i], "GET /hold HTTP/1.1\r\nHost: a\r\nAuthorization: agent\r\n\r\n");
+    }
+    assert_true(fixture_turn_until(&harness.web.fixture, holds_all, &harness.web));
+    struct tt_http_exchange **held = harness.web.held;
+    harness.web.held_count = 0;
+    tt_http_relay_for(held[0], 1);
+    tt_http_relay_for(held[1], 2);
+    tt_http_respond_text(held[0], 200, "text/plain", TT_STR("eight by"));
+    assert_false(tt_http_is_backlogged(held[1]));
+    assert_false(tt_http_is_backlogged(held[2]));
+    tt_http_respond_text(held[1], 200, "text/plain", TT_STR("tw"));
+    assert_true(tt_http_is_backlogged(held[1]));
+    tt_http_respond_text(held[2], 200, "text/plain", TT_STR("eight by"));
+    assert_true(tt_http_is_backlogged(held[3]));
+    for (size_t i = 0; i < 4; i++) {
+        raw_end(&harness.web, &raws[i]);
+    }
+    harness_down(&harness);
+}
+
 static void unread_responses_are_limited_per_namespace(void **state)
 {
     (void)state;
@@ -346,6 +376,7 @@ int main(void)
         cmocka_unit_test(new_connection_evicts_idle_unauthenticated_one),
         cmocka_unit_test(token_authenticates_the_connection),
         cmocka_unit_test(token_lifts_limits_for_its_own_request),
+        cmocka_unit_test(relayed_responses_have_their_own_limit),
         cmocka_unit_test(slow_body_times_out),
         cmocka_unit_test(slow_anonymous_requests_take_turns),
         cmocka_unit_test(low_memory_evicts_the_least_active_connection),
