@@ -445,6 +445,11 @@ void tt_replica_stats(struct tt_replica *replica, struct tt_replica_stats *ret_s
     tt_cell_read(replica->stats, ret_stats);
 }
 
+uint64_t tt_replica_snapshot_overdue_ms(const struct tt_replica *replica)
+{
+    return atomic_load(&replica->core.snapshot_overdue_ms);
+}
+
 void tt_replica_write_metrics(const struct tt_replica *replica, struct tt_buf *buf)
 {
     static const struct tt_metric sync = {"tutti_wal_fsync_duration_seconds", "histogram",

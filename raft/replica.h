@@ -84,6 +84,9 @@ struct tt_replica_stats {
     struct tt_transport_stats transport; /* up to a second old */
 };
 void tt_replica_stats(struct tt_replica *replica, struct tt_replica_stats *ret_stats);
+/* Returns the monotonic time since which the log has been far larger than a snapshot should let it
+ * grow, or 0. Any thread. */
+uint64_t tt_replica_snapshot_overdue_ms(const struct tt_replica *replica);
 /* Appends the fsync and commit latency histograms in the Prometheus text format. Any thread. */
 void tt_replica_write_metrics(const struct tt_replica *replica, struct tt_buf *buf);
 

@@ -125,7 +125,8 @@ struct replica_core {
     bool is_log_stalled;       /* the stall was logged */
     uint64_t revision_floor;   /* highest revision ever published, kept during an install */
     bool stopping;             /* completed jobs are only freed */
-    struct tt_histogram commit_duration; /* any thread may read it */
+    _Atomic uint64_t snapshot_overdue_ms; /* see tt_replica_snapshot_overdue_ms */
+    struct tt_histogram commit_duration;  /* any thread may read it */
 #ifdef TT_SIM
     struct replica_faults faults; /* all false unless the simulator injects one */
 #endif

@@ -432,9 +432,17 @@ void replica_snapshots_pace(struct replica_core *replica)
 {
     struct tt_node_view view;
     tt_node_view(replica->node, &view);
-    if (view.snapshot_due_size > 0 && replica->env.pace != NULL) {
-        tt_pace_set_share(replica->env.pace,
-                          tt_replica_snapshot_share(view.log_size, view.snapshot_due_size));
+    if (view.snapshot_due_size == 0) {
+        return;
+    }
+    unsigned share = tt_replica_snapshot_share(view.log_size, view.snapshot_due_size);
+    if (replica->env.pace != NULL) {
+        tt_pace_set_share(replica->env.pace, share);
+    }
+    if (share < 100) { /* the snapshot writer is still throttled */
+        atomic_store(&replica->snapshot_overdue_ms, 0);
+    } else if (atomic_load(&replica->snapshot_overdue_ms) == 0) {
+        atomic_store(&replica->snapshot_overdue_ms, tt_clock_ms(replica->config.clock));
     }
 }
 

@@ -32,8 +32,9 @@ struct server_audit {
     uint64_t size_max;
     struct tt_pool *pool; /* one thread */
     struct tt_work work;
-    struct tt_cell *stats; /* struct tt_audit_stats, as of the last job */
-    atomic_bool is_running, is_stopping;
+    struct tt_cell *stats;       /* struct tt_audit_stats, as of the last job */
+    _Atomic uint64_t started_ms; /* monotonic; of the running job; 0: none */
+    atomic_bool is_stopping;
     atomic_uint_fast64_t rejected_count; /* segments from peers that were not authentic */
     struct tt_propose_op op;
     bool is_proposing;
@@ -185,7 +186,7 @@ static void run(struct tt_work *work)
     struct tt_audit_stats stats;
     tt_audit_log_stats(audit->log, &stats);
     tt_cell_write(audit->stats, &stats);
-    atomic_store(&audit->is_running, false);
+    atomic_store(&audit->started_ms, 0);
 }
 
 static void proposed(struct tt_propose_op *op)
@@ -193,9 +194,14 @@ static void proposed(struct tt_propose_op *op)
     TT_CONTAINER_OF(op, struct server_audit, op)->is_proposing = false; /* a failure is replanned */
 }
 
+uint64_t server_audit_started_ms(struct server_audit *audit)
+{
+    return atomic_load(&audit->started_ms);
+}
+
 void server_audit_tick(struct server_audit *audit, struct tt_mailbox *reply)
 {
-    if (atomic_load(&audit->is_running) || audit->is_proposing) {
+    if (server_audit_started_ms(audit) != 0 || audit->is_proposing) {
         return;
     }
     if (audit->planned != NULL) {
@@ -209,9 +215,9 @@ void server_audit_tick(struct server_audit *audit, struct tt_mailbox *reply)
     }
     struct tt_cluster *cluster = tt_replica_cluster(audit->config.replica);
     cluster->status(cluster, &audit->status);
-    atomic_store(&audit->is_running, true);
+    atomic_store(&audit->started_ms, tt_clock_ms(tt_clock_real()));
     if (tt_pool_submit(audit->pool, &audit->work) != TT_OK) {
-        atomic_store(&audit->is_running, false);
+        atomic_store(&audit->started_ms, 0);
     }
 }
 

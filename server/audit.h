@@ -30,6 +30,8 @@ struct tt_audit_log *server_audit_log(struct server_audit *audit);
  * else starts a run on the audit thread. Does nothing while either is in progress. Call it every
  * second. `reply` is the main loop's mailbox, which receives the proposal's result. */
 void server_audit_tick(struct server_audit *audit, struct tt_mailbox *reply);
+/* Returns the monotonic start of the maintenance run in progress, or 0. Any thread may call it. */
+uint64_t server_audit_started_ms(struct server_audit *audit);
 /* Appends the tutti_audit_* metrics in the Prometheus text format. Sizes and missing records are
  * those of the last maintenance run. Any thread may call it. */
 void server_audit_write_metrics(struct server_audit *audit, struct tt_buf *buf);

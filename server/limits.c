@@ -156,12 +156,21 @@ static void measure(struct server_limits *limits)
     limits->measure_ms = tt_clock_ms(tt_clock_real()) + MEASURE_MS;
 }
 
+/* Counts the free inodes. The API threads do not, because a network file system can hang. */
+static void count_inodes(struct server_limits *limits)
+{
+    struct statvfs disk;
+    bool is_limited = statvfs(limits->options->data_dir, &disk) == 0 && disk.f_files > 0;
+    atomic_store(&limits->free_inodes, is_limited ? (uint64_t)disk.f_favail : UINT64_MAX);
+}
+
 void server_limits_init(struct server_limits *limits, const struct server_options *options,
                         struct tt_replica *replica)
 {
     *limits = (struct server_limits){
         .options = options, .replica = replica, .headroom = tt_headroom_new(0)};
     measure(limits);
+    count_inodes(limits);
     tt_store_set_limits(tt_replica_store(replica), limits->own);
     uint64_t safe = server_memory("") / MEMORY_DIVISOR;
     if (options->store_limits.total > safe) {
@@ -258,6 +267,7 @@ void server_limits_tick(struct server_limits *limits, struct tt_mailbox *reply)
     if (tt_clock_ms(tt_clock_real()) >= limits->measure_ms) {
         measure(limits);
     }
+    count_inodes(limits);
     struct tt_store *store = tt_replica_store(limits->replica);
     struct tt_cluster *cluster = tt_replica_cluster(limits->replica);
     struct tt_cluster_status status;
@@ -327,19 +337,17 @@ static void write_namespaces(const struct tt_version *version, struct tt_buf *bu
     }
 }
 
-/* Writes no sample for a file system without an inode limit, such as Btrfs. */
-static void write_inodes(const char *dir, struct tt_buf *buf)
+static void write_inodes(uint64_t count, struct tt_buf *buf)
 {
-    struct statvfs disk;
     write_head(buf, "tutti_disk_free_inodes", "Free inodes in the data directory.");
-    if (statvfs(dir, &disk) == 0 && disk.f_files > 0) {
-        tt_buf_printf(buf, "tutti_disk_free_inodes %" PRIu64 "\n", (uint64_t)disk.f_favail);
+    if (count != UINT64_MAX) {
+        tt_buf_printf(buf, "tutti_disk_free_inodes %" PRIu64 "\n", count);
     }
 }
 
 void server_limits_write_metrics(const struct server_limits *limits, struct tt_buf *buf)
 {
-    write_inodes(limits->options->data_dir, buf);
+    write_inodes(atomic_load(&limits->free_inodes), buf);
     write_gauge(buf, "tutti_memory_headroom_bytes", "Free memory beyond the server's reserve.",
                 tt_headroom_measure(limits->headroom));
     write_gauge(buf, "tutti_memory_read_error", "1 if the memory limit or usage cannot be read.",

@@ -21,6 +21,7 @@ struct server_limits {
     struct tt_store_limits own;   /* what this server can hold */
     uint64_t cgroup_memory;       /* bytes when the cgroup was last readable; 0: never */
     uint64_t disk_size;           /* bytes of the data file system; 0: unknown */
+    _Atomic uint64_t free_inodes; /* UINT64_MAX: unknown, or unlimited as on Btrfs */
     atomic_bool has_memory_error; /* the limit or the usage could not be read */
     uint64_t measure_ms;          /* monotonic; when to read the memory limit again */
     struct tt_propose_op op;      /* updates the rows; valid while is_proposing */

@@ -206,6 +206,34 @@ int server_reconcilers_start(struct server_reconcilers *reconcilers,
     return TT_OK;
 }
 
+static void write_counts(const struct server_reconcilers *reconcilers, struct tt_buf *buf)
+{
+    const struct tt_event_stats stats =
+        tt_engine_event_stats(reconcilers->engines[TT_ENGINE_MAIN].engine);
+    const struct {
+        const char *name; /* between tutti_events_ and _total */
+        const char *help; /* HELP text */
+        uint64_t value;   /* since this server started */
+    } counters[] = {
+        {"written", "Events written by this server's controllers.", stats.written},
+        {"dropped", "Events from this server's controllers that were dropped.", stats.dropped},
+        {"throttled",
+         "Repeated Events that were only counted because of the per-object rate limit.",
+         stats.throttled},
+    };
+    for (size_t i = 0; i < sizeof counters / sizeof counters[0]; i++) {
+        tt_buf_printf(buf,
+                      "# HELP tutti_events_%s_total %s\n# TYPE tutti_events_%s_total counter\n"
+                      "tutti_events_%s_total %" PRIu64 "\n",
+                      counters[i].name, counters[i].help, counters[i].name, counters[i].name,
+                      counters[i].value);
+    }
+    tt_buf_printf(buf,
+                  "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
+                  "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
+                  reconcilers->disabled_count);
+}
+
 void server_reconcilers_write_metrics(const struct server_reconcilers *reconcilers,
                                       struct tt_buf *buf)
 {
@@ -213,6 +241,7 @@ void server_reconcilers_write_metrics(const struct server_reconcilers *reconcile
     for (size_t id = 0; id < TT_ENGINE_COUNT; id++) {
         engines[id] = reconcilers->engines[id].engine;
     }
+    write_counts(reconcilers, buf);
     tt_engines_write_metrics(engines, TT_ENGINE_COUNT, reconcilers->effects, buf);
     tt_effects_write_metrics(reconcilers->effects, tt_clock_ms(tt_clock_real()), buf);
     tt_gitops_write_metrics(server_reconcilers_find(reconcilers, TT_STR(TT_GITOPS_CONTROLLER)),

@@ -23,6 +23,7 @@
 #include "base/file.h"
 #include "base/intmath.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "base/os.h"
 #include "base/rng.h"
 #include "base/service.h"
@@ -105,6 +106,7 @@ struct server {
     struct tt_loop *loop;      /* the main loop */
     uv_signal_t signals[3];    /* SIGTERM, SIGINT, SIGHUP */
     struct tt_timer tick;      /* periodic checks; every second, faster at startup */
+    _Atomic uint64_t tick_ms;  /* monotonic; start of the last tick */
     struct tt_propose_op seed; /* proposal of the bootstrap objects */
     bool is_seeding;           /* `seed` is in flight */
     struct server_reconnects reconnects;
@@ -287,30 +289,25 @@ static int open_thread(struct server *server, const char *ip, const struct serve
     return tt_api_worker_new(server->api, &worker, &thread->worker, err);
 }
 
+static void write_maintenance(const struct server *server, struct tt_buf *buf)
+{
+    static const struct tt_metric stall = {"tutti_maintenance_stall_seconds", "gauge",
+                                           "Time for which a maintenance task has not completed.",
+                                           "task"};
+    uint64_t now_ms = tt_clock_ms(tt_clock_real());
+    uint64_t audit_ms = server_audit_started_ms(server->audit);
+    uint64_t snapshot_ms = tt_replica_snapshot_overdue_ms(server->replica);
+    tt_metric_begin(buf, &stall);
+    tt_metric_write(buf, &stall, "audit", tt_metric_age_ms(audit_ms, now_ms));
+    tt_metric_write(buf, &stall, "main", tt_metric_age_ms(atomic_load(&server->tick_ms), now_ms));
+    tt_metric_write(buf, &stall, "snapshot", tt_metric_age_ms(snapshot_ms, now_ms));
+}
+
 /* Writes the metrics that belong to neither the API nor Raft. */
 static void write_metrics(void *ctx, struct tt_buf *buf)
 {
     const struct server *server = ctx;
-    const struct tt_event_stats stats =
-        tt_engine_event_stats(server->reconcilers.engines[TT_ENGINE_MAIN].engine);
-    const struct {
-        const char *name; /* between tutti_events_ and _total */
-        const char *help; /* HELP text */
-        uint64_t value;   /* since this server started */
-    } counters[] = {
-        {"written", "Events written by this server's controllers.", stats.written},
-        {"dropped", "Events from this server's controllers that were dropped.", stats.dropped},
-        {"throttled",
-         "Repeated Events that were only counted because of the per-object rate limit.",
-         stats.throttled},
-    };
-    for (size_t i = 0; i < sizeof counters / sizeof counters[0]; i++) {
-        tt_buf_printf(buf,
-                      "# HELP tutti_events_%s_total %s\n# TYPE tutti_events_%s_total counter\n"
-                      "tutti_events_%s_total %" PRIu64 "\n",
-                      counters[i].name, counters[i].help, counters[i].name, counters[i].name,
-                      counters[i].value);
-    }
+    write_maintenance(server, buf);
     server_crashes_write_metrics(server->crashes, buf);
     server_reconcilers_write_metrics(&server->reconcilers, buf);
     server_state_metrics_write(server->state_metrics, buf);
@@ -322,10 +319,6 @@ static void write_metrics(void *ctx, struct tt_buf *buf)
                   "# HELP tutti_cluster_paused Whether the cluster is paused after a restore.\n"
                   "# TYPE tutti_cluster_paused gauge\ntutti_cluster_paused %d\n",
                   tt_version_is_paused(version));
-    tt_buf_printf(buf,
-                  "# HELP tutti_controllers_disabled Controllers disabled by --controllers.\n"
-                  "# TYPE tutti_controllers_disabled gauge\ntutti_controllers_disabled %zu\n",
-                  server->reconcilers.disabled_count);
     server_limits_write_metrics(&server->limits, buf);
     server_audit_write_metrics(server->audit, buf);
     server_backups_write_metrics(server->backups, buf);
@@ -578,6 +571,7 @@ static void tick_fired(struct tt_timer *timer)
 {
     struct server *server = TT_CONTAINER_OF(timer, struct server, tick);
     TT_AUTO(tt_version) version = tt_store_version(tt_replica_store(server->replica));
+    atomic_store(&server->tick_ms, tt_clock_ms(tt_clock_real()));
     reload(server);
     server_keys_tick(server->keys, tt_replica_cluster(server->replica));
     server_store_clock_tick(&server->store_clock, tt_version_time_ms(version));

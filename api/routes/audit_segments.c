@@ -1,10 +1,13 @@
 /* Serves GET /tutti/v1/cluster/audit-segments/CHAIN/POSITION, from which a server fetches audit
- * records that it lacks. The response is the segment that holds the record, read on the pool.
+ * records that it lacks. The response is the segment that holds the record, read on a separate
+ * thread, because a hung audit directory would otherwise block the pool that Raft and RBAC use.
  *
  * Failure: 403 for anyone but a server, 404 if this server lacks the record too. */
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "audit/log.h"
+
+enum { EXPORTS_MAX = TT_MEMBERS_MAX }; /* that wait, per worker */
 
 struct export
 {
@@ -68,7 +71,7 @@ static int start(struct api_request *rq, struct tt_version *version, struct tt_e
         .chain = chain,
         .position = position};
     tt_err_init(&job->err);
-    if (tt_pool_submit(rq->worker->api->config.pool, &job->work) != TT_OK) {
+    if (tt_pool_submit(api_state(rq->worker, &api_audit_segments_feature), &job->work) != TT_OK) {
         tt_free(job);
         return TT_FAIL(err, TT_EBUSY, "the server is too busy to read the audit log");
     }
@@ -87,8 +90,20 @@ static int handle(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+static int open_pool(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
+{
+    (void)worker, (void)err; /* the thread starts with the first export */
+    *ret_state = tt_pool_new(1, 0, EXPORTS_MAX);
+    return TT_OK;
+}
+
+static void free_pool(void *state)
+{
+    tt_pool_free(state);
+}
+
 static const struct api_route routes[] = {
     {"/tutti/v1/cluster/audit-segments/*", TT_HTTP_GET, TT_ACCESS_OPERATIONS, handle},
 };
-const struct api_feature api_audit_segments_feature = {.name = "audit segments",
-                                                       API_ROUTES(routes)};
+const struct api_feature api_audit_segments_feature = {
+    .name = "audit segments", API_ROUTES(routes), .open = open_pool, .free = free_pool};

@@ -58,6 +58,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="TuttiQuorumAtRisk"}', value: 1}
           - {labels: '{alertname="TuttiServerStalled"}', value: 1}
+  - name: a maintenance task that hangs raises an alert, and a short one does not
+    interval: 1m
+    input_series:
+      - {series: 'tutti_maintenance_stall_seconds{job="tutti", instance="s1", task="audit"}', values: 0+60x10}
+      - {series: 'tutti_maintenance_stall_seconds{job="tutti", instance="s1", task="snapshot"}', values: 0+60x3 0x6}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: TuttiMaintenanceStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tutti, instance: s1, task: audit}
+            exp_annotations: {summary: The audit task of s1 has not completed for 8m 0s.}
   - name: one server is down and the others stall
     interval: 1m
     input_series:

@@ -33,6 +33,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.thread }} thread of {{ $labels.instance }} has made no progress for {{ $value | humanizeDuration }}."
+      - alert: TuttiMaintenanceStalled
+        expr: tutti_maintenance_stall_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.task }} task of {{ $labels.instance }} has not completed for {{ $value | humanizeDuration }}."
       - alert: TuttiServerBehind
         expr: max by (job) (tutti_raft_commit_index) - on (job) group_right () tutti_raft_applied_index > 10000
         for: 5m

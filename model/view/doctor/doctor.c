@@ -359,7 +359,7 @@ static void check_server(struct findings *findings, yyjson_val *member, struct t
 /* ---- the cluster ---- */
 
 struct summary {
-    uint32_t voters, healthy; /* healthy: responds, and the leader reaches it */
+    uint32_t voters, healthy; /* healthy: responds, is not stalled, and the leader reaches it */
     uint64_t level;           /* highest common feature level; 0 if unknown */
     struct tt_str version;    /* the last version seen */
     bool has_version_skew;    /* the members run different versions */
@@ -377,6 +377,7 @@ static void summarize(const struct tt_doctor_input *input, struct summary *summa
         bool is_voter = tt_str_eq_c(tt_json_get_str(member, "role"), "voter");
         summary->voters += is_voter;
         summary->healthy += is_voter && input->metrics[i].len > 0 &&
+                            !doctor_is_stalled(input->metrics[i]) &&
                             yyjson_get_bool(yyjson_obj_get(member, "reachable"));
         summary->level = level < summary->level ? level : summary->level;
         if (version.len > 0 && summary->version.len > 0 && !tt_str_eq(version, summary->version)) {

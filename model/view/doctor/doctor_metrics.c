@@ -6,7 +6,8 @@
 
 #include "base/mem.h"
 
-enum { TEXT_SIZE_MAX = 4096 };
+#define STALL_METRIC "tutti_raft_stall_seconds"
+enum { TEXT_SIZE_MAX = 4096, STALL_S = 10 /* TT_STALL_MS */ };
 
 struct check {
     const char *metric; /* has at most one label */
@@ -18,10 +19,13 @@ struct check {
 };
 
 static const struct check checks[] = {
-    {"tutti_raft_stall_seconds", 10,
+    {STALL_METRIC, STALL_S,
      .finding = "the $l thread of $s has made no progress for $v seconds, so $s does not count "
                 "toward the quorum",
-     .hint = "check the disk of $s, then restart it; do not restart any other server"},
+     .hint = "check the disk of $s, then restart $s; do not restart any other server"},
+    {"tutti_maintenance_stall_seconds", 60,
+     .finding = "the $l task of $s has not completed for $v seconds",
+     .hint = "check the file systems of $s: docs/ops/monitoring.md, \"TuttiMaintenanceStalled\""},
     {"tutti_reconcile_lag_seconds", 30,
      .finding = "the $l thread of $s has not observed changes for $v seconds",
      .hint = "restart $s, so that another server leads: docs/ops/controllers.md"},
@@ -165,6 +169,17 @@ static void check_latency(const struct check *check, struct tt_str server, struc
         TT_AUTO_FREE char *count = tt_xasprintf("%" PRIu64, all - fast);
         write_finding(w, check, server, &(struct series){tt_str_c(count), all});
     }
+}
+
+bool doctor_is_stalled(struct tt_str metrics)
+{
+    struct series series;
+    while (next_series(&metrics, STALL_METRIC, &series)) {
+        if (series.value >= STALL_S) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w)

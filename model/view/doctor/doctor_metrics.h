@@ -12,5 +12,7 @@
 /* Writes the findings in `metrics`, the /metrics response of the server named `server`, as items of
  * the current array. */
 void doctor_check_metrics(struct tt_str server, struct tt_str metrics, struct tt_json_writer *w);
+/* Reports whether `metrics` show that the server's log or core thread makes no progress. */
+bool doctor_is_stalled(struct tt_str metrics);
 
 #endif
