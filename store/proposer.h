@@ -81,7 +81,8 @@ enum tt_server_state {
     TT_STATE_LEADER,
     TT_STATE_INSTALLING,
     TT_STATE_FAULTED,
-    TT_STATE_REMOVED /* no longer a member of the cluster */
+    TT_STATE_REMOVED, /* no longer a member of the cluster */
+    TT_STATE_STALLED  /* set by the reader of a status that is TT_STALL_MS old */
 };
 /* Returns the display name of a state ("leader", "follower", ...). The string is static and never
  * NULL. */

@@ -211,6 +211,15 @@ static void next_endpoint(struct tt_api_call *call)
     }
 }
 
+/* Makes the endpoint of a successful call the current one. The end of a stream does not count,
+ * because a server also ends its streams when it stops or lags. */
+static void prefer_endpoint(struct tt_api_call *call)
+{
+    if (call->data == NULL) {
+        call->client->endpoint = call->endpoint;
+    }
+}
+
 /* Schedules a retry. call->err must hold the error of the failed attempt. */
 static void retry(struct tt_api_call *call)
 {
@@ -307,7 +316,7 @@ static void on_http_done(struct tt_http_call *http, const struct tt_err *err)
     }
     call->status = http->status;
     if (http->status >= 200 && http->status < 300) {
-        client->endpoint = call->endpoint;
+        prefer_endpoint(call);
         finish(call, NULL);
         return;
     }

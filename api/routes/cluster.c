@@ -7,6 +7,7 @@
 #include "api/routes/features.h"
 #include "api/serve/worker.h"
 #include "base/json.h"
+#include "base/metrics.h"
 #include "store/pause.h"
 
 enum {
@@ -115,13 +116,19 @@ static void write_status(struct tt_buf *buf, const struct tt_cluster_status *sta
     tt_json_object_end(&w);
 }
 
-/* Returns a copy of the cluster's status in the request's arena, or NULL if that is full. */
+/* Returns a copy of the cluster's status in the request's arena, or NULL if that is full. An
+ * outdated status names no leader, so that clients ask another server. */
 static const struct tt_cluster_status *read_status(struct api_request *rq)
 {
     struct tt_cluster *cluster = rq->worker->api->config.cluster;
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
-    if (status) {
-        cluster->status(cluster, status);
+    if (status == NULL) {
+        return NULL;
+    }
+    cluster->status(cluster, status);
+    if (tt_metric_age_ms(status->updated_ms, api_now_ms(rq->worker)) >= TT_STALL_MS) {
+        status->state = TT_STATE_STALLED;
+        status->leader_id = 0;
     }
     return status;
 }

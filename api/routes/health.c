@@ -62,8 +62,9 @@ static int handle_alive(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-static int handle_ready(struct api_request *rq, struct tt_err *err)
+static int respond_ready(struct api_request *rq, struct tt_version *version, struct tt_err *err)
 {
+    (void)version; /* readiness is not stored */
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
     if (!status) {
         return api_no_memory(err);
@@ -93,6 +94,22 @@ static int handle_ready(struct api_request *rq, struct tt_err *err)
     write_rbac_check(rq, has_rbac, buf);
     tt_buf_c(buf, ready ? "ok" : "not ready\n");
     api_respond_typed(rq, ready ? 200 : 503, "text/plain; charset=utf-8", tt_buf_view(buf));
+    return TT_OK;
+}
+
+/* Responds once a voter that knows the leader has confirmed that it can serve reads. A member that
+ * does not vote may receive no entries until it is promoted. */
+static int handle_ready(struct api_request *rq, struct tt_err *err)
+{
+    struct tt_api_worker *worker = rq->worker;
+    struct tt_cluster_status status;
+    worker->api->config.cluster->status(worker->api->config.cluster, &status);
+    const struct tt_member *self = find_self(&status);
+    if ((worker->caught_up && !api_is_lagging(worker)) || !is_ready(&status) || self == NULL ||
+        self->role != TT_ROLE_VOTER || find_stall(rq, &status) != NULL) {
+        return respond_ready(rq, NULL, err);
+    }
+    api_barrier(rq, respond_ready);
     return TT_OK;
 }
 

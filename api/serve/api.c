@@ -125,6 +125,7 @@ static void on_tick(uv_timer_t *handle)
     struct tt_version *version = tt_store_version(worker->api->config.store);
     api_features_tick(worker, version);
     api_waiting_resume(worker, version, true);
+    api_progress_check(worker);
     api_windows_expire(worker->windows, api_now_ms(worker), &worker->corked);
     api_writes_schedule(worker);
     api_rbac_refresh(worker->api); /* retries if the pool was full */
@@ -254,6 +255,7 @@ int tt_api_worker_new(struct tt_api *api, const struct tt_api_worker_config *con
     tt_list_init(&worker->free_batches);
     tt_list_init(&worker->free_proposals);
     tt_list_init(&worker->corked);
+    tt_list_init(&worker->proposed);
     worker->windows = api_windows_new();
     tt_list_init(&worker->guards.requests);
     tt_list_init(&worker->reviews);

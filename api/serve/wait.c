@@ -1,6 +1,7 @@
 /* The worker's wait queues and the events that wake them.
  * Reads: requests that need a linearizable version collect in `barrier`. Once per loop iteration,
  * before the loop blocks, they share one read index, and one version serves them all.
+ * Watches: while it has some, the worker also requests read indexes to detect a lag (ADR 0917).
  * Revisions: requests for a revision above the local one stay in `waiting` until the store
  * publishes it, or for 3 s.
  * Writes: proposals are pooled, because they must outlive a client that disconnects. Those of one
@@ -9,6 +10,8 @@
  * the version that it reads and not by later ones.
  * Time slices: a request whose account has used its slice of this loop iteration is postponed. It
  * joins `waiting`, whose requests get a new slice whenever the worker is poked (ADR 0555).
+ * The core thread enforces the deadlines of reads and writes, and a hung disk can block it. The
+ * worker then fails them itself, so that clients use another server.
  * If a submission is rejected, every affected request fails with that code. */
 #include <inttypes.h>
 
@@ -17,6 +20,12 @@
 #include "api/serve/throttle.h"
 #include "api/serve/worker.h"
 #include "base/intmath.h"
+#include "base/metrics.h"
+
+enum {
+    RESUME_MS = 1000, /* for the core thread of a server that was suspended as a whole */
+    PROBE_MS = 3000,
+};
 
 static void park(struct api_request *rq, struct tt_list *list, uint32_t state,
                  api_resume_fn *resume)
@@ -65,14 +74,18 @@ static int fail_read(const struct api_request *rq, int code, struct tt_err *err)
     if (status.removed_index != 0) {
         return TT_FAIL(err, code, API_REMOVED, status.removed_index);
     }
+    if (worker->is_core_stalled) {
+        return TT_FAIL(err, code,
+                       "the server is stalled: use another server, and run \"tuttictl doctor\"");
+    }
     if (code == TT_EUNAVAILABLE && rq->deadline_ms != UINT64_MAX) { /* see api_wait_if_stale */
         return TT_FAIL(err, code, "no leader could be reached in time: nothing was written");
     }
     return TT_FAIL(err, code, "%s",
                    worker->caught_up
                        ? "the server cannot confirm that it is up to date: no leader"
-                       : "the server has just started and cannot reach a quorum: it does not yet "
-                         "know what is committed or revoked (see /readyz)");
+                       : "the server has just started and cannot reach a quorum or catch up: it "
+                         "does not yet know what is committed or revoked (see /readyz)");
 }
 
 /* Calls rq->resume if the request's credential and permission are still valid in the version, once
@@ -204,6 +217,7 @@ static void retry_reads(struct tt_api_worker *worker, struct tt_list *requests)
 static void mark_fresh(struct tt_api_worker *worker, uint64_t time_ms)
 {
     worker->fresh_until_ms = tt_u64_max(worker->fresh_until_ms, time_ms + API_STALE_MS_MAX);
+    worker->probing_ms = 0;
 }
 
 static void batch_done(struct tt_read_op *op)
@@ -250,7 +264,7 @@ void api_reads_submit(struct tt_api_worker *worker)
     batch->op.done = batch_done;
     batch->op.ctx = batch;
     worker->metrics.read_index++;
-    int r = cluster->read_index(cluster, &batch->op);
+    int r = worker->is_core_stalled ? TT_EUNAVAILABLE : cluster->read_index(cluster, &batch->op);
     if (r) {
         resume_all(&batch->requests, NULL, r);
         tt_list_push_back(&worker->free_batches, &batch->link);
@@ -273,16 +287,34 @@ static void take_late(struct api_batch *batch, uint64_t now_ms, struct tt_list *
     }
 }
 
-/* Fails the writes whose timeout has expired while they wait for a read index. */
-static void expire_writes(struct tt_api_worker *worker)
+/* Fails the writes whose timeout has expired while they wait for a read index, and all waiting
+ * requests if the core thread is stalled. */
+static void expire_batches(struct tt_api_worker *worker)
 {
-    uint64_t now_ms = api_now_ms(worker);
+    uint64_t now_ms = worker->is_core_stalled ? UINT64_MAX : api_now_ms(worker);
     struct tt_list late;
     tt_list_init(&late);
     for (struct tt_list *node = worker->batches.next; node != &worker->batches; node = node->next) {
         take_late(TT_CONTAINER_OF(node, struct api_batch, link), now_ms, &late);
     }
     resume_all(&late, NULL, TT_EUNAVAILABLE);
+}
+
+/* Requests a read index if the worker has watches and no request has obtained one recently. */
+static void probe(struct tt_api_worker *worker, uint64_t now_ms)
+{
+    if (worker->metrics.watches == 0 || now_ms < worker->fresh_until_ms + PROBE_MS) {
+        return;
+    }
+    worker->probing_ms = worker->probing_ms != 0 ? worker->probing_ms : now_ms;
+    if (tt_list_empty(&worker->batches)) {
+        api_reads_submit(worker);
+    }
+}
+
+bool api_is_lagging(const struct tt_api_worker *worker)
+{
+    return worker->probing_ms != 0 && api_now_ms(worker) - worker->probing_ms >= TT_STALL_MS;
 }
 
 bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume)
@@ -376,6 +408,26 @@ static void resume_in_slices(struct tt_api_worker *worker, struct tt_list *ready
     }
 }
 
+static void abandon_proposals(struct tt_api_worker *worker);
+
+void api_progress_check(struct tt_api_worker *worker)
+{
+    struct tt_cluster_status status;
+    uint64_t now_ms = api_now_ms(worker);
+    worker->api->config.cluster->status(worker->api->config.cluster, &status);
+    if (tt_metric_age_ms(status.updated_ms, now_ms) < TT_STALL_MS) {
+        worker->core_late_ms = 0;
+    } else if (worker->core_late_ms == 0) {
+        worker->core_late_ms = now_ms;
+    }
+    worker->is_core_stalled = tt_metric_age_ms(worker->core_late_ms, now_ms) >= RESUME_MS;
+    if (worker->is_core_stalled) {
+        abandon_proposals(worker);
+    }
+    expire_batches(worker);
+    probe(worker, now_ms);
+}
+
 void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version, bool tick)
 {
     uint64_t current = tt_version_revision(version);
@@ -400,9 +452,6 @@ void api_waiting_resume(struct tt_api_worker *worker, struct tt_version *version
     }
     while (!tt_list_empty(&late)) {
         fail_too_new(TT_CONTAINER_OF(late.next, struct api_request, link), current);
-    }
-    if (tick) {
-        expire_writes(worker);
     }
 }
 
@@ -532,9 +581,26 @@ static void end_proposal(struct api_proposal *proposal)
     struct tt_api_worker *worker = proposal->worker;
     worker->ops_in_flight--;
     proposal->rq = NULL;
+    tt_list_remove(&proposal->link);
     api_window_leave(worker->windows, proposal, &worker->corked);
     api_writes_schedule(worker);
     tt_list_push_back(&worker->free_proposals, &proposal->link);
+}
+
+/* Continues the request that made `proposal`. */
+static void complete_write(struct api_request *rq, const struct api_proposal *proposal,
+                           struct api_outcome outcome)
+{
+    rq->proposal = NULL;
+    rq->outcome = outcome;
+    rq->has_written |=
+        !proposal->is_bookkeeping && outcome.code != TT_ECONFLICT && outcome.code != TT_EBUSY;
+    rq->is_recorded |= rq->carries_record && outcome.code == TT_OK;
+    rq->carries_record = false;
+    tt_sm_move(&rq->sm, API_RUNNING);
+    if (!api_postpone(rq, deliver_outcome)) {
+        deliver_outcome(rq);
+    }
 }
 
 static void proposal_done(struct tt_propose_op *op)
@@ -550,15 +616,17 @@ static void proposal_done(struct tt_propose_op *op)
     if (op->code == TT_OK) { /* saves a busy server the read indexes */
         mark_fresh(worker, rq->start_ns / 1000000);
     }
-    rq->proposal = NULL;
-    rq->outcome = (struct api_outcome){op->code, op->revision_first};
-    rq->has_written |=
-        !proposal->is_bookkeeping && op->code != TT_ECONFLICT && op->code != TT_EBUSY;
-    rq->is_recorded |= rq->carries_record && op->code == TT_OK;
-    rq->carries_record = false;
-    tt_sm_move(&rq->sm, API_RUNNING);
-    if (!api_postpone(rq, deliver_outcome)) {
-        deliver_outcome(rq);
+    complete_write(rq, proposal, (struct api_outcome){op->code, op->revision_first});
+}
+
+/* Reports an unknown outcome to the requests whose proposals the core thread holds. */
+static void abandon_proposals(struct tt_api_worker *worker)
+{
+    for (struct tt_list *at = worker->proposed.next; at != &worker->proposed; at = at->next) {
+        struct api_proposal *proposal = TT_CONTAINER_OF(at, struct api_proposal, link);
+        if (proposal->rq != NULL) {
+            complete_write(TT_TAKE(proposal->rq), proposal, (struct api_outcome){TT_ETIMEOUT, 0});
+        }
     }
 }
 
@@ -591,13 +659,17 @@ void api_writes_submit(struct tt_api_worker *worker)
         struct api_proposal *proposal = TT_CONTAINER_OF(node, struct api_proposal, link);
         proposal->op.done = proposal_done;
         int r = api_window_enter(worker->windows, proposal, now_ms);
-        if (r == TT_EBUSY) { /* the outcome that a full log has too */
-            worker->metrics.throttled++;
+        worker->metrics.throttled += r == TT_EBUSY; /* the outcome that a full log has too */
+        r = r == TT_OK && worker->is_core_stalled ? TT_EUNAVAILABLE : r;
+        if (r == TT_EBUSY || r == TT_EUNAVAILABLE) {
             tt_bytes_unref(proposal->op.command);
             proposal->op.code = r;
             proposal_done(&proposal->op);
-        } else if (r == TT_OK && (r = proposer->propose(proposer, &proposal->op)) != TT_OK) {
-            reject_proposal(proposal, r);
+        } else if (r == TT_OK) {
+            tt_list_push_back(&worker->proposed, &proposal->link);
+            if ((r = proposer->propose(proposer, &proposal->op)) != TT_OK) {
+                reject_proposal(proposal, r);
+            }
         }
     }
     (void)uv_idle_stop(&worker->uncork); /* always succeeds */

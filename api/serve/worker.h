@@ -101,6 +101,7 @@ struct tt_api_worker {
     struct tt_list free_batches;             /* owned pool of struct api_batch */
     struct tt_list free_proposals;           /* owned pool of struct api_proposal */
     struct tt_list corked;                   /* proposals to submit at the end of the iteration */
+    struct tt_list proposed;                 /* proposals that the core thread has not completed */
     struct api_windows *windows;             /* owned; limit the proposals of each account */
     uv_idle_t uncork;                        /* keeps the loop awake while corked is not empty */
     uint32_t ops_in_flight;                  /* asynchronous operations in flight */
@@ -123,6 +124,9 @@ struct tt_api_worker {
     bool is_audited;                         /* the feature level enables the audit log */
     bool caught_up;                          /* a read index was reached; revocations are known */
     uint64_t fresh_until_ms;                 /* monotonic; see api_wait_if_stale */
+    uint64_t probing_ms;                     /* monotonic; first failing probe; 0: none */
+    uint64_t core_late_ms;                   /* monotonic; since its status is outdated, or 0 */
+    bool is_core_stalled;                    /* as of the last tick */
     uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
     size_t random_left;                      /* unused bytes at the end of random */
     bool stopping, http_closed;              /* stop was called; the HTTP server has drained */
@@ -168,15 +172,16 @@ void api_request_end(struct api_request *rq, int http_status);
 /* Requests one Raft read index for all requests that wait for a linearizable read
  * (worker->barrier). */
 void api_reads_submit(struct tt_api_worker *worker);
+/* Fails the reads and writes that wait for a stalled core thread or have timed out, and probes
+ * whether a worker with watches lags. Runs on each tick. */
+void api_progress_check(struct tt_api_worker *worker);
+/* Reports whether the worker has tried for TT_STALL_MS to confirm that it is up to date.
+ * Its watches must then end, so that their clients use another server. */
+bool api_is_lagging(const struct tt_api_worker *worker);
 /* Calls api_barrier, within the write's timeout, if this server may lag. Returns whether it did. */
 bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume);
 /* Returns the monotonic deadline of a commit. Only the client's timeout includes webhook calls. */
 uint64_t api_commit_deadline_ms(const struct api_request *rq);
-/* Keeps the loop from blocking until worker->corked, if it is not empty, has been submitted. */
-void api_writes_schedule(struct tt_api_worker *worker);
-/* Submits to the cluster the write proposals that were batched during this loop iteration
- * (worker->corked). */
-void api_writes_submit(struct tt_api_worker *worker);
 /* Resumes the requests that wait for a store revision that `version` has reached. If `tick` is set,
  * also handles those past their deadline: api_wait requests resume, and others fail with
  * TT_ETIMEOUT. */

@@ -114,8 +114,7 @@ void tt_broadcaster_publish(struct tt_broadcaster *broadcaster, struct tt_versio
  * Ends the watches that have failed, are past their deadline or have been blocked for 4.5 s. Call
  * it periodically with the monotonic time. */
 void tt_broadcaster_tick(struct tt_broadcaster *broadcaster, uint64_t now_ms);
-/* Ends every watch and calls its sink's `ended` callback, at server shutdown. Does not free the
- * broadcaster. */
+/* Ends every watch and calls its sink's `ended` callback. The broadcaster remains usable. */
 void tt_broadcaster_close(struct tt_broadcaster *broadcaster);
 size_t tt_broadcaster_count(const struct tt_broadcaster *broadcaster);
 

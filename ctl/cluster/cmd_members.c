@@ -182,12 +182,28 @@ static int try_change(struct change *change, bool need_successor, struct members
     return r;
 }
 
+/* Reports whether a transfer without a response took effect. A leader whose disk hangs stalls when
+ * it stores the new term, before it responds. */
+static bool has_transferred(const struct change *change, struct membership *ret)
+{
+    TT_AUTO(ctl_session) session = NULL;
+    ctl_response_fini(&ret->response);
+    return strcmp(change->verb, "transfer") == 0 && change->leader[0] != '\0' &&
+           ctl_leader_open(&change->common, &session, &ret->response, NULL) == TT_OK &&
+           read_membership(session, change->name, ret, NULL) == TT_OK &&
+           is_change_visible(change, ret);
+}
+
 /* Applies the change. A leader that is to be removed transfers leadership if it can and rejects the
  * request, which is then retried until the servers report the successor. */
 static int apply_change(struct change *change, struct membership *ret, struct tt_err *err)
 {
     bool was_leader = false;
     int r = try_change(change, false, ret, &was_leader, err);
+    if (r == TT_ETIMEOUT && has_transferred(change, ret)) {
+        tt_err_init(err);
+        return TT_OK;
+    }
     if (!was_leader || (r != TT_ECONFLICT && r != TT_ENOTLEADER)) {
         return r;
     }

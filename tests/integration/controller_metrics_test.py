@@ -4,8 +4,6 @@
 Usage: controller_metrics_test.py [unittest arguments]
 """
 import concurrent.futures
-import contextlib
-import ctypes
 import itertools
 import os
 import pathlib
@@ -17,6 +15,7 @@ import unittest
 
 from cluster import HANG_S, Cluster, run_tests, wait_for
 from link import Link
+from threads import stopped_thread
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 OPS = ROOT / "docs/ops"
@@ -36,23 +35,6 @@ def deployment(name):
     return {"metadata": {"name": name}, "spec": spec}
 
 
-@contextlib.contextmanager
-def stopped_thread(server, prefix):
-    """Stops the thread whose name has the prefix, as a system call that never returns would."""
-    seize, interrupt, detach, all_threads = 0x4206, 0x4207, 17, 0x40000000  # ptrace(2), wait(2)
-    tasks = pathlib.Path(f"/proc/{server.pid}/task").iterdir()
-    tid = next(int(task.name) for task in tasks if (task / "comm").read_text().startswith(prefix))
-    ptrace = ctypes.CDLL(None).ptrace
-    if ptrace(seize, tid, None, None) != 0:
-        raise unittest.SkipTest("stopping a thread requires ptrace")
-    ptrace(interrupt, tid, None, None)
-    os.waitpid(tid, all_threads)
-    try:
-        yield
-    finally:
-        ptrace(detach, tid, None, None)
-
-
 class Stalls(unittest.TestCase):
     @staticmethod
     def readiness(server):
@@ -69,9 +51,23 @@ class Stalls(unittest.TestCase):
             wait_for("the thread's stall", lambda: "core thread" in self.readiness(single))
             cluster.ctl("cluster", "check", "--without", other.name, code=7)
             cluster.ctl("cluster", "check", "--without", hung.name, "--wait", str(HANG_S))
-            self.assertIn(f"the log thread of {hung.name}", cluster.ctl("doctor", code=2))
+            findings = cluster.ctl("doctor", code=2)
+            self.assertIn(f"the log thread of {hung.name}", findings)
+            self.assertIn("will lose quorum", findings)
         cluster.ctl("cluster", "check", "--wait", str(HANG_S))
         wait_for("the recovery", lambda: self.readiness(single) == "ok")
+
+    def test_hung_main_thread_is_measured(self):
+        server = self.enterContext(Cluster(1)).first[0]
+
+        def stall_s():
+            with server.client() as client:
+                text = client.call("GET", "/metrics").text
+            return float(re.search(r'maintenance_stall_seconds{task="main"} (.*)', text)[1])
+
+        with stopped_thread(server, pathlib.Path(f"/proc/{server.pid}/comm").read_text()):
+            wait_for("the stall", lambda: stall_s() > 2)
+        wait_for("the recovery", lambda: stall_s() < 1)
 
     def test_follower_relays_few_requests_of_an_account_to_a_busy_leader(self):
         cluster = self.enterContext(Cluster(3, options=["--api-threads", "1"]))

@@ -5,7 +5,8 @@
  * revision N and sends the changes after it. The broadcaster then writes whole lines to the stream.
  *
  * Failure: a Status before the stream starts; afterwards an ERROR event or the end of the stream,
- * upon which clients resume or relist. */
+ * upon which clients resume or relist. A lagging server ends its watches, and starts new ones only
+ * once it has caught up. */
 #include "api/watch/broadcaster.h"
 
 #include "api/routes/features.h"
@@ -254,13 +255,25 @@ static int check_options(const struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
+static int begin_caught_up(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+{
+    (void)version, (void)err; /* the client may require a later one */
+    rq->is_up_to_date = true;
+    api_read_version(rq, watch_from);
+    return TT_OK;
+}
+
 static int handle_watch(struct api_request *rq, struct tt_err *err)
 {
     int r = check_options(rq, err);
     if (r) {
         return r;
     }
-    api_read_version(rq, watch_from);
+    if (api_is_lagging(rq->worker)) {
+        api_barrier(rq, begin_caught_up);
+    } else {
+        api_read_version(rq, watch_from);
+    }
     return TT_OK;
 }
 
@@ -314,6 +327,9 @@ static void publish_watches(void *state, struct tt_version *version)
 static void tick_watches(void *state, struct tt_version *version)
 {
     struct watches *watches = state;
+    if (api_is_lagging(watches->worker)) {
+        tt_broadcaster_close(watches->broadcaster);
+    }
     tt_broadcaster_tick(watches->broadcaster, api_now_ms(watches->worker));
     /* Even without watches, to keep its position current. */
     tt_broadcaster_publish(watches->broadcaster, version);

@@ -8,7 +8,7 @@
  * and all together half of it. Accounts take turns, because short renderings are not charged. A
  * client that reads slowly skips documents.
  *
- * Failure: the stream ends, as it does when the credential expires or the server stops. */
+ * Failure: the stream ends, as it does when the credential expires or the server stops or lags. */
 #include "api/routes/views/view.h"
 
 #include "api/routes/views/features.h"
@@ -375,6 +375,14 @@ static void drain_watches(void *state)
     }
 }
 
+static void tick_watches(void *state, struct tt_version *version)
+{
+    if (api_is_lagging(((struct watches *)state)->worker)) {
+        drain_watches(state);
+    }
+    publish(state, version);
+}
+
 static void on_closed(uv_handle_t *handle)
 {
     api_worker_release(((struct watches *)handle->data)->worker);
@@ -398,7 +406,7 @@ static void free_watches(void *state)
 const struct api_feature api_view_feature = {.name = "views",
                                              .open = open_watches,
                                              .publish = publish,
-                                             .tick = publish,
+                                             .tick = tick_watches,
                                              .drain = drain_watches,
                                              .close = close_watches,
                                              .free = free_watches};

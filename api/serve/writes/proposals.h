@@ -27,7 +27,7 @@ struct api_windows;
 /* A proposal in flight. rq is NULL after its client disconnects. */
 struct api_proposal {
     struct tt_propose_op op;      /* ctx is this struct */
-    struct tt_list link;          /* in corked or its window, unlinked, then in free_proposals */
+    struct tt_list link;          /* in corked or its window, proposed, then free_proposals */
     struct api_request *rq;       /* in state WRITING; NULL when pooled */
     struct tt_api_worker *worker; /* owner of the pool */
     uint64_t account;             /* for the request and its namespace; TT_CPU_EXEMPT: none */
@@ -36,6 +36,12 @@ struct api_proposal {
     struct tt_share_claim held;   /* its part of API_HELD_SIZE_MAX while it waits */
     bool is_bookkeeping;          /* it changes no object; see api_request.has_written */
 };
+
+/* Keeps the loop from blocking until worker->corked, if it is not empty, has been submitted. */
+void api_writes_schedule(struct tt_api_worker *worker);
+/* Submits to the cluster the write proposals that were batched during this loop iteration
+ * (worker->corked). */
+void api_writes_submit(struct tt_api_worker *worker);
 
 struct api_windows *api_windows_new(void);
 void api_windows_free(struct api_windows *windows); /* accepts NULL */
