@@ -3,6 +3,7 @@
  * early (server restart, compaction, server-side timeout), it starts over until the deadline. */
 #include "ctl/common/watch.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -104,6 +105,52 @@ int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch, struct
         *err = events.err;
     }
     return events.err.code != TT_OK ? events.err.code : r;
+}
+
+/* The position of a watch. */
+struct resume {
+    const struct ctl_watch *watch;
+    int64_t revision; /* the highest resourceVersion seen; 0 if none */
+    bool is_stopped;
+};
+
+static bool track_event(void *ctx, const struct ctl_event *event)
+{
+    struct resume *resume = ctx;
+    int64_t revision = 0;
+    if (tt_str_to_i64(tt_json_get_str(event->object, "metadata.resourceVersion"), &revision) &&
+        revision > resume->revision) {
+        resume->revision = revision;
+    }
+    resume->is_stopped =
+        !tt_str_eq_c(event->type, "BOOKMARK") && !resume->watch->each(resume->watch->ctx, event);
+    return !resume->is_stopped;
+}
+
+int ctl_watch_resuming(struct ctl_session *session, const struct ctl_watch *watch,
+                       struct tt_err *err)
+{
+    struct resume resume = {.watch = watch};
+    char version[24];
+    TT_AUTO_FREE char *path =
+        tt_xasprintf("%.*sallowWatchBookmarks=true&", TT_STR_ARG(watch->path));
+    struct ctl_watch attempt = *watch;
+    attempt.path = tt_str_c(path);
+    attempt.each = track_event;
+    attempt.ctx = &resume;
+    for (;;) {
+        int r = ctl_watch(session, &attempt, err);
+        if (r == TT_ECLOSED) {
+            (void)fprintf(stderr, "%s; reconnecting\n", tt_err_cause(err));
+            tt_err_init(err);
+        } else if (r != TT_OK || resume.is_stopped) {
+            return r;
+        }
+        if (resume.revision > 0) {
+            (void)snprintf(version, sizeof version, "%lld", (long long)resume.revision); /* fits */
+            attempt.resource_version = tt_str_c(version);
+        }
+    }
 }
 
 /* ---- waiting for a condition ---- */

@@ -41,6 +41,10 @@ struct ctl_watch {
 };
 int ctl_watch(struct ctl_session *session, const struct ctl_watch *watch,
               struct tt_err *err) TT_MUST_USE;
+/* Watches until `each` returns false or an error occurs, and omits bookmarks. Resumes a watch that
+ * loses its connection or ends, as it does when its credential expires or its server lags. */
+int ctl_watch_resuming(struct ctl_session *session, const struct ctl_watch *watch,
+                       struct tt_err *err) TT_MUST_USE;
 
 /* Parses the value of --timeout, a duration such as "30s" or a number of seconds, and stores the
  * time that far from now on the monotonic clock in *ret_deadline_ms. If `text` is NULL, the

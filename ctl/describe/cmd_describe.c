@@ -220,7 +220,7 @@ static int print_events(struct inspect *inspect, const struct ctl_event_query *q
                                             .resource_version = tt_buf_view(&version),
                                             .each = show_event,
                                             .ctx = &copy};
-    return ctl_watch(inspect->session, &watch_request, err);
+    return ctl_watch_resuming(inspect->session, &watch_request, err);
 }
 
 static int parse_events_format(const struct inspect *inspect, enum ctl_format *ret,

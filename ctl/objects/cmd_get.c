@@ -191,52 +191,17 @@ static bool show_event(void *ctx, const struct ctl_event *event)
     return fflush(stdout) == 0; /* a closed pipe ends the watch */
 }
 
-/* The position of a watch. */
-struct resume {
-    struct get *get;
-    int64_t revision; /* the highest resourceVersion seen; 0 if none */
-    bool is_stopped;
-};
-
-static bool track_event(void *ctx, const struct ctl_event *event)
-{
-    struct resume *resume = ctx;
-    int64_t revision = 0;
-    if (tt_str_to_i64(tt_json_get_str(event->object, "metadata.resourceVersion"), &revision) &&
-        revision > resume->revision) {
-        resume->revision = revision;
-    }
-    resume->is_stopped = !tt_str_eq_c(event->type, "BOOKMARK") && !show_event(resume->get, event);
-    return !resume->is_stopped;
-}
-
-/* Watches until an error occurs. The server ends a watch when its credential expires, so a watch
- * that ends or loses its connection is resumed, with a new credential if there is one. */
 static int watch(struct get *get, struct tt_err *err)
 {
-    struct resume resume = {.get = get};
     TT_AUTO_BUF struct tt_buf path;
     tt_buf_init(&path, CTL_PATH_SIZE_MAX);
     ctl_collection_path(get->session, &get->selection, &get->targets.items[0], &path);
-    tt_buf_c(&path, "allowWatchBookmarks=true&");
-    for (;;) {
-        const struct ctl_watch watch = {.path = tt_buf_view(&path),
-                                        .resource_version = tt_buf_view(&get->version),
-                                        .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
-                                        .each = track_event,
-                                        .ctx = &resume};
-        int r = ctl_watch(get->session, &watch, err);
-        if (r == TT_ECLOSED) {
-            (void)fprintf(stderr, "%s; reconnecting\n", tt_err_cause(err));
-            tt_err_init(err);
-        } else if (r != TT_OK || resume.is_stopped) {
-            return r;
-        }
-        if (resume.revision > 0) {
-            tt_buf_reset(&get->version);
-            tt_buf_u64(&get->version, (uint64_t)resume.revision);
-        }
-    }
+    const struct ctl_watch watch = {.path = tt_buf_view(&path),
+                                    .resource_version = tt_buf_view(&get->version),
+                                    .accept = is_table_format(get) ? CTL_ACCEPT_TABLE : NULL,
+                                    .each = show_event,
+                                    .ctx = get};
+    return ctl_watch_resuming(get->session, &watch, err);
 }
 
 /* ---- sites ---- */

@@ -139,10 +139,10 @@ static int print_new_events(struct timeline *timeline, struct tt_buf *ret_revisi
     return TT_OK;
 }
 
-static bool is_bookmark(void *ctx, const struct ctl_event *event)
+static bool stop_watching(void *ctx, const struct ctl_event *event)
 {
-    (void)ctx;
-    return tt_str_eq_c(event->type, "BOOKMARK"); /* any other event ends the watch */
+    (void)ctx, (void)event; /* any change ends the watch */
+    return false;
 }
 
 static int wait_for_change(struct timeline *timeline, struct tt_str revision, struct tt_err *err)
@@ -151,8 +151,8 @@ static int wait_for_change(struct timeline *timeline, struct tt_str revision, st
     ctl_call_path(&timeline->call, "executions", &path);
     tt_buf_printf(&path, "?fieldSelector=metadata.name%%3D%s&", timeline->call.name);
     const struct ctl_watch watch = {
-        .path = tt_buf_view(&path), .resource_version = revision, .each = is_bookmark};
-    int r = ctl_watch(timeline->call.session, &watch, err);
+        .path = tt_buf_view(&path), .resource_version = revision, .each = stop_watching};
+    int r = ctl_watch_resuming(timeline->call.session, &watch, err);
     return r == TT_EEXPIRED ? TT_OK : r; /* the revision was compacted: read again */
 }
 
