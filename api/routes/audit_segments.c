@@ -92,7 +92,7 @@ static int handle(struct api_request *rq, struct tt_err *err)
 
 static int open_pool(struct tt_api_worker *worker, void **ret_state, struct tt_err *err)
 {
-    (void)worker, (void)err; /* the thread starts with the first export */
+    (void)worker, (void)err; /* cannot fail */
     *ret_state = tt_pool_new(1, 0, EXPORTS_MAX);
     return TT_OK;
 }

@@ -62,9 +62,17 @@ static int handle_alive(struct api_request *rq, struct tt_err *err)
     return TT_OK;
 }
 
-static int respond_ready(struct api_request *rq, struct tt_version *version, struct tt_err *err)
+/* Reports whether the server is a voter that cannot serve reads yet, or no longer. Another member
+ * may receive no entries until it is promoted. */
+static bool is_behind(const struct api_request *rq, const struct tt_cluster_status *status)
 {
-    (void)version; /* readiness is not stored */
+    const struct tt_member *self = find_self(status);
+    return self != NULL && self->role == TT_ROLE_VOTER &&
+           (!rq->worker->caught_up || api_is_lagging(rq->worker));
+}
+
+static int respond_ready(struct api_request *rq, struct tt_err *err)
+{
     struct tt_cluster_status *status = tt_arena_alloc(rq->arena, sizeof *status);
     if (!status) {
         return api_no_memory(err);
@@ -76,7 +84,7 @@ static int respond_ready(struct api_request *rq, struct tt_version *version, str
     bool has_rbac = api_rbac_is_current(rq->worker->api);
     bool has_leader = is_ready(status);
     const char *stall = find_stall(rq, status);
-    bool ready = has_leader && has_rbac && stall == NULL;
+    bool ready = has_leader && has_rbac && stall == NULL && !is_behind(rq, status);
     if (status->removed_index != 0) {
         tt_buf_printf(buf, "[-]membership: " API_REMOVED "\n", status->removed_index);
     }
@@ -86,6 +94,8 @@ static int respond_ready(struct api_request *rq, struct tt_version *version, str
     }
     if (stall != NULL) {
         tt_buf_printf(buf, "[-]progress: %s\n", stall);
+    } else if (has_leader && is_behind(rq, status)) {
+        tt_buf_c(buf, "[-]reads: the server has not caught up with the leader\n");
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
         tt_buf_printf(buf, "[!]disk: only %" PRIu64 " MiB free, too little to store new objects\n",
@@ -97,19 +107,24 @@ static int respond_ready(struct api_request *rq, struct tt_version *version, str
     return TT_OK;
 }
 
-/* Responds once a voter that knows the leader has confirmed that it can serve reads. A member that
- * does not vote may receive no entries until it is promoted. */
+static void resume_ready(struct api_request *rq)
+{
+    struct tt_err err;
+    tt_err_init(&err);
+    api_settle(rq, respond_ready(rq, &err), &err);
+}
+
+/* Responds with the checks. A server that has just started first tries to get a read index. */
 static int handle_ready(struct api_request *rq, struct tt_err *err)
 {
-    struct tt_api_worker *worker = rq->worker;
+    struct tt_cluster *cluster = rq->worker->api->config.cluster;
     struct tt_cluster_status status;
-    worker->api->config.cluster->status(worker->api->config.cluster, &status);
-    const struct tt_member *self = find_self(&status);
-    if ((worker->caught_up && !api_is_lagging(worker)) || !is_ready(&status) || self == NULL ||
-        self->role != TT_ROLE_VOTER || find_stall(rq, &status) != NULL) {
-        return respond_ready(rq, NULL, err);
+    cluster->status(cluster, &status);
+    if (rq->worker->caught_up || !is_ready(&status) || !is_behind(rq, &status)) {
+        return respond_ready(rq, err);
     }
-    api_barrier(rq, respond_ready);
+    rq->proceed = resume_ready;
+    api_barrier(rq, NULL);
     return TT_OK;
 }
 
@@ -129,8 +144,9 @@ static int handle_slis(struct api_request *rq, struct tt_err *err)
                   "# TYPE kubernetes_healthcheck gauge\n"
                   "kubernetes_healthcheck{name=\"progress\",type=\"readyz\"} %d\n"
                   "kubernetes_healthcheck{name=\"raft\",type=\"readyz\"} %d\n"
+                  "kubernetes_healthcheck{name=\"reads\",type=\"readyz\"} %d\n"
                   "kubernetes_healthcheck{name=\"rules\",type=\"readyz\"} %d\n",
-                  find_stall(rq, status) == NULL, is_ready(status),
+                  find_stall(rq, status) == NULL, is_ready(status), !is_behind(rq, status),
                   api_rbac_is_current(rq->worker->api));
     api_respond_typed(rq, 200, "text/plain; version=0.0.4", tt_buf_view(buf));
     return TT_OK;

@@ -84,7 +84,7 @@ struct api_request {
     struct tt_str missing_ns;               /* Namespace that a 404 refers to, or "" */
     struct tt_str expired_token;            /* continue token for a 410, or "" */
     api_resume_fn *resume; /* continues after a barrier or a wait; borrows `version` */
-    void (*proceed)(struct api_request *rq); /* replaces `resume` after api_postpone */
+    void (*proceed)(struct api_request *rq); /* if set, replaces `resume` and any failure */
     api_result_fn *result;
     struct api_outcome outcome;              /* of the last proposal, for `result` */
     void (*cleanup)(struct api_request *rq); /* frees what is not in the arena; may be NULL */

@@ -81,11 +81,12 @@ static int fail_read(const struct api_request *rq, int code, struct tt_err *err)
     if (code == TT_EUNAVAILABLE && rq->deadline_ms != UINT64_MAX) { /* see api_wait_if_stale */
         return TT_FAIL(err, code, "no leader could be reached in time: nothing was written");
     }
-    return TT_FAIL(err, code, "%s",
-                   worker->caught_up
-                       ? "the server cannot confirm that it is up to date: no leader"
-                       : "the server has just started and cannot reach a quorum or catch up: it "
-                         "does not yet know what is committed or revoked (see /readyz)");
+    return TT_FAIL(
+        err, code, "%s",
+        worker->caught_up
+            ? "the server cannot confirm that it is up to date: no leader, or it is behind"
+            : "the server has just started and cannot reach a quorum or catch up: it "
+              "does not yet know what is committed or revoked (see /readyz)");
 }
 
 /* Calls rq->resume if the request's credential and permission are still valid in the version, once
@@ -217,7 +218,9 @@ static void retry_reads(struct tt_api_worker *worker, struct tt_list *requests)
 static void mark_fresh(struct tt_api_worker *worker, uint64_t time_ms)
 {
     worker->fresh_until_ms = tt_u64_max(worker->fresh_until_ms, time_ms + API_STALE_MS_MAX);
-    worker->probing_ms = 0;
+    if (atomic_load(&worker->api->probing_ms) != 0) { /* avoids a shared write per request */
+        atomic_store(&worker->api->probing_ms, 0);
+    }
 }
 
 static void batch_done(struct tt_read_op *op)
@@ -300,21 +303,24 @@ static void expire_batches(struct tt_api_worker *worker)
     resume_all(&late, NULL, TT_EUNAVAILABLE);
 }
 
-/* Requests a read index if the worker has watches and no request has obtained one recently. */
+/* Requests a read index if the worker has watches and no request has obtained one recently. All
+ * workers then repeat that until one succeeds. */
 static void probe(struct tt_api_worker *worker, uint64_t now_ms)
 {
-    if (worker->metrics.watches == 0 || now_ms < worker->fresh_until_ms + PROBE_MS) {
-        return;
+    _Atomic uint64_t *probing_ms = &worker->api->probing_ms;
+    uint64_t none = 0;
+    if (worker->metrics.watches > 0 && now_ms >= worker->fresh_until_ms + PROBE_MS) {
+        (void)atomic_compare_exchange_strong(probing_ms, &none, now_ms); /* the earliest counts */
     }
-    worker->probing_ms = worker->probing_ms != 0 ? worker->probing_ms : now_ms;
-    if (tt_list_empty(&worker->batches)) {
+    if (atomic_load(probing_ms) != 0 && tt_list_empty(&worker->batches) && !worker->stopping) {
         api_reads_submit(worker);
     }
 }
 
 bool api_is_lagging(const struct tt_api_worker *worker)
 {
-    return worker->probing_ms != 0 && api_now_ms(worker) - worker->probing_ms >= TT_STALL_MS;
+    uint64_t probing_ms = atomic_load(&worker->api->probing_ms);
+    return tt_metric_age_ms(probing_ms, api_now_ms(worker)) >= TT_STALL_MS;
 }
 
 bool api_wait_if_stale(struct api_request *rq, api_resume_fn *resume)

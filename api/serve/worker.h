@@ -37,6 +37,7 @@ struct tt_api {
     struct api_routing routing;        /* immutable */
     struct api_rbac_cache rbac_cache;  /* RBAC cache, shared by all workers */
     uint64_t started_ms;               /* wall clock, for metrics */
+    _Atomic uint64_t probing_ms;       /* monotonic; the first probe since a success; 0: none */
     _Atomic uint64_t first_read_index; /* the revision that a worker reached, plus 1; 0 = none */
 };
 
@@ -124,7 +125,6 @@ struct tt_api_worker {
     bool is_audited;                         /* the feature level enables the audit log */
     bool caught_up;                          /* a read index was reached; revocations are known */
     uint64_t fresh_until_ms;                 /* monotonic; see api_wait_if_stale */
-    uint64_t probing_ms;                     /* monotonic; first failing probe; 0: none */
     uint64_t core_late_ms;                   /* monotonic; since its status is outdated, or 0 */
     bool is_core_stalled;                    /* as of the last tick */
     uint8_t random[API_RANDOM_SIZE];         /* system randomness; each byte is used once */
@@ -175,7 +175,7 @@ void api_reads_submit(struct tt_api_worker *worker);
 /* Fails the reads and writes that wait for a stalled core thread or have timed out, and probes
  * whether a worker with watches lags. Runs on each tick. */
 void api_progress_check(struct tt_api_worker *worker);
-/* Reports whether the worker has tried for TT_STALL_MS to confirm that it is up to date.
+/* Reports whether the server has tried for TT_STALL_MS to confirm that it is up to date.
  * Its watches must then end, so that their clients use another server. */
 bool api_is_lagging(const struct tt_api_worker *worker);
 /* Calls api_barrier, within the write's timeout, if this server may lag. Returns whether it did. */

@@ -4,6 +4,7 @@
 Usage: lagging_server_test.py [--seed N] [unittest arguments]
 """
 import json
+import subprocess
 import unittest
 
 from cluster import Cluster, run_tests, wait_for
@@ -35,6 +36,22 @@ class Lagging(unittest.TestCase):
         connection.request("GET", f"{CORE}/configmaps?watch=1&resourceVersion=0{query}")
         return connection
 
+    @staticmethod
+    def create_event(server, name):
+        subject = {"kind": "ConfigMap", "namespace": "default", "name": "before"}
+        create(server, f"{CORE}/events", name, involvedObject=subject, message=name)
+
+    def follow_events(self, cluster):
+        """Returns the output of `tuttictl events --watch` once its watch has started."""
+        command = [f"{cluster.build}/tuttictl", "--kubeconfig", f"{cluster.dir}/admin.kubeconfig",
+                   "events", "--watch"]  # fmt: skip
+        process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        for name in "listed", "watched":
+            self.create_event(cluster.first[0], name)
+            self.assertTrue(any(name in line for line in process.stdout))
+        return process.stdout
+
     def start_hub(self):
         """Returns a cluster, and a site whose agent uses the cluster's first server."""
         hub = self.enterContext(Cluster(3, relay=True, options=["--api-threads", "1"]))
@@ -54,6 +71,7 @@ class Lagging(unittest.TestCase):
         (cut, cut_site), (hung, hung_site) = self.start_hub(), self.start_hub()
         lagging = [self.watch(hub.first[0]).getresponse() for hub in (cut, hung)]
         healthy = self.watch(cut.first[1], "&fieldSelector=metadata.name=last").getresponse()
+        events = self.follow_events(cut)
         cut.relay.isolate("s1")
         with stopped_thread(hung.first[0], "core"):
             for hub in cut, hung:
@@ -66,6 +84,8 @@ class Lagging(unittest.TestCase):
             self.assertNotIn("leader s1", hung.ctl("cluster", "status"))
             self.assertIn("will lose quorum", hung.ctl("doctor", code=2))
             self.assertEqual(waiting.getresponse().status, 503)
+            self.create_event(cut.first[1], "second")
+            self.assertIn("second", events.readline())
             for site in cut_site, hung_site:
                 wait_for("the later delivery", lambda site=site: exists(site, "after"))
         cut.relay.heal()

@@ -269,7 +269,9 @@ static int handle_watch(struct api_request *rq, struct tt_err *err)
     if (r) {
         return r;
     }
-    if (api_is_lagging(rq->worker)) {
+    /* A revision from another server may be ahead. The 504 for it would make the client relist. */
+    TT_AUTO(tt_version) local = tt_store_version(rq->worker->api->config.store);
+    if (api_is_lagging(rq->worker) || rq->query.revision > tt_version_revision(local)) {
         api_barrier(rq, begin_caught_up);
     } else {
         api_read_version(rq, watch_from);
