@@ -150,9 +150,19 @@ static int wait_for_change(struct timeline *timeline, struct tt_str revision, st
     TT_AUTO_BUF struct tt_buf path;
     ctl_call_path(&timeline->call, "executions", &path);
     tt_buf_printf(&path, "?fieldSelector=metadata.name%%3D%s&", timeline->call.name);
-    const struct ctl_watch watch = {
-        .path = tt_buf_view(&path), .resource_version = revision, .each = stop_watching};
-    int r = ctl_watch_resuming(timeline->call.session, &watch, err);
+    /* The Execution's own revision may be too old to watch from. */
+    CTL_AUTO_RESPONSE struct ctl_response response = {.status = 0};
+    int r = ctl_get(timeline->call.session, tt_buf_view(&path), &response, err);
+    yyjson_val *list = r == TT_OK ? yyjson_doc_get_root(response.doc) : NULL;
+    yyjson_val *current = yyjson_arr_get_first(yyjson_obj_get(list, "items"));
+    if (r != TT_OK || !tt_str_eq(tt_json_get_str(current, "metadata.resourceVersion"), revision)) {
+        return r;
+    }
+    const struct ctl_watch watch = {.path = tt_buf_view(&path),
+                                    .resource_version =
+                                        tt_json_get_str(list, "metadata.resourceVersion"),
+                                    .each = stop_watching};
+    r = ctl_watch_resuming(timeline->call.session, &watch, err);
     return r == TT_EEXPIRED ? TT_OK : r; /* the revision was compacted: read again */
 }
 
