@@ -47,6 +47,16 @@ static bool is_disk_short(const struct tt_cluster_status *status)
     return self != NULL && self->disk_short;
 }
 
+static void write_raft_check(const struct api_request *rq, const struct tt_cluster_status *status,
+                             struct tt_buf *buf)
+{
+    bool has_leader = is_ready(status);
+    if (rq->query.verbose || !has_leader) {
+        tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", has_leader ? "+" : "-",
+                      tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
+    }
+}
+
 static void write_rbac_check(const struct api_request *rq, bool has_rbac, struct tt_buf *buf)
 {
     if (rq->query.verbose || !has_rbac) {
@@ -84,17 +94,16 @@ static int respond_ready(struct api_request *rq, struct tt_err *err)
     bool has_rbac = api_rbac_is_current(rq->worker->api);
     bool has_leader = is_ready(status);
     const char *stall = find_stall(rq, status);
-    bool ready = has_leader && has_rbac && stall == NULL && !is_behind(rq, status);
+    bool lags = has_leader && is_behind(rq, status);
+    bool ready = has_leader && has_rbac && stall == NULL && !lags;
     if (status->removed_index != 0) {
         tt_buf_printf(buf, "[-]membership: " API_REMOVED "\n", status->removed_index);
     }
-    if (rq->query.verbose || !has_leader) {
-        tt_buf_printf(buf, "[%s]raft: %s, leader %s\n", has_leader ? "+" : "-",
-                      tt_server_state_name(status->state), status->leader_id ? "known" : "unknown");
-    }
+    write_raft_check(rq, status, buf);
     if (stall != NULL) {
         tt_buf_printf(buf, "[-]progress: %s\n", stall);
-    } else if (has_leader && is_behind(rq, status)) {
+    }
+    if (lags) {
         tt_buf_c(buf, "[-]reads: the server has not caught up with the leader\n");
     }
     if (is_disk_short(status)) { /* still ready: it can read, delete and vote */
